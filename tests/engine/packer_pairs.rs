@@ -1,4 +1,4 @@
-//! Each pair of the packer, retention, the disk watermarks and holds, as the table in `service/logs/packer.rs` has them.
+//! Each pair of the packer, retention, the disk watermarks and holds, as `service/logs/packer.rs` lists them.
 //!
 //! A pass is held when it syncs its temporary file. The watermarks see a disk of [`DISK_BYTES`].
 

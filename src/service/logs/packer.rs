@@ -1,24 +1,31 @@
-//! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, log after log.
+//! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
 //! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
 //!
-//! Four things decide which records a log keeps and how much disk it takes, each on a thread of its own: the packer,
-//! retention, the disk watermarks and holding cursors. This table says what each may do while another is at work.
-//! `tests/engine/packer_pairs.rs` tests each pair, and `tests/disks/compaction.py` those with the disk on a real small one.
+//! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
+//! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
+//! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
-//! | pair | rules |
-//! | --- | --- |
-//! | packer, retention | The packer's seal gives a size limit nothing more to remove: the limit leaves a packed log at least `segment_bytes`. |
-//! | | Retention may remove the inputs of a running pass. The pass then starts again with what is left. |
-//! | | A pass leaves out the records that a cluster has truncated, and merges no more than a quarter of a limit. |
-//! | packer, watermarks | The temporary file of a pass doesn't count towards the watermarks. |
-//! | | While appends are accepted, a pass leaves some free space for them. If it can't, it fails and is retried. |
-//! | | While appends are rejected for lack of space, all new records are compacted at once, if the output fits. |
-//! | packer, holds | A pass keeps the records from a hold on, up to `hold_bytes`. |
-//! | | A pass starts again if a hold is added or moved back while it runs, or if the log's settings change. |
-//! | | The records that a hold or the minimum lag has kept from a pass are compacted once they are released. |
-//! | retention, watermarks | Retention continues on a full disk. A full disk never makes it remove more. |
-//! | retention, holds | Retention keeps the segments from a hold on, up to `hold_bytes`. |
-//! | watermarks, holds | A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space. |
+//! The packer and retention:
+//! - The packer seals segments early, which must not let a size limit remove more records than it would otherwise. So a
+//!   size limit always leaves a packed log at least `segment_bytes` of records.
+//! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
+//! - A pass leaves out the records that a cluster has truncated.
+//! - Retention removes only whole packs, so a pass merges segments only up to a quarter of the log's size or age limit.
+//!
+//! The packer and the watermarks:
+//! - The temporary file of a pass doesn't count towards the watermarks.
+//! - While appends are accepted, a pass leaves some free space for them. If it can't, it fails and is retried.
+//! - While appends are rejected for lack of space, all new records are compacted without delay, if the new packs fit.
+//!
+//! The packer and holds:
+//! - A pass keeps the records from a holding cursor on, up to `hold_bytes` of them.
+//! - A pass starts again if a hold is added or moved back while it runs, or if the log's settings change.
+//! - If a hold or the minimum lag has protected records from a pass, another pass compacts them once they are released.
+//!
+//! The other pairs:
+//! - Retention continues on a full disk, but a full disk never makes it remove more.
+//! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
+//! - A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space.
 
 mod keep_from;
 mod run;
@@ -43,17 +50,18 @@ use crate::telemetry::PackFigures;
 /// The pause between two checks of all logs.
 const TICK: Duration = Duration::from_secs(1);
 
-/// A node's checkpoint syncs all logs that were written. After one for a pass, the next has to wait this many times as
-/// long as that one took, and at least one tick. The passes that fall due meanwhile share it.
+/// Limits how often passes make a cluster node take a checkpoint, which is costly because it syncs all logs that were
+/// written. After such a checkpoint, the packer waits this many times as long as the checkpoint took, and at least one
+/// tick. All passes that become due during the pause share the next checkpoint.
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Packing {
-    /// Whether the default log is compressed, and named logs without a setting of their own. Default false.
+    /// Whether to compress the default log, and the named logs that have no setting of their own. Default false.
     pub compress: bool,
-    /// How long delete markers stay in compacted logs without a setting of their own. By default for good.
+    /// How long delete markers stay in compacted logs that have no setting of their own. By default they stay forever.
     pub retain_deletes: Option<Duration>,
     /// The time between sealing a segment and compacting it, unless the disk is full. Default 10 minutes.
     pub delay: Duration,
@@ -88,7 +96,7 @@ struct LogState {
     keep_from: KeepFrom,
 }
 
-/// Starts the thread. It has its own, so that a long pass doesn't hold up retention.
+/// Starts the packer. It gets a thread of its own, so that a long pass doesn't delay retention.
 pub(crate) fn start_packer(
     table: Arc<dyn LogTable>,
     config: Packing,
@@ -104,7 +112,7 @@ pub(crate) fn start_packer(
 
 impl Packer {
     fn tick(&mut self, states: &mut BTreeMap<LogId, LogState>) {
-        // Without the catalog, settings and holds are unknown.
+        // Without the catalog, the logs' settings and holds are unknown, so nothing can be packed safely.
         let Ok(catalog) = self.table.refresh_catalog() else { return };
         let table = Arc::clone(&self.table);
         let mut previous = std::mem::take(states);
@@ -115,7 +123,7 @@ impl Packer {
                 continue;
             }
             let mut state = known.unwrap_or_default();
-            // Requests for a log report why it can't be opened.
+            // A log that can't be opened is skipped silently. Clients' requests for that log report the reason.
             if let Ok(log) = table.log(entry) {
                 self.visit(entry, &*log, &mut state);
             }
@@ -128,7 +136,7 @@ impl Packer {
         settings.pack_options(compress, retain_deletes, memory_bytes)
     }
 
-    /// `None` if the log isn't packed.
+    /// The packing settings that apply to a log. `None` if the log is neither compressed nor compacted.
     fn policy(&self, settings: &LogSettings) -> Option<Policy> {
         let PackOptions { compress, compact, retain_deletes, .. } = self.options(settings);
         let max_lag = settings.max_lag(retain_deletes);
@@ -137,7 +145,7 @@ impl Packer {
         (compress || compact).then_some(Policy { compress, compact, purges, max_lag, delay })
     }
 
-    /// Does what is due in a log, and publishes its figures.
+    /// Seals or packs a log if that is due, and updates the log's packing metrics.
     fn visit(&mut self, entry: &LogEntry, log: &dyn ServedLog, state: &mut LogState) {
         let policy = self.policy(&entry.settings);
         if let Some(policy) = policy
@@ -179,7 +187,7 @@ impl Packer {
         if !schedule.may_try(lacks_space, Instant::now()) {
             return Ok(());
         }
-        // A log that hasn't changed isn't opened.
+        // Reading the status opens the log, so the status is cached until the log's offsets or segments change.
         let shape = (log.offsets(), log.segments().len());
         if schedule.shape.as_ref() != Some(&shape) {
             schedule.status = log.pack_status()?;
@@ -204,7 +212,7 @@ impl Packer {
         Ok(())
     }
 
-    /// Runs a pass, and tells the schedule how far it has come. Without `compact_before`, it only compresses.
+    /// Runs a pass, and tells the schedule how far the pass got. Without `compact_before`, the pass only compresses.
     fn pass(
         &mut self,
         entry: &LogEntry,
@@ -226,11 +234,13 @@ impl Packer {
                 Instant::now() + TICK.max(started.elapsed() * CHECKPOINT_PAUSE_FACTOR);
         }
         options.before = covered?;
-        // Compacting a part now would rewrite the older records twice.
+        // The node's checkpoint covers only some of the segments, and it is too early for another checkpoint. Wait for
+        // that one, because compacting in two parts would rewrite the older records twice.
         if options.compact && options.before < wanted && !is_allowed {
             return Ok(());
         }
-        // The passes of other logs may have taken long since `entry` was read.
+        // Read the log's settings and holds again, because the passes of other logs may have taken a long time since
+        // `entry` was read.
         let catalog = self.table.refresh_catalog()?;
         let current = catalog.find(&entry.name, Some(entry.id))?;
         if current.settings != entry.settings {
@@ -238,7 +248,8 @@ impl Packer {
         }
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, compact_before, self.hold_bytes)?;
-        // The rest has to wait for a node's next checkpoint.
+        // If the node's checkpoint didn't cover all segments, the pass counts as stopped. It then stays due, and packs
+        // the remaining segments after the next checkpoint.
         packed.is_stopped |= options.before < wanted;
         schedule.status = log.pack_status()?;
         schedule.passed(compact_before, options.keep_from, &packed, Instant::now());

@@ -1,4 +1,5 @@
-//! Finds the offset from which a pass has to keep all records, for the minimum lag and for holding cursors.
+//! Finds the offset from which a pass has to keep all records, because they are younger than the log's minimum lag or
+//! because a holding cursor hasn't read them.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use crate::text::time::now_us;
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// Tells the schedule of one log how far a pass would get.
+/// Estimates for the schedule of one log how far a pass could compact. Caches the last search by time.
 #[derive(Debug, Default)]
 pub(super) struct KeepFrom {
     last_search: Option<Search>,
@@ -24,7 +25,8 @@ struct Search {
 }
 
 impl KeepFrom {
-    /// At most what [`of_pass`] would return. Searching by time opens the log, so it is done ten times within the lag.
+    /// Estimates the result of [`of_pass`], and never exceeds it. Finding the first record within the minimum lag opens
+    /// the log, so the result of that search is reused for a tenth of the lag, within `MIN_PAUSE` and `MAX_PAUSE`.
     pub(super) fn estimate(
         &mut self,
         log: &dyn ServedLog,
@@ -48,7 +50,7 @@ impl KeepFrom {
     }
 }
 
-/// Lowers the limit of a pass for the minimum lag, and for a holding cursor.
+/// Lowers the limit of a pass, so that the pass keeps the records that the minimum lag or a holding cursor protects.
 pub(super) fn of_pass(
     log: &Log,
     entry: &LogEntry,
@@ -59,7 +61,7 @@ pub(super) fn of_pass(
     Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
 }
 
-/// Lowers a limit to the log's hold, but by at most `hold_bytes`.
+/// Lowers a limit to the log's oldest holding cursor, but by at most `hold_bytes` of segments.
 fn lowered_for_hold(
     mut segments: Vec<SegmentInfo>,
     entry: &LogEntry,
@@ -67,7 +69,8 @@ fn lowered_for_hold(
     hold_bytes: u64,
 ) -> Offset {
     let Some(hold) = entry.hold().filter(|hold| *hold < limit) else { return limit };
-    // The limit may lie within a segment, whose records before it count as held, too.
+    // `held_before` counts only segments that end at or before the limit. The limit may lie within a segment, so cut
+    // that segment off there. Its records below the limit can then be held, too.
     segments.retain(|segment| segment.base_offset < limit);
     segments.iter_mut().for_each(|segment| segment.next_offset = segment.next_offset.min(limit));
     held_before(&segments, limit, Some(hold), hold_bytes).max(hold)

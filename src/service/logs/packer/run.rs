@@ -1,4 +1,5 @@
-//! Runs one pass for a server: at a low priority, within the free disk space, and only while its limits still hold.
+//! Runs one pass for a server, at a low CPU priority and within the free disk space. Stops the pass if the log's
+//! settings or holds change in a way that affects it.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -12,16 +13,16 @@ use crate::platform;
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::{DiskUse, ServiceError, TemporaryBytes};
 
-/// Lets requests go before a pass, which still gets a tenth of a busy core.
+/// The nice value of a pass. Requests get the CPU first, but a pass still gets about a tenth of a busy core.
 const PASS_NICENESS: i32 = 10;
 
 /// A pass leaves a hundredth of the disk free for appends, within these bounds. While appends are rejected, it leaves
-/// only the lower bound, for changes of cursors and logs.
+/// only the lower bound, so that cursors and logs can still be changed or deleted.
 const MIN_SPARE_BYTES: u64 = 64 << 10;
 const MAX_SPARE_BYTES: u64 = 256 << 20;
 
-/// Whether passes may run. A server that rejects appends for another reason than its disk is failing, or it is cut off
-/// from its cluster and may not know the newest holds.
+/// Whether passes may run: while the server accepts appends, or rejects them only for lack of space. A server that
+/// rejects appends for any other reason is failing, or is cut off from its cluster and may not know the newest holds.
 pub(super) fn may_pack(table: &dyn LogTable) -> bool {
     table.accepts_appends() || table.lacks_space()
 }
@@ -53,7 +54,7 @@ impl<'a> PassRun<'a> {
         PassRun { table, log, entry, temporary, dir: PathBuf::new(), keep_from: Offset(0) }
     }
 
-    /// Runs the pass, which keeps the log open. Sets `options.keep_from` if it compacts.
+    /// Runs the pass, and keeps the log open until it ends. If the pass compacts, this sets `options.keep_from`.
     pub(super) fn run(
         mut self,
         options: &mut PackOptions,
@@ -110,12 +111,14 @@ impl PassControl for PassRun<'_> {
     }
 }
 
-/// Runs `work` on a thread of its own, since a priority can't be raised again, and new threads inherit it.
+/// Runs `work` at a low priority on a temporary thread. The packer's own thread can't be used, because a thread can't
+/// raise its priority again, and the threads that it starts would inherit the low one.
 fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     thread::scope(|scope| {
         let worker =
             thread::Builder::new().name("proglog-pass".to_owned()).spawn_scoped(scope, || {
-                // A sandbox may forbid this, which only costs requests some CPU time.
+                // A sandbox may forbid this. The pass then runs at the normal priority, and only competes more with
+                // requests for the CPU.
                 let _ = platform::lower_thread_priority(PASS_NICENESS);
                 work()
             })?;

@@ -1,17 +1,18 @@
-//! Decides when a log is sealed and packed, without I/O or a clock.
+//! Decides when a log is sealed and packed. This code does no I/O and reads no clock: the caller passes in the time.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
 
-/// Compaction is due once the bytes that it hasn't seen exceed this, and those that it has.
+/// Compaction is due once the dirty bytes, which no pass has compacted yet, exceed both this size and the size of the
+/// compacted part of the log.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
 
 /// The pause after a pass that could do nothing.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
 
-/// The pause after a failure, which doubles with each further one.
+/// The first and the longest pause after a failure. The pause doubles with each further failure.
 const FIRST_RETRY: Duration = Duration::from_secs(10);
 const LAST_RETRY: Duration = Duration::from_secs(1800);
 
@@ -43,9 +44,10 @@ pub(super) type LowerLimit<'a> = &'a mut dyn FnMut(Offset) -> Result<Offset, Log
 pub(super) enum Step {
     Wait,
     Seal,
-    /// Seals, which fixes the limit of a pass and starts its delay.
+    /// Seals the active segment for a compaction. The log's current end becomes the limit of the pass, which runs after
+    /// the policy's `delay`.
     SealForCompaction,
-    /// Without a limit, the pass only compresses.
+    /// Runs a pass. Without `compact_before`, the pass only compresses.
     Pass {
         compact_before: Option<Offset>,
     },
@@ -58,10 +60,11 @@ pub(super) struct Schedule {
     /// The log's offsets and number of segments when `status` was read.
     pub(super) shape: Option<(Range<Offset>, usize)>,
     pub(super) n_failures: u64,
-    /// The limit and the time of a seal whose pass is still to come.
+    /// After `SealForCompaction`, until its pass has finished: the limit of that pass, and the time of the seal.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
-    /// The limit of the last compaction, if a hold or the minimum lag kept it from getting there.
+    /// The limit that the last compaction was meant to reach, if a hold or the minimum lag stopped it earlier. Another
+    /// pass runs as soon as all records below this limit are released.
     unreached_limit: Option<Offset>,
     /// When the last pass ended, if it did nothing.
     idle_since: Option<Instant>,
@@ -90,7 +93,7 @@ impl Schedule {
     ) -> Result<Step, LogError> {
         if policy.compact {
             if let Some((limit, at)) = self.seal {
-                // The pass will compress, too.
+                // No separate pass for compression runs during the delay, because the compacting pass also compresses.
                 let is_due = situation.lacks_space || situation.now - at >= policy.delay;
                 return Ok(if is_due {
                     Step::Pass { compact_before: Some(limit) }
@@ -118,7 +121,7 @@ impl Schedule {
         })
     }
 
-    /// The rule of docs/compaction.md, "When a server packs".
+    /// Whether to seal the log for a compaction. docs/compaction.md gives the rules, under "When a server packs".
     fn is_compaction_due(
         &self,
         policy: Policy,
@@ -139,13 +142,15 @@ impl Schedule {
         let n_released = lower_limit(next)?.0.saturating_sub(clean_to.0);
         let released_bytes =
             u128::from(dirty_bytes) * u128::from(n_released) / u128::from(next.since(clean_to));
-        // A pass rewrites all older records, too. That isn't worth it for the few that a hold releases each second.
+        // A pass rewrites all older records, too. That isn't worth it for the few records that a holding cursor
+        // releases each second as it advances, so wait until enough of them are released.
         let is_recent = self.last_compaction.is_some_and(|last| now - last < IDLE_PAUSE);
         let is_worth_it = (needs_space && (!is_recent || n_released == next.since(clean_to)))
             || (is_large && released_bytes > min_bytes.min(dirty_bytes / 4).into());
         Ok(n_released > 0 && (is_late || is_worth_it))
     }
 
+    /// Whether the pause after a pass that found nothing to do is over.
     fn is_rested(&self, now: Instant) -> bool {
         self.idle_since.is_none_or(|since| now - since >= IDLE_PAUSE)
     }
@@ -154,8 +159,8 @@ impl Schedule {
         self.seal = Some((limit, now));
     }
 
-    /// Notes a pass that had to keep the records from `keep_from` on. One that was stopped, or has left keys, is due
-    /// again at once.
+    /// Records the result of a pass, which had to keep the records from `keep_from` on. If the pass was stopped, or its
+    /// keys didn't all fit into memory, the schedule doesn't change, so the next pass is due at once.
     pub(super) fn passed(
         &mut self,
         compacted_before: Option<Offset>,
@@ -175,9 +180,10 @@ impl Schedule {
         }
     }
 
-    /// Returns the pause before the next attempt.
+    /// Records a failure, and returns the pause before the next attempt.
     pub(super) fn failed(&mut self, is_full_disk: bool, now: Instant) -> Duration {
-        // The next attempt seals again: records that were appended meanwhile may make its output smaller.
+        // After a full disk, the next attempt begins with a new seal. The records that were appended meanwhile may
+        // supersede more old ones, so that the new packs are smaller and fit.
         if is_full_disk {
             self.seal = None;
             self.unreached_limit = None;
