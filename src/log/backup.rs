@@ -2,8 +2,10 @@
 //!
 //! Invariants, also after a power cut
 //! - No cursor points beyond its log: records are synced before the catalog is written.
-//! - A first copy is marked as incomplete from before its first segment until [`BackupDir::mark_complete`].
-//! - So is a backup while a compacted log in it isn't whole: see `receiver`.
+//! - A new backup is marked as incomplete, by a file `incomplete`, from before its first segment is created until
+//!   [`BackupDir::mark_complete`].
+//! - An existing backup is marked in the same way while a compacted log in it isn't *whole*. A copy is whole once it
+//!   has reached the successors of all records that its source had removed. `receiver` explains this.
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -28,10 +30,10 @@ use crate::log::types::{
 };
 use crate::log::writing::writer::Role;
 
-/// The longest gap that gets tombstones.
+/// The most missing records that a backup can mark as lost, with one tombstone for each.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;
 
-/// A backup that follows its source compacts a log again when it has doubled, and grown by this much.
+/// With `--follow`, a backup compacts a log again once the log has doubled in size and has grown by at least this much.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
 
 const TOMBSTONES_PER_WRITE: u64 = 50_000;
@@ -52,23 +54,26 @@ pub(crate) struct LogCopy {
     /// The directory of the backup.
     root: LogDir,
     is_default: bool,
-    /// Where the log ended when this copy marked the backup as incomplete, for its first pack.
+    /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
+    /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can cut the log back.
     marked_at: Option<Offset>,
 }
 
-/// A copy seals its segments where its source does, so its own limit is higher than the usual one.
+/// The configuration of a copy. A copy starts a new segment wherever its source does. Its own limit on the segment size
+/// is twice the default, so that it doesn't usually start one earlier.
 fn config(initial_offset: Offset) -> LogConfig {
     let segment_bytes = 2 * DEFAULT_SEGMENT_BYTES;
     LogConfig { segment_bytes, sync: SyncPolicy::Never, initial_offset, ..LogConfig::default() }
 }
 
-/// Whether a directory is marked as a first copy that hasn't finished. One that can't be listed isn't.
+/// Whether a directory is marked as an unfinished copy. Returns `false` if the directory can't be listed.
 pub(crate) fn is_incomplete(dir: &Path) -> bool {
     let listing = LogDir::open(Arc::new(OsFileSystem), dir).and_then(|dir| dir.list());
     listing.is_ok_and(|listing| listing.is_incomplete)
 }
 
-/// Whether a directory has files other than those that systems put everywhere.
+/// Whether a directory has any files, apart from those that operating systems create by themselves, such as
+/// `lost+found`.
 pub(crate) fn has_files(dir: &Path) -> bool {
     OsFileSystem.list(dir).is_ok_and(|entries| entries.iter().any(|entry| !is_systems(&entry.name)))
 }
@@ -83,21 +88,21 @@ impl BackupDir {
         let dir = LogDir::open_or_create(fs, dir)?;
         RaftDir::reject_member(&dir)?;
         let lock = WriterLock::take(&dir)?;
-        // Again, since a node may have been created while this waited for the lock.
+        // Check again, because the directory may have become a cluster node while this process waited for the lock.
         RaftDir::reject_member(&dir)?;
         if dir.list()?.segments.is_empty() {
             dir.mark_incomplete()?;
         }
         let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
         let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX);
-        // A server may have started an empty log there.
+        // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
         if default.next_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
         }
         Ok(BackupDir { default, logs, compresses: false })
     }
 
-    /// Whether the backup has the mark of a first copy.
+    /// Whether the backup is marked as incomplete.
     pub(crate) fn is_incomplete(&self) -> Result<bool, LogError> {
         Ok(self.default.dir().list()?.is_incomplete)
     }
@@ -106,22 +111,23 @@ impl BackupDir {
         self.default.lowest_offset() < self.default.next_offset()
     }
 
-    /// A log that lacks the newest values of some keys, as a copy that has ended early leaves it.
+    /// Finds a compacted log whose copy has ended too early, and therefore lacks the newest values of some keys.
     pub(crate) fn find_partial(&self) -> Result<Option<LogName>, LogError> {
         if !self.is_incomplete()? {
             return Ok(None);
         }
-        // Opening a damaged log fails at each pass, which reports that.
+        // A log that can't be opened is ignored here, because each pass reports that failure when it checks the log.
         let is_partial = |entry: &&LogEntry| self.open_log(entry).is_ok_and(|log| !log.is_whole());
         Ok(self.catalog()?.logs().find(is_partial).map(|entry| entry.name.clone()))
     }
 
-    /// Removes the mark of a first copy, if there is one. All that was copied has to be durable.
+    /// Removes the file `incomplete`, if it exists. The caller must have synced everything that was copied.
     pub(crate) fn mark_complete(&self) -> Result<(), LogError> {
         if self.is_incomplete()? { self.default.dir().mark_complete() } else { Ok(()) }
     }
 
-    /// Gives the backup a random id unless it has one. With it an upload can tell a new backup from the one it continues.
+    /// Gives the backup a random id unless it has one. A job that uploads backups can compare ids, to tell a new backup
+    /// from the continuation of the one that it has uploaded before.
     pub(crate) fn ensure_id(&self) -> Result<(), LogError> {
         let dir = self.default.dir();
         let path = dir.path.join(BACKUP_ID_FILE);
@@ -160,7 +166,8 @@ impl BackupDir {
 
     pub(crate) fn delete(&self, name: &LogName) -> Result<(), LogError> {
         match self.logs.delete(name) {
-            // The new catalog needs space, so the files go first. After a crash the next run finishes this.
+            // Writing the new catalog needs free space, so delete the log's files first. If the process crashes in
+            // between, the next run finishes the deletion.
             Err(error) if error.is_full_disk() => {
                 let reader = self.logs.catalog();
                 reader.file.folder.remove(&reader.path_of(self.catalog()?.get(name)?))?;
@@ -170,13 +177,14 @@ impl BackupDir {
         }
     }
 
-    /// Takes a log out of the catalog, and returns its directory, which stays.
+    /// Takes a log out of the catalog without deleting its files, and returns its directory.
     pub(crate) fn set_aside(&self, entry: &LogEntry) -> Result<PathBuf, LogError> {
         self.logs.catalog().file.update(|catalog| catalog.remove_log(&entry.name))?;
         Ok(self.logs.catalog().path_of(entry))
     }
 
-    /// The directory of a log that the catalog doesn't list, if that has segments.
+    /// Finds a copy of this log that was set aside: returns the log's directory if it exists and has segments. The
+    /// caller has checked that the catalog doesn't list the log.
     pub(crate) fn find_set_aside(&self, entry: &LogEntry) -> Result<Option<PathBuf>, LogError> {
         let dir = self.logs.catalog().file.folder.log_dir(&entry.name, entry.id);
         match dir.list() {
@@ -221,7 +229,7 @@ impl LogCopy {
         self.log().read_frames(range)
     }
 
-    /// The offset after the last delete marker that the copy lacks, since it was purged.
+    /// The offset after the last delete marker that is missing from the copy because it was purged.
     pub(crate) fn purged_to(&self) -> Offset {
         self.log().pack_status().purged_to
     }
@@ -296,7 +304,8 @@ impl LogCopy {
         status.dirty_bytes > status.clean_bytes.max(MIN_DIRTY_BYTES)
     }
 
-    /// Compresses the copy if the log's settings say so. With `may_compact` the same holds for compaction.
+    /// Compresses the copy if the log's settings say so. Also compacts it if the settings say so and `may_compact` is
+    /// set.
     pub(crate) fn pack(
         &mut self,
         entry: &LogEntry,
@@ -324,12 +333,15 @@ impl LogCopy {
         log.pack_with(&options, &mut progress).map(drop)
     }
 
-    /// Makes all records durable, and returns their offsets. A backup that was complete stays so: if the log isn't
-    /// whole, it ends before this copy's first pack again.
+    /// Syncs all records, and returns their offsets.
+    ///
+    /// A backup that was complete before this run should stay complete. So if a named log's copy isn't whole, this
+    /// removes everything from the first pack that the run has added, and then removes the file `incomplete`. The
+    /// default log can't be cut back, because it stays open, so in its case the backup stays marked as incomplete.
     pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
-        // The default log holds the directory's lock.
+        // The default log is only synced and stays open, because it holds the lock on the backup's directory.
         if self.is_default { log.sync().map(drop) } else { log.close() }?;
         let mut offsets = self.offsets();
         let Some(marked_at) = self.marked_at else { return Ok(offsets) };
@@ -345,7 +357,8 @@ impl LogCopy {
     }
 }
 
-/// Removes a closed log's records from the segment at `base` on, the newest first. That segment stays, empty.
+/// Removes all records of a closed log from the segment at `base` on, the newest segment first. The segment at `base`
+/// is replaced by an empty one, so that the log ends there.
 fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
     for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
         dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;

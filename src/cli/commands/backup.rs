@@ -86,7 +86,7 @@ pub(crate) struct BackupArgs {
     pub(crate) only: Option<LogName>,
 }
 
-/// Makes one pass, or with `--follow` one after the other.
+/// Runs one backup pass. With `--follow`, repeats it until the command is interrupted.
 pub(crate) fn run(
     args: &BackupArgs,
     context: &Context,
@@ -123,7 +123,8 @@ pub(crate) fn run(
     }
 }
 
-/// Copies a backup into the directory of the context, which has to be new, empty, or an unfinished copy.
+/// Copies a backup into the directory that `--dir` names. That directory has to be new or empty, or hold an unfinished
+/// copy.
 pub(super) fn restore(
     from: &Path,
     compresses: bool,
@@ -174,7 +175,7 @@ fn open_destination(
     let first_offset = match default.map(|log| source.bounds_to_copy(log, Offset(0))) {
         Some(Ok(bounds)) => bounds.offsets.start,
         Some(Err(failure)) if logs.len() == 1 || !is_of_one_log(&failure) => return Err(failure),
-        // The pass reports a failure of the default log, and copies the others.
+        // If only the default log can't be read, continue: the pass reports that failure and copies the other logs.
         _ => Offset(0),
     };
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -184,7 +185,7 @@ fn open_destination(
     Ok(backup)
 }
 
-/// Makes one pass, or with `follows` more, until a signal comes or all logs fail.
+/// Runs one pass. With `follows`, runs more passes until a signal arrives, a whole pass fails, or every log fails.
 fn run_passes(pass: &BackupPass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
     let context = pass.context;
     let mut previous = Outcome::default();
@@ -207,7 +208,8 @@ fn run_passes(pass: &BackupPass<'_>, follows: bool, out: &mut impl Write) -> any
             is_first = false;
             continue;
         }
-        // A signal and a closed standard output may end in exit code 0, so they must not hide a log's failure.
+        // A signal or a closed standard output may lead to exit code 0. If a log has failed, return that failure
+        // instead, so that the exit code shows it.
         let failure = match ended {
             Ok(()) => outcome.take_worst(),
             Err(signal) if is_signal(&signal) => {

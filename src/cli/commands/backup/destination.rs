@@ -35,7 +35,7 @@ fn is_remote(path: &Path) -> bool {
 
 /// Rejects a destination that is its source, or lies in it.
 pub(super) fn check_apart(source: &Path, destination: &Path) -> Result<(), Failure> {
-    // Unlike paths, these also see through a bind mount.
+    // Compare device and inode numbers rather than paths, so that a bind mount of the source is recognized, too.
     let identify = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
     let Some(source) = identify(source) else { return Ok(()) };
     if !resolve(destination).ancestors().any(|dir| identify(dir) == Some(source)) {
@@ -45,7 +45,8 @@ pub(super) fn check_apart(source: &Path, destination: &Path) -> Result<(), Failu
     Err(Failure::usage(message).hint("name a directory outside of the source"))
 }
 
-/// Rejects a destination in the directory of a running server or of a node. A server doesn't tell its directory.
+/// Rejects a destination inside the directory of any running server or of a cluster node. A server doesn't tell clients
+/// where its directory is, so this examines each parent of the destination instead.
 pub(super) fn check_outside_servers(destination: &Path) -> Result<(), Failure> {
     let has_writer = |dir| LogReader::open(dir).is_ok_and(|log| log.has_writer());
     let is_node = |dir| CatalogReader::open(dir).is_ok_and(|logs| logs.check_standalone().is_err());
@@ -62,7 +63,7 @@ pub(super) fn check_outside_servers(destination: &Path) -> Result<(), Failure> {
     Err(Failure::usage(message).hint("name a DEST outside of the server's directory"))
 }
 
-/// The absolute path without links and `..`, also if its end doesn't exist yet.
+/// Returns the absolute path without symbolic links and `..`. This also works if the last components don't exist yet.
 fn resolve(path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for component in path::absolute(path).unwrap_or_default().components() {

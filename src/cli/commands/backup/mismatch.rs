@@ -1,4 +1,4 @@
-//! Why a backup can't be continued from a source, and what to do about it.
+//! The errors for a backup that can't be continued from its source, each with a hint on what to do.
 
 use std::ops::Range;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::cli::reporting::output::quoted;
 use crate::log::backup::MAX_GAP_RECORDS;
 use crate::log::{Catalog, LogError, LogName, Offset};
 
-/// The error code if the backup is no prefix of the source.
+/// The error code for a backup that doesn't match the start of the source's log.
 pub(super) const CODE: &str = "backup_mismatch";
 
 const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
@@ -34,7 +34,7 @@ fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     about(Failure::new(Exit::Precondition, CODE, message), log, offsets).hint(NEW_BACKUP)
 }
 
-/// The source has another record at `offset`. The backup holds `copied`.
+/// The source and the backup have different records at `offset`. `copied` is the range of offsets in the backup.
 pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
     let reason = format!(
         "the backup holds {}, but the source has a different record at offset {offset}. The source is a different \
@@ -55,7 +55,7 @@ pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Of
     mismatch(log, copied, &reason)
 }
 
-/// The source ends before these offsets of the backup.
+/// The backup has the offsets `beyond`, which lie past the end of the source.
 pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     let reason = format!(
         "the source ends before {}, which the backup holds. The source is a different log, or was restored from an \
@@ -65,7 +65,7 @@ pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     mismatch(log, beyond, &reason)
 }
 
-/// The frames from the source can't follow the backup's last record.
+/// The backup has rejected the source's frames, because they are invalid or don't continue its last record.
 pub(super) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     mismatch(log, offsets, &format!("the backup can't append {}: {reason}", describe(offsets)))
 }
@@ -121,7 +121,8 @@ fn copy_anew(log: &LogName, backup: &Path) -> String {
     )
 }
 
-/// The copy of a compacted log has ended before the successors of records that it lacks.
+/// The copy of a compacted log has ended too early. The source had removed some old records, and the copy hasn't
+/// reached the newer records with the same keys, so those keys are missing.
 pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     let message = format!("the copy of {log} in {dir} hasn't finished: some keys may be missing");
@@ -133,7 +134,8 @@ pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
     )
 }
 
-/// The source lacks logs of the backup, and may be another one, such as a server that has started on a new disk.
+/// The source lacks some logs of the backup, and nothing shows that the backup was made from it. It may be the wrong
+/// source, or a server that has started on an empty disk.
 pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
     let lacking = &all_lacking[0];
     let topic = lacking.topic_name();
@@ -155,7 +157,7 @@ pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: 
     ))
 }
 
-/// Adds the way out to a mismatch with a copy that was set aside in `dir`.
+/// If `failure` is a mismatch with a copy that was set aside in `dir`, gives it a hint for that case.
 pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
     if failure.code != CODE {
         return failure;
@@ -166,7 +168,8 @@ pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
     ))
 }
 
-/// A first copy has begun this log, which the pass has left out.
+/// An interrupted run has begun to copy this log and the current run has left it out, so the backup is still
+/// incomplete.
 pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     let message = format!(
@@ -181,7 +184,8 @@ pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
     )
 }
 
-/// A failure of the backup's own files. The usual hints are about the source.
+/// Converts an error in the backup's own files. It gets different hints, because the usual ones would refer to the
+/// source.
 pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
     let failure = Failure::from(error);
     let dir = quoted(backup.as_os_str());

@@ -23,7 +23,7 @@ pub(super) struct Outcome {
     pub(super) failures: Vec<Failure>,
 }
 
-/// The changes of a pass to one log.
+/// What a pass has changed in the backup of one log.
 #[derive(Default)]
 pub(super) struct Copied {
     pub(super) name: LogName,
@@ -32,11 +32,13 @@ pub(super) struct Copied {
     pub(super) n_copied: u64,
     pub(super) n_lost: u64,
     pub(super) n_pruned: u64,
-    /// The directory with the copy of an older log of this name.
+    /// If the source has deleted this log and created it again: the directory in which the old log's copy was set
+    /// aside.
     pub(super) set_aside: Option<PathBuf>,
 }
 
-/// Whether other logs may still be copied after this failure. They can't without a server, or without space.
+/// Whether the failure concerns only one log, so that the others can still be copied. An unreachable server or a full
+/// disk, for example, concerns all logs.
 pub(super) fn is_of_one_log(failure: &Failure) -> bool {
     match failure.exit {
         Exit::Damaged | Exit::NotInLog => true,
@@ -46,7 +48,7 @@ pub(super) fn is_of_one_log(failure: &Failure) -> bool {
 }
 
 impl Outcome {
-    /// The position in `failures` of the first log that is no prefix of its source.
+    /// The position in `failures` of the first log whose backup doesn't match its source.
     pub(super) fn find_mismatch(&self) -> Option<usize> {
         self.failures.iter().position(|failure| failure.code == mismatch::CODE)
     }

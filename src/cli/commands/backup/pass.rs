@@ -1,8 +1,11 @@
-//! One pass of a backup: checks all logs, prunes, copies the new records, then settings and cursors.
+//! One pass of a backup. It checks all logs, prunes what the source has removed, copies the new records, and finally
+//! copies the settings and cursors.
 //!
 //! Invariants
-//! - A log is changed only after it was found to be a prefix of its source. One that fails doesn't stop the others.
-//! - Nothing is changed for a source that differs from the backup and has nothing in common with it.
+//! - The backup of a log is changed only after a check has shown that it matches the start of the source's log. A log
+//!   that fails doesn't stop the others.
+//! - If the source differs from the backup and has no log or record in common with it, it may be the wrong source, and
+//!   the pass changes nothing.
 
 mod check;
 mod copy;
@@ -32,7 +35,8 @@ pub(super) struct Options {
     pub(super) prunes: bool,
     pub(super) accepts_loss: bool,
     pub(super) compresses: bool,
-    /// Whether the copy is to replace a lost directory. It then stays incomplete if its source is damaged.
+    /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
+    /// because it is meant to replace a lost directory.
     pub(super) is_restore: bool,
 }
 
@@ -52,12 +56,13 @@ pub(super) struct BackupPass<'a> {
     pub(super) stop: &'a Stop,
 }
 
-/// A log that may be copied.
+/// A log that has passed the check against its source, and may be copied.
 pub(super) struct Checked {
-    /// The log's catalog entry, with the cursors as they were before the bounds were read.
+    /// The log's catalog entry in the source. Its cursors were read before `bounds`, so they don't point at records
+    /// that were appended later.
     entry: LogEntry,
     bounds: Bounds,
-    /// The offsets in the backup before this pass, if that has the log.
+    /// The log's offsets in the backup before this pass. `None` if the backup doesn't have the log yet.
     copied: Option<Range<Offset>>,
     has_common_record: bool,
 }
@@ -74,12 +79,14 @@ impl Checked {
 }
 
 impl BackupPass<'_> {
-    /// Fails if no log can be copied any further. The failures of single logs go to `outcome`.
+    /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
+    /// to `outcome`.
     pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         let catalog = self.own(self.backup.catalog())?;
         let mut logs = source::logs(self.source, self.options.only.as_ref())?;
         logs.retain(|log| self.options.selects(&log.name));
-        // The backup's default log exists already, so retention must not get ahead of it.
+        // Copy the default log first. Its copy was created at the source's lowest offset when the backup was opened, so
+        // there would be a gap if the source's retention removed records before they are copied.
         logs.sort_by_key(|log| !log.name.is_default());
         outcome.n_logs = logs.len();
         let mut checked = Vec::new();
@@ -109,11 +116,13 @@ impl BackupPass<'_> {
         self.finish_first_copy(&catalog, outcome)
     }
 
+    /// Converts the result of an operation on the backup's own files, as opposed to the source's.
     fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
         result.map_err(|error| mismatch::in_backup(&error, self.path))
     }
 
-    /// Lets the pass continue if only this log has failed, or if it has been deleted meanwhile.
+    /// Lets the pass continue after a failure that concerns only this log: adds the failure to `outcome`, and returns
+    /// `None`. If the source has deleted the log meanwhile, the failure isn't reported.
     fn tolerate<T>(
         &self,
         log: &LogEntry,
@@ -137,7 +146,8 @@ impl BackupPass<'_> {
         Ok(None)
     }
 
-    /// Fails if the source may be another one than the backup's. Returns the logs that it has deleted.
+    /// Fails if this may not be the source from which the backup was made. Otherwise returns the logs of the backup
+    /// that the source has deleted.
     fn check_source(
         &self,
         catalog: &Catalog,
@@ -155,7 +165,8 @@ impl BackupPass<'_> {
                 None => mismatch::nothing_in_common(&lacking, catalog, self.path),
             });
         }
-        // The backups of logs that were created again are set aside instead.
+        // A log that was deleted and created again doesn't count as deleted. Its old copy is set aside later, not
+        // pruned.
         lacking.retain(|name| listed.iter().all(|log| log.name != *name));
         Ok(lacking)
     }
@@ -167,7 +178,8 @@ impl BackupPass<'_> {
 
     /// Sets aside the deleted logs of each topic that was created again, and returns the other deleted logs.
     ///
-    /// Partition 0 shows that the topic is a new one, so it is set aside later: a pass may be interrupted.
+    /// Partition 0 itself is set aside later, when it is copied. Only its changed id shows that the topic is a new one,
+    /// so it has to stay until the other partitions are done, in case the pass is interrupted.
     fn set_aside_old_partitions(
         &self,
         deleted: Vec<LogName>,
@@ -192,14 +204,16 @@ impl BackupPass<'_> {
         Ok(others)
     }
 
-    /// Deletes the logs that the source has deleted, or names them.
+    /// With `--prune`, deletes the copies of the logs that the source has deleted. Otherwise the first pass prints a
+    /// note about each of them.
     fn prune_logs(
         &self,
         deleted: Vec<LogName>,
         is_first: bool,
         outcome: &mut Outcome,
     ) -> Result<(), Failure> {
-        // After a mismatch the source may be an older copy, which never had these logs.
+        // Don't prune after a mismatch. The source may have been restored from an older backup that never had these
+        // logs, and these may be their only copies.
         let prunes = self.options.prunes && outcome.find_mismatch().is_none();
         for name in deleted {
             if prunes {
@@ -212,8 +226,12 @@ impl BackupPass<'_> {
         Ok(())
     }
 
-    /// Removes the mark of a first copy if another run could add nothing. A backup can't get past damage, which its exit
-    /// code reports. A pass says nothing about logs that an interrupted one has begun and this one leaves out.
+    /// Removes the file `incomplete` from the destination, unless another run could still add something that is
+    /// missing.
+    ///
+    /// No run can copy past damage in the source, so a backup counts as complete in spite of it, and the exit code
+    /// reports the damage. A restore stays incomplete. The file also stays if an interrupted run has begun to copy a
+    /// log that this run leaves out, because this run can't tell whether that copy is complete.
     fn finish_first_copy(&self, catalog: &Catalog, outcome: &mut Outcome) -> Result<(), Failure> {
         let is_final =
             |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;

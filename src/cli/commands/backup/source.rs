@@ -9,7 +9,8 @@ use crate::cli::system::log_dir;
 use crate::cli::target::Target;
 use crate::log::{CatalogReader, LogEntry, LogName};
 
-/// Warns of a node's directory, which may be stale. Rejects it if the backup `prunes`.
+/// Warns if the source is the directory of a cluster node, which may lag behind its cluster. Rejects such a source if
+/// the backup `prunes`.
 pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
     if CatalogReader::open(dir)?.check_standalone().is_ok() {
         return Ok(());
@@ -26,7 +27,8 @@ pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<
     Ok(())
 }
 
-/// All logs, or those that `only` covers. Fails for a source that would pass for a whole one and isn't.
+/// Lists all logs of the source, or those that `only` covers. Fails if the source is an unfinished copy, or if a server
+/// shows the caller no log, because the backup would look complete although it isn't.
 pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
     check_complete(source)?;
     let logs = only.map_or_else(|| source.logs(None), |only| source.logs_covered_by(only))?;
@@ -42,7 +44,8 @@ fn check_complete(source: &Target) -> Result<(), Failure> {
     source.root().map_or(Ok(()), log_dir::check_complete)
 }
 
-/// Whether the log is certainly gone. One that the caller may not see isn't.
+/// Whether the source has certainly deleted the log. A log that the caller merely has no permission to see doesn't
+/// count as deleted.
 pub(super) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
     !log.name.is_default()
         && match check_complete(source).and_then(|()| source.logs(Some(&log.name))) {

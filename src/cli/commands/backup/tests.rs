@@ -1,5 +1,5 @@
-//! A backup on a simulated disk, where the process ends or the power fails before one call after the other.
-//! `PROGLOG_SAMPLE=1` leaves none out.
+//! Tests a backup on a simulated disk, where the process is killed or the power fails before one file system call after
+//! the other. By default only a sample of the calls is tried; `PROGLOG_SAMPLE=1` tries them all.
 
 #![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
 

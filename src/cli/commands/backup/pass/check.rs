@@ -1,4 +1,5 @@
-//! Checks that a log of the backup is a prefix of its source, and that the source is the backup's at all.
+//! Checks that each log of the backup matches the start of the source's log, and that the backup was made from this
+//! source at all.
 
 use std::ops::Range;
 
@@ -9,7 +10,7 @@ use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl BackupPass<'_> {
-    /// Fails unless the backup's log with this id, if there is one, is a prefix of the source's.
+    /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
     pub(in crate::cli::commands::backup) fn check(
         &self,
         log: &LogEntry,
@@ -21,7 +22,7 @@ impl BackupPass<'_> {
         }
         if let Some(dir) = self.own(self.backup.find_set_aside(log))? {
             let checked = self.check_copy(entry).map_err(|it| mismatch::of_set_aside(it, &dir))?;
-            // Like a new log, this one has yet to enter the catalog.
+            // A copy that was set aside isn't in the backup's catalog, so the copy step has to add it like a new log.
             return Ok(Checked { copied: None, ..checked });
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
@@ -47,8 +48,9 @@ impl BackupPass<'_> {
         Ok(Checked { entry, bounds, copied: Some(copied), has_common_record })
     }
 
-    /// Fails if only the copy has lost its last record, as after the repair of an unfinished copy. Continuing it would
-    /// leave keys missing, and deleted ones alive.
+    /// Fails if the copy has a tombstone at `last` and the source doesn't. That happens when `repair` has accepted an
+    /// unfinished copy of a compacted log. Continuing such a copy would leave some keys missing, and would keep others
+    /// that were deleted.
     fn check_last_record(
         &self,
         log: &LogEntry,
@@ -63,8 +65,8 @@ impl BackupPass<'_> {
         if is_tombstone { Ok(()) } else { Err(mismatch::lost_end(&log.name, self.path)) }
     }
 
-    /// Whether a named log's id or a record of the default log shows that the backup was made from this source. Logs
-    /// that aren't to be copied count, too.
+    /// Whether the backup was made from this source: both have a named log with the same id, or the same record in the
+    /// default log. This also considers the logs that `--log` or `--exclude` leave out.
     pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, Failure> {
         let (default, named): (Vec<_>, Vec<_>) =
             source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
@@ -74,14 +76,15 @@ impl BackupPass<'_> {
             || default.iter().any(has_common_record))
     }
 
+    /// Fails if the source has removed the offsets `lost` before they were copied, unless `--accept-loss` covers them.
     pub(super) fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), Failure> {
         let is_accepted =
             || self.options.accepts_loss && lost.end.since(lost.start) <= MAX_GAP_RECORDS;
         if lost.is_empty() || is_accepted() { Ok(()) } else { Err(mismatch::gap(&log.name, &lost)) }
     }
 
-    /// Compares the newest of the `common` offsets at which both sides have a record, and the first one. Returns
-    /// whether any record could be compared.
+    /// Compares the backup with the source at two of the `common` offsets: the newest one at which both have a record,
+    /// and the first one. Fails if they differ. Returns whether any record could be compared.
     fn compare(
         &self,
         log: &LogEntry,
@@ -93,7 +96,7 @@ impl BackupPass<'_> {
         }
         let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
             Ok(frames) => self.follows(log, copy, end, &frames),
-            // Retention has removed it meanwhile.
+            // The source's retention has just removed the record, so it can't be compared.
             Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
             Err(failure) => Err(failure),
         };
@@ -102,7 +105,8 @@ impl BackupPass<'_> {
         Ok(is_equal_before(common.start.next())? || is_equal)
     }
 
-    /// Fails if the source has another record before `offset` than the backup. Returns whether both have one.
+    /// Fails if the source and the backup have different records just before `offset`, where `frames` begin. Returns
+    /// whether both have a record there.
     pub(super) fn follows(
         &self,
         log: &LogEntry,

@@ -17,7 +17,8 @@ use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
 
 impl BackupPass<'_> {
-    /// Copies a log, and syncs it. Returns its entry for the backup's catalog, unless it has none.
+    /// Copies a log's new records, and syncs them. Returns the log's entry for the backup's catalog, or `None` if its
+    /// copy couldn't be opened or created.
     pub(in crate::cli::commands::backup) fn copy(
         &self,
         log: Checked,
@@ -27,7 +28,8 @@ impl BackupPass<'_> {
     ) -> Result<Option<LogEntry>, Failure> {
         let settings = log.entry.settings;
         let is_compressed = settings.compress.unwrap_or(self.options.compresses);
-        // The copy of a compacted log may also lack its producer table.
+        // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
+        // the copy of a compacted log may lack its producer table.
         let is_packed = is_compressed || settings.compact;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
@@ -44,7 +46,8 @@ impl BackupPass<'_> {
                 let result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
                 let result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
                 let offsets = self.own(copy.finish())?;
-                // A copy that isn't whole gives up its packs.
+                // If the copy of a compacted log ended too early, `finish` has removed its new packs again. Don't count
+                // their records as copied.
                 report.n_copied = report.n_copied.min(offsets.end.since(start));
                 (offsets, result)
             }
@@ -57,7 +60,8 @@ impl BackupPass<'_> {
         Ok(Some(entry))
     }
 
-    /// Copies the table by which a compacted log recognizes retries. Other logs have all of that in their frames.
+    /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
+    /// this, because their table can be rebuilt from their records.
     fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), Failure> {
         if !self.own(copy.needs_producers())? {
             return Ok(());
@@ -66,14 +70,18 @@ impl BackupPass<'_> {
         self.own(copy.save_producers(&table))
     }
 
-    /// Packs a copy by its log's settings. Compaction removes records, so it needs `--prune`.
+    /// Compresses and compacts a copy as its log's settings say. Compaction removes records from the backup, so it only
+    /// runs with `--prune`.
     fn pack(&self, log: &LogEntry, copy: &mut LogCopy, is_first: bool) -> Result<(), Failure> {
         let may_compact = self.options.prunes && (is_first || copy.is_dirty());
         self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.check().is_err()))
     }
 
-    /// A cursor for a copy that ends at `end`. A backup has no members, so a restore renews a group's offsets, as the
-    /// leaving of its last member does. Otherwise those of a working group on a quiet topic would expire.
+    /// Returns the cursor to store in a copy that ends at `end`.
+    ///
+    /// A restored consumer group has no members, so a restore sets the time of its cursors to now, as if the last
+    /// member had just left. Otherwise the offsets of an active group that hasn't committed for a long time, because
+    /// its topic is quiet, would expire right after the restore.
     fn copy_cursor(&self, cursor: &Cursor, end: Offset) -> Cursor {
         let is_renewed = self.options.is_restore && cursor.is_group;
         let updated_us = if is_renewed { now_us() } else { cursor.updated_us };
@@ -93,7 +101,8 @@ impl BackupPass<'_> {
         self.own(self.backup.open_log(log))
     }
 
-    /// Takes a log out of the backup's catalog, since `recreated` was created again. Returns the log's directory.
+    /// Takes the log `older` out of the backup's catalog, but keeps its files, and returns their directory. `recreated`
+    /// names the log or topic that the source has deleted and created again, for the warning.
     pub(super) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
         let dir = self.own(self.backup.set_aside(older))?;
         tracing::warn!(
@@ -104,7 +113,9 @@ impl BackupPass<'_> {
         Ok(dir)
     }
 
-    /// Copies the records before `end`. Retention may remove some of them meanwhile, and compaction may move the end.
+    /// Copies the records before `end`. The loop handles two things that the source may do meanwhile. Its retention may
+    /// remove records that aren't copied yet, which leaves a gap. Its compaction may remove records whose successors
+    /// lie beyond `end`, and the copy then has to continue until it has those successors.
     fn catch_up(
         &self,
         log: &LogEntry,
@@ -138,13 +149,14 @@ impl BackupPass<'_> {
             }
         }
         if self.options.prunes {
-            // Only now can the segment go that was the newest, and the tombstones for a gap.
+            // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
+            // tombstones that have just been written for a gap.
             self.own(copy.prune(lowest))?;
         }
         Ok(())
     }
 
-    /// Reads on a second thread, while this one writes.
+    /// Copies the frames up to `end`. A second thread reads them from the source while this thread writes them.
     fn transfer(
         &self,
         log: &LogEntry,
@@ -170,7 +182,8 @@ impl BackupPass<'_> {
                 self.stop.check()?;
                 let frames = frames?;
                 let first = copy.offsets().end;
-                // The source may have been replaced since the last read.
+                // Check each response, because the source may have been replaced by a different log since the previous
+                // one.
                 self.follows(log, copy, first, &frames)?;
                 if copy.is_stale_for(&frames) {
                     return Err(mismatch::stale(&log.name, &(first..frames.purged_to), self.path));

@@ -1,14 +1,16 @@
 //! Checks that a backup and its source have the same history, if the backup's last record can't be compared.
 //!
-//! A source that was restored from an older backup gives new records the offsets of lost ones. In a plain log the
-//! backup's last record shows that. Compaction may have removed that record, so the check has two more steps:
+//! A source that was restored from an older backup reuses the offsets of the records that it has lost. In a plain log,
+//! comparing the backup's last record with the source's record at that offset reveals this. In a compacted log the
+//! source may have removed that record, so the check takes two more steps:
 //!
 //! 1. Search backwards for the newest offset at which both sides have a record, and compare those two records.
-//! 2. After that offset, each record is on one side only. If the histories are the same, the other side has removed it
-//!    for a newer record with the same key. So check that the other side has such a record, or has purged the key's
-//!    delete marker. Where the source has purged a marker last, the backup must not have another kind of record.
+//! 2. After that offset, each record is on one side only. If the histories are the same, the other side has removed the
+//!    record because it has a newer one with the same key. So check that the other side has such a record, or has
+//!    purged the key's delete marker. Also, if the backup has a record at the offset of the last marker that the source
+//!    has purged, that record has to be a delete marker.
 //!
-//! Lost, damaged and truncated records could have had any key. Step 2 is left out if it meets one.
+//! Lost, damaged and truncated records could have had any key, so step 2 proves nothing and is skipped if it meets one.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -32,7 +34,7 @@ struct Tail {
     hasher: RandomState,
     /// The newest record of each key, by the key's hash.
     keys: HashMap<u64, Newest>,
-    /// The number of those without `is_matched`.
+    /// The number of entries in `keys` that aren't matched yet.
     n_unmatched: usize,
 }
 
@@ -59,7 +61,8 @@ impl Tail {
         newest.offset >= record.offset
     }
 
-    /// The oldest record that the source should have a successor of, if it has purged the markers below `purged_to`.
+    /// The offset of the oldest record in the tail for which the source has neither the record nor a successor. Delete
+    /// markers below `purged_to` don't count, because the source has purged them.
     fn first_unmatched(&self, purged_to: Offset) -> Option<Offset> {
         let is_purged = |it: &Newest| it.is_delete_marker && it.offset < purged_to;
         self.keys.values().filter(|it| !it.is_matched && !is_purged(it)).map(|it| it.offset).min()
@@ -79,7 +82,8 @@ fn windows(range: Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
 }
 
 impl BackupPass<'_> {
-    /// Fails if the two histories differ within the `common` offsets. Returns whether both have a record at one of them.
+    /// Fails if the two histories differ within the `common` offsets. Returns whether both sides have a record at one
+    /// of those offsets.
     pub(super) fn compare_histories(
         &self,
         log: &LogEntry,
@@ -137,11 +141,14 @@ impl BackupPass<'_> {
         Ok(newest)
     }
 
-    /// Step 2. Reads the source from the start of the tail on, until it has seen each key of the tail or all successors.
+    /// Step 2. Reads the source from the start of the tail to the end of the backup. If some keys of the tail are still
+    /// unmatched then, reads on until it has found them all, or has passed all offsets at which their successors could
+    /// be.
     fn match_tail(&self, log: &LogEntry, copy: &LogCopy, mut tail: Tail) -> Result<(), Failure> {
         let copied = copy.offsets();
         let unmatched = |offset| Err(mismatch::unmatched_record(&log.name, &copied, offset));
-        // An unfinished copy may lack a record whose successor lies beyond its end.
+        // The backup has to account for the source's records only in this range. An unfinished copy isn't checked,
+        // because it may lack a record whose successor lies beyond its end.
         let checked = if copy.is_whole() { copy.purged_to()..copied.end } else { Range::default() };
         let mut purged_to = Offset(0);
         let mut from = tail.start;
@@ -159,10 +166,11 @@ impl BackupPass<'_> {
             }
             purged_to = purged_to.max(frames.purged_to);
             from = frames.end();
-            // The successors of the records that these frames lack lie below `compacted_to`.
+            // Compaction has removed records from these frames, and their successors may lie anywhere below
+            // `compacted_to`. So the search has to extend that far.
             if frames.compacted_to > end {
                 end = frames.compacted_to;
-                // A reader of a directory sees the newer records only after this call.
+                // If the source is a directory, this call makes its reader see the records up to the new end.
                 self.source.bounds_to_copy(log, end)?;
             }
         }
@@ -174,7 +182,8 @@ impl BackupPass<'_> {
     }
 }
 
-/// The offset of the last delete marker that the source of these frames has purged, if the backup has a value there.
+/// Checks the offset of the last delete marker that the source has purged. Returns that offset if the backup has a
+/// record there which isn't a delete marker, since the two histories then differ.
 fn contradicts_purge(copy: &LogCopy, frames: &Frames) -> Result<Option<Offset>, LogError> {
     let Some(offset) = frames.purged_to.0.checked_sub(1).map(Offset) else { return Ok(None) };
     let own = intact_frames(copy, offset..frames.purged_to)?.unwrap_or_default();
@@ -201,7 +210,8 @@ fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Tail>, LogEr
             let Some(frames) = intact_frames(copy, from..window.end)? else { return Ok(None) };
             n_bytes += frames.bytes.len();
             if n_bytes > MAX_TAIL_BYTES {
-                // A part of a window may have a value without the delete marker that follows it.
+                // Discard the whole window. The part that was read may have a key's value without the delete marker
+                // that follows it, and that value would wrongly count as the key's newest record.
                 break 'windows;
             }
             for record in frames.records() {
