@@ -1,5 +1,9 @@
-//! `Replica`: all that a cluster node stores. The Raft log is a WAL of commands, which are applied to plain log
-//! directories without a sync. A checkpoint says where each log ended at one entry.
+//! `Replica`: everything that a cluster node stores.
+//!
+//! The node's Raft log is a write-ahead log (WAL) of commands. The applier executes the committed commands on ordinary
+//! log directories, and doesn't sync those. From time to time a checkpoint syncs the logs, and records where each of
+//! them ended after one entry of the WAL. When the node starts, it cuts each log back to the checkpoint, and applies
+//! the later entries again.
 //!
 //! - `round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
@@ -7,16 +11,18 @@
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
 //! - `producers`: completing and saving the producer tables
 //! - `lost_files`: files and directories that vanish while the node runs
-//! - `ballast`: space that is held back for a full disk
-//! - `packing`: compression and compaction, below the checkpoint
+//! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
+//! - `packing`: compressing and compacting the segments that the checkpoint covers
 //! - `snapshot`, `replacing`: copying records from a peer, and installing them
-//! - `config`, `open`, `migrate`, `create`, `inspect`: the start, and what is done to a stopped node
+//! - `config`, `open`, `migrate`, `create`, `inspect`: creating and starting a node, and operations on a stopped one
 //!
 //! Invariants
-//! - The state after an entry depends on the entries alone.
+//! - The state after an entry depends only on the entries up to it, so it is the same on all nodes.
 //! - The checkpoint, the logs up to it, and the WAL reproduce everything that the node has acknowledged.
-//! - Nothing that the durable checkpoint lists is removed, and the WAL is never purged beyond it.
-//! - After a failed write or sync there is no further checkpoint: the next start writes the records again.
+//! - No log or segment that the durable checkpoint needs is removed, and the WAL keeps all entries after that
+//!   checkpoint.
+//! - After a failed write or sync, the node takes no further checkpoint, because the records may not be on the disk.
+//!   The next start writes them again from the WAL.
 
 mod applied_log;
 mod apply;
@@ -70,14 +76,14 @@ pub(crate) struct Replica {
     /// Whether logs without a setting of their own are compressed.
     compresses: AtomicBool,
     producer_budget: Arc<ProducerBudget>,
-    /// Held during a checkpoint or an installation. Locked first.
+    /// Held during a checkpoint or the installation of a snapshot. It is taken before any other lock.
     checkpointing: Mutex<()>,
     /// Held while an entry is applied. Locked before any log.
     applier: Mutex<Applier>,
     /// Held briefly, never across a system call.
     state: Mutex<State>,
     open: OpenLogs<AppliedLog>,
-    /// Why nothing more is applied or checkpointed.
+    /// The failure that has stopped the applier and checkpoints, or `Closed` after [`Replica::close`].
     failure: OnceLock<LogError>,
     /// The WAL's lock keeps other processes out of all logs, so it is dropped last.
     wal: Arc<MemberLog>,
@@ -85,9 +91,9 @@ pub(crate) struct Replica {
 
 #[derive(Debug, Default)]
 struct Applier {
-    /// The commands of the next entry that were executed before the disk filled up.
+    /// How many commands of the next entry were executed before the disk filled up. A retry continues after them.
     n_executed: usize,
-    /// Shared, so that a thousand open logs don't keep one each.
+    /// One write buffer for all logs, so that a thousand open logs don't need a thousand buffers.
     buffer: WriteBuffer,
 }
 
@@ -98,10 +104,11 @@ struct State {
     last_round: u64,
     n_appended: u64,
     catalog: Arc<Catalog>,
-    /// The catalog before the round that is being executed, if that creates, configures or deletes logs.
+    /// While a round that creates, configures or deletes logs is being executed: the catalog as it was before that
+    /// round.
     catalog_before_round: Option<Arc<Catalog>>,
     logs: BTreeMap<LogId, Arc<AppliedLog>>,
-    /// Logs whose directories wait for a checkpoint.
+    /// Deleted logs whose directories still exist. They are removed once a checkpoint without them is durable.
     deleted: Vec<Arc<AppliedLog>>,
     /// The index after the last entry that has created, deleted or trimmed a log.
     reshaped_before: u64,
@@ -133,7 +140,7 @@ impl Replica {
         &self.ballast
     }
 
-    /// Restores the ballast, at this size. Does nothing once the node has stopped.
+    /// Creates the missing files of the ballast, so that it takes `n_bytes`. Does nothing once the node has stopped.
     pub(crate) fn fill_ballast(&self, n_bytes: u64) -> Result<(), LogError> {
         self.check_working().map_or(Ok(()), |()| self.ballast.fill(n_bytes))
     }
@@ -146,7 +153,8 @@ impl Replica {
         Arc::clone(&self.state().catalog)
     }
 
-    /// Like [`Replica::catalog`], but never with some of the logs that a round changes: a topic is whole in it.
+    /// Like [`Replica::catalog`], but never shows a round that is only partly executed. So the catalog has either all
+    /// the partitions that a round creates or deletes, or none of them.
     pub(crate) fn whole_catalog(&self) -> Arc<Catalog> {
         let state = self.state();
         Arc::clone(state.catalog_before_round.as_ref().unwrap_or(&state.catalog))
@@ -161,12 +169,12 @@ impl Replica {
         self.state().applied
     }
 
-    /// The id of the last round that was executed. It changes after the round's commands.
+    /// The id of the last round that was executed. It changes only after all commands of the round have been executed.
     pub(crate) fn last_round(&self) -> u64 {
         self.state().last_round
     }
 
-    /// The records that all logs together have ever got.
+    /// The number of records that were ever appended, summed over all logs.
     pub(crate) fn n_appended(&self) -> u64 {
         self.state().n_appended
     }
@@ -195,7 +203,7 @@ impl Replica {
         self.wal.recovery()
     }
 
-    /// Why nothing more is applied, unless the node was only closed.
+    /// The failure that has stopped the applier. `None` if the node works, or was closed normally.
     pub(crate) fn failure(&self) -> Option<&LogError> {
         self.failure.get().filter(|failure| !matches!(failure, LogError::Closed))
     }
@@ -204,7 +212,8 @@ impl Replica {
         self.failure.get().cloned().map_or(Ok(()), Err)
     }
 
-    /// Stops the applier and checkpoints. Free space doesn't undo that.
+    /// Stops the applier and checkpoints until the node restarts, even if the cause was a full disk and space is freed
+    /// later. Returns the first failure.
     fn fail(&self, mut failure: LogError) -> LogError {
         while let LogError::Failed { cause } = failure {
             failure = *cause;

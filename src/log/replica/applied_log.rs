@@ -35,7 +35,7 @@ impl AsRef<LogFiles> for AppliedLog {
 #[derive(Debug, Default)]
 pub(super) struct CopyHold {
     pub(super) until_us: u64,
-    /// The first offset of the last request.
+    /// The first offset that the peer's last request asked for. A request for the same offset is a retry.
     pub(super) start: Option<Offset>,
 }
 
@@ -55,7 +55,7 @@ impl AppliedLog {
         Arc::new(AppliedLog { id, name, dir, producers, extent, files, is_deleted, copy_hold })
     }
 
-    /// Drops the producer table, as a start does.
+    /// Drops the producer table from memory, as a restart does.
     #[cfg(test)]
     pub(crate) fn forget_producers(&self) {
         self.producers.forget();
@@ -74,7 +74,8 @@ impl AppliedLog {
         *self.extent.lock()
     }
 
-    /// Readers of an open log have to see the records first.
+    /// Publishes the log's new bounds. If the log is open, the caller must already have made the new records visible to
+    /// its readers.
     pub(super) fn set_extent(&self, extent: Extent) {
         *self.extent.lock() = extent;
     }
@@ -110,12 +111,14 @@ impl AppliedLog {
         segments
     }
 
-    /// The base offset of the second segment: the first one can go once it is trimmed up to there.
+    /// The base offset of the second segment. The first segment can be removed once the log is trimmed up to this
+    /// offset.
     pub(super) fn second_base(&self) -> Option<Offset> {
         self.files().segments().get(1).map(|second| second.base_offset)
     }
 
-    /// Where it ends. The applier has to be paused.
+    /// The log's offsets, last segment and end position, as a checkpoint records them. The result is consistent only
+    /// while the applier is paused.
     pub(super) fn stored(&self) -> StoredLog {
         let extent = self.extent();
         let last = self.files().segments().pop();
@@ -128,7 +131,7 @@ impl AppliedLog {
         self.files().log().map_or(Ok(()), Log::sync_with_index)
     }
 
-    /// Syncs the log and ends its writer. It can still be read.
+    /// Syncs the log and closes it for writing. It can still be read.
     pub(super) fn stop(&self) -> Result<(), LogError> {
         self.files().log().map_or(Ok(()), Log::close)
     }

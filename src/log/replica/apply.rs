@@ -1,4 +1,5 @@
-//! The applier: executes committed entries. It applies no limit and reads no clock, since the leader has decided.
+//! The applier: executes committed entries. It checks no limit and reads no clock, because the leader has made all such
+//! decisions, and every node has to reach the same state.
 
 use std::sync::Arc;
 
@@ -16,10 +17,14 @@ use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
-    /// Applies the next entry, and calls `changed` for each log that comes, grows or goes. `entry` is `None` for a blank
-    /// entry or a membership. Returns `false` if it is a round that was skipped, since another one came between.
+    /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes. `entry` is
+    /// `None` for a blank entry or a change of membership.
     ///
-    /// After a full disk, the same call continues where it has stopped. Any other failure is final.
+    /// Returns `false` if the entry is a round that was skipped. That happens if the last executed round isn't the one
+    /// that the leader had decided before this one, because the leader's decisions then rest on a different state.
+    ///
+    /// If the disk is full, the caller can repeat the call, which continues with the command that failed. Any other
+    /// failure stops the applier until the node restarts.
     pub(crate) fn apply(
         &self,
         id: EntryId,
@@ -69,7 +74,8 @@ impl Replica {
         }
     }
 
-    /// Executes the leading commands that set cursors, and returns their number. A reader sees all of them or none.
+    /// Executes the `SetCursor` commands at the start of `commands`, and returns their number. They change the catalog
+    /// in one step, so a reader sees all of these cursors or none.
     fn set_cursors(&self, commands: &[(LogId, Command<'_>)]) -> usize {
         let cursors = Vec::from_iter(commands.iter().map_while(|(id, command)| match command {
             Command::SetCursor(cursor) => Some((self.log(*id)?, cursor)),
@@ -85,7 +91,7 @@ impl Replica {
         cursors.len()
     }
 
-    /// Executes any other command, or nothing of it.
+    /// Executes one command other than `SetCursor`. If that fails, the command has no effect on the applied state.
     fn execute(
         &self,
         entry: EntryId,

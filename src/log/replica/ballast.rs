@@ -1,5 +1,6 @@
-//! The ballast: files without content, which hold back some bytes and inodes. On a completely full disk they are
-//! removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees space.
+//! The ballast: files that hold no data, and only reserve some disk space and inodes. When the disk is completely full,
+//! they are removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees
+//! space.
 
 use std::path::PathBuf;
 
@@ -11,7 +12,7 @@ use crate::log::types::LogError;
 
 const N_FILES: u64 = 16;
 
-/// The files that only a checkpoint may take, since nothing is freed without one.
+/// This many files are removed only for a checkpoint, because the node can't free any space without taking one.
 const N_FOR_CHECKPOINTS: u64 = 4;
 
 /// The folder `raft/ballast`.
@@ -19,7 +20,7 @@ const N_FOR_CHECKPOINTS: u64 = 4;
 pub(crate) struct Ballast {
     folder: LogsFolder,
     dir: LogDir,
-    /// Whether all files are known to exist. Held while they change.
+    /// Whether all files are known to exist. The lock is held while files are created or removed.
     is_whole: Mutex<bool>,
 }
 
@@ -54,7 +55,8 @@ impl Ballast {
         Ok(())
     }
 
-    /// Runs a write, and repeats it with one file less while the disk is full.
+    /// Runs a write. While it fails because the disk is full, removes one file of the ballast and tries again. Leaves
+    /// the files that are reserved for checkpoints.
     pub(crate) fn retry<T>(
         &self,
         write: impl FnMut() -> Result<T, LogError>,
@@ -62,7 +64,7 @@ impl Ballast {
         self.retry_keeping(N_FOR_CHECKPOINTS, write)
     }
 
-    /// Like [`Ballast::retry`], down to the last file.
+    /// Like [`Ballast::retry`], but may also remove the files that are reserved for checkpoints.
     pub(super) fn retry_checkpoint<T>(
         &self,
         write: impl FnMut() -> Result<T, LogError>,

@@ -1,4 +1,4 @@
-//! Takes checkpoints beside the applier, and decides how much of the WAL they make obsolete.
+//! Takes checkpoints while the applier keeps running, and decides how much of the WAL may be purged after them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use crate::log::types::{LogError, Offset};
 /// How long an applied entry may wait for a checkpoint.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 
-/// How long the WAL keeps entries for followers that lag. They may hold records that were trimmed or deleted.
+/// How long the WAL keeps old entries for followers that lag. The time is limited because those entries may hold
+/// records that have since been trimmed or deleted.
 const MAX_WAL_AGE: Duration = Duration::from_secs(3600);
 
 /// The state at the applied entry.
@@ -27,7 +28,7 @@ struct Captured {
 }
 
 impl StoredLog {
-    /// Whether trimmed records would stay, since they are in the active segment.
+    /// Whether the active segment has trimmed records. It has to be sealed before it can be removed.
     fn needs_sealing(&self) -> bool {
         self.segment < self.extent.lowest
     }
@@ -38,8 +39,12 @@ fn is_older(timestamp_us: Option<u64>, age: Duration, now_us: u64) -> bool {
 }
 
 impl Replica {
-    /// Whether files wait for a checkpoint to be removed or listed, producer tables wait to be saved and dropped,
-    /// or a start would have much to replay.
+    /// Whether a checkpoint is due, which it is in these cases:
+    ///
+    /// - The last checkpoint came from a snapshot.
+    /// - A log was created, deleted or trimmed. Its files are listed or removed only by a checkpoint.
+    /// - The producer tables exceed their memory budget. They can be dropped only after a checkpoint has saved them.
+    /// - The entries since the last checkpoint are so large or so old that a restart would have much to replay.
     pub(crate) fn needs_checkpoint(&self, now_us: u64) -> bool {
         let (durable, next_index, reshaped_before) = {
             let state = self.state();
@@ -59,14 +64,15 @@ impl Replica {
                 && (self.producer_budget.is_exceeded() || is_behind())
     }
 
-    /// Makes the applied state durable, and then removes what was trimmed or deleted. After a full disk it can be
-    /// called again.
+    /// Makes the applied state durable, and then removes the files of what was trimmed or deleted. If this fails
+    /// because the disk is full, it can be called again.
     pub(crate) fn checkpoint(&self) -> Result<(), LogError> {
         let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         for log in logs.iter().filter(|log| log.stored().needs_sealing()) {
-            // Removing the other segments may be what frees space. The sync below reports any other failure.
+            // Continue if sealing fails. On a full disk, this checkpoint may be what frees space, by removing the other
+            // segments. The sync below reports any other failure.
             let _ = self.ballast.retry(|| self.seal(log));
         }
         let Some(Captured { checkpoint, logs, deleted, tables }) = self.capture()? else {
@@ -76,7 +82,8 @@ impl Replica {
         if checkpoint == *durable {
             return Ok(());
         }
-        // The leader may have applied an entry that is durable only on its followers.
+        // A leader may have applied an entry that only its followers have synced. Sync the WAL, so that the checkpoint
+        // never gets ahead of it.
         self.wal.sync()?;
         let written = logs.iter().filter(|(log, now)| durable.logs.get(&log.id) != Some(now));
         for (log, _) in written {
@@ -85,7 +92,8 @@ impl Replica {
         self.check_working()?;
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
-        // A table counts only while all records after it are there.
+        // Save the producer tables before removing segments, because a saved table is valid only while the log still
+        // has all records after it. Tables that don't fit on the disk are tried again after the removals.
         let unsaved = self.save_producers(tables);
         // Deleted logs go first, since removing them needs no free space.
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
@@ -102,7 +110,8 @@ impl Replica {
         Ok(())
     }
 
-    /// `None` while an entry is half applied.
+    /// Pauses the applier, and copies the state that the checkpoint will record. Returns `None` if a full disk has left
+    /// an entry half applied.
     fn capture(&self) -> Result<Option<Captured>, LogError> {
         let applier = self.applier.lock();
         if applier.n_executed > 0 {
@@ -140,7 +149,8 @@ impl Replica {
     }
 
     fn remove_trimmed(&self, log: &Arc<AppliedLog>, stored: &StoredLog) -> Result<(), LogError> {
-        // The checkpoint's last segment stays, even if it was sealed since.
+        // Keep the checkpoint's last segment even if it has been sealed since, because a restart cuts the log back into
+        // it.
         let before = stored.extent.lowest.min(stored.segment);
         if log.second_base().is_none_or(|second| second > before) {
             return Ok(());
@@ -157,7 +167,9 @@ impl Replica {
         self.folder.remove(&log.dir.path)
     }
 
-    /// The last entry that may be purged: whole segments before the checkpoint, beyond the WAL's size or age.
+    /// Returns the index of the last entry that may be purged from the WAL. Only whole segments that the checkpoint
+    /// covers are purged, and only while the WAL exceeds its size limit or they are older than `MAX_WAL_AGE`. This also
+    /// seals an active segment that has become old, so that it can be purged later.
     pub(crate) fn purge_limit(&self, now_us: u64) -> Result<Option<u64>, LogError> {
         let wal = self.wal.records();
         let durable = self.durable();

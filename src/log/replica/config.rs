@@ -11,7 +11,7 @@ use crate::log::types::{
 /// The default limit on the size of the WAL.
 pub(crate) const DEFAULT_WAL_BYTES: u64 = 1 << 30;
 
-/// The WAL is purged in this many steps.
+/// A WAL of the full size has this many segments. It is purged one whole segment at a time.
 const WAL_SEGMENTS: u64 = 16;
 
 /// How much of the WAL is read at a time.
@@ -54,7 +54,8 @@ impl ReplicaConfig {
     }
 }
 
-/// Reports the recovery and the syncs of the WAL. Its records are entries, which nobody counts.
+/// Passes the WAL's recovery and syncs on to the default log's observer. It leaves out the WAL's appends, because those
+/// are Raft entries, which must not be counted as clients' records.
 struct WalObserver(ObserverHandle);
 
 impl Observer for WalObserver {

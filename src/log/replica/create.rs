@@ -1,6 +1,7 @@
-//! Makes a node of a directory: of an empty one, or in place of a standalone one with all its logs and cursors.
+//! Turns a directory into a cluster node. The directory is either empty, or a standalone one whose logs and cursors the
+//! node takes over.
 //!
-//! `raft/id` is written last, so a crash leaves the directory as it was, or a whole node.
+//! `raft/id` is written last, so after a crash the directory is either what it was before or a complete node.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -77,7 +78,8 @@ impl Replica {
         }
         let is_known =
             |id| logs.contains_key(&id) || catalog.deleted().any(|deleted| deleted == id);
-        // A node removes such a directory, which may hold records.
+        // Reject a log directory that the catalog doesn't know. It may hold records, and the node would delete it when
+        // it starts.
         if let Some((_, dir)) = folder.list()?.into_iter().find(|(id, _)| !is_known(*id)) {
             return Err(LogError::HasRecords { dir });
         }
@@ -102,7 +104,8 @@ fn lock_standalone(root: &LogDir) -> Result<WriterLock, LogError> {
     Ok(lock)
 }
 
-/// Reads every record, since no other node could supply a damaged one, and closes the log.
+/// Verifies every record, because no other node could supply a damaged one later. Then closes and syncs the log, and
+/// returns its end.
 fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     log.refusal().map_or(Ok(()), Err)?;
     let mut scan = log.scan(log.lowest_offset())?;
@@ -113,12 +116,13 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
         }
     }
     log.close()?;
-    // A program that never syncs may have closed it, such as the Go original.
+    // Sync all files, because the log may have been written by a program that never syncs, such as the Go original.
     log.sync_all_files()?;
     stored_end(log, log.lowest_offset(), log.next_offset())
 }
 
-/// Where the records before `next` end.
+/// Describes the log for a checkpoint, as if it ended at `next`: its offsets, and the segment and the byte position at
+/// which the records before `next` end.
 pub(super) fn stored_end(log: &Log, lowest: Offset, next: Offset) -> Result<StoredLog, LogError> {
     let view = log.view();
     let segments = log.view().segments();
@@ -135,7 +139,7 @@ pub(super) fn stored_end(log: &Log, lowest: Offset, next: Offset) -> Result<Stor
     Ok(StoredLog { extent, segment: last.base, position: last.position_of(next)? })
 }
 
-/// Creates and opens a WAL that begins after the checkpoint, in place of what an earlier attempt has left.
+/// Creates and opens a WAL that begins after the checkpoint. Removes any WAL that an interrupted attempt has left.
 pub(super) fn create_wal(
     root: &LogDir,
     config: &ReplicaConfig,
@@ -145,12 +149,13 @@ pub(super) fn create_wal(
     let dir = root.wal();
     let folder = LogsFolder::of(root);
     folder.remove_tree(&dir.path)?;
-    // The old files must not come back in the new folder of the same name.
+    // Make the removal durable first. Otherwise a power cut could bring the old files back under the new folder's name.
     root.sync()?;
     folder.create(&dir)?;
     let membership = checkpoint.membership.clone();
     let boundary = Boundary { last: checkpoint.last, membership, ..Boundary::default() };
-    // A node that was started before always has a segment.
+    // Create the first segment now. The WAL of a migrated node counts earlier starts, and such a WAL is expected to
+    // have a segment.
     start_segment(&dir, &config.of_wal(), Offset(0))?;
     let lock = WriterLock::take(&dir)?;
     MemberLog::create_in(dir, lock, config.of_wal(), identity, &boundary)

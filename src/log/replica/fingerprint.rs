@@ -1,5 +1,5 @@
-//! Fingerprints of the applied state, by which nodes detect divergence. Raft rules that out, but only as long as no disk
-//! goes back in time.
+//! Fingerprints of the applied state, which nodes compare to detect that they have diverged. Raft rules out divergence,
+//! but only as long as no node's disk goes back to an earlier state, as it does when it is restored from an image.
 
 use super::{Replica, State};
 use crate::log::catalog::{Checkpoint, Extent};
@@ -13,9 +13,10 @@ const MAX_HISTORY: usize = 1 << 16;
 pub(crate) struct Fingerprint {
     /// The last applied entry.
     pub(crate) applied: Option<EntryId>,
-    /// Round ids are random and chained, so this one stands for all rounds that were executed.
+    /// The id of the last executed round. Round ids are random, and each round names its predecessor, so this id
+    /// identifies the whole sequence of executed rounds.
     pub(crate) last_round: u64,
-    /// The records that all logs together have ever got.
+    /// The number of records that were ever appended, summed over all logs.
     pub(crate) n_appended: u64,
 }
 
@@ -58,7 +59,8 @@ impl Replica {
         self.state().history.back().copied()
     }
 
-    /// The fingerprint before the entry `index`, if that is a recent one. For a later entry it is the newest.
+    /// The fingerprint before the entry `index`, or `None` if that entry is too old. For an entry that isn't applied
+    /// yet, this is the newest fingerprint.
     pub(crate) fn fingerprint_before(&self, index: u64) -> Option<Fingerprint> {
         let state = self.state();
         let n_later = usize::try_from(state.next_index().saturating_sub(index)).ok()?;
@@ -70,7 +72,8 @@ impl Replica {
         let differs = snapshot.logs.iter().any(|(id, later)| {
             self.log(*id).is_some_and(|log| log.extent().contradicts(later.extent))
         });
-        // Checked last, since the applier may have passed the snapshot meanwhile.
+        // Check last that the snapshot is still ahead. The applier may have passed it during the comparison, and the
+        // logs are then rightly longer than the snapshot's.
         differs && self.state().next_index() < snapshot.next_index()
     }
 

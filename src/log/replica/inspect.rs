@@ -126,7 +126,7 @@ fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     after_replay(dir, &checkpoint, &wal, summary)
 }
 
-/// Adds what the entries after the checkpoint do to the default log.
+/// Updates the default log's offsets in `summary` with the appends and trims in the WAL's entries after the checkpoint.
 fn after_replay(
     dir: &LogDir,
     checkpoint: &Checkpoint,

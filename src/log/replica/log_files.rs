@@ -18,15 +18,17 @@ pub(super) fn open_unsynced(dir: &LogDir, config: LogConfig) -> Result<Log, LogE
 }
 
 impl Replica {
-    /// Calls `work` with the open log. It must not use another one. [`Log::committed`] has the records for clients.
+    /// Opens the log if necessary, and calls `work` with it. `work` must not use any other log. Clients may only be
+    /// given the records of [`Log::committed`].
     pub(crate) fn with_log<T>(
         &self,
         log: &Arc<AppliedLog>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        // A deleted log must not evict another one.
+        // Only a limited number of logs are open at a time. Check first, so that no log is closed to make room for a
+        // deleted one.
         log.check_exists()?;
-        // The next entry or checkpoint reports a failed close.
+        // If closing an idle log fails, `close_log` records the failure, and the next entry or checkpoint reports it.
         let evict = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));
         let done = self.open.with_log(log, || self.open_log(log), evict, work);
@@ -57,10 +59,12 @@ impl Replica {
         LogConfig { initial_offset, observer, ..self.settings(name).apply_to(&self.config.log) }
     }
 
-    /// The failure is noted while `files` is locked, so that no checkpoint takes them for durable.
+    /// Closes a log, which syncs it. A failure is recorded while the caller still has `files` locked. Otherwise a
+    /// checkpoint could find the log closed, and assume that its records are durable.
     pub(super) fn close_log(&self, log: &AppliedLog, files: &mut Files) -> Result<(), LogError> {
         match files {
-            // A log that only waits for free space stays open: closing would report a failure.
+            // If the log is waiting for free space, try to resume it first. If the disk is still full, the log stays
+            // open, because a failed close would stop the node.
             Files::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
             _ => {}
         }
@@ -77,7 +81,8 @@ impl Replica {
 
     /// Starts a new segment, so that the active one can be removed.
     pub(crate) fn seal(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
-        // The applier waits for the sync of sealing, but not for this one.
+        // Sync before sealing. Sealing syncs, too, but blocks the applier while it does, so it should have little left
+        // to write.
         self.with_log(log, |log| log.resume().and_then(|()| log.sync()).and_then(|_| log.seal()))
     }
 }

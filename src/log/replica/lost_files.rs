@@ -1,4 +1,5 @@
-//! Finds files and directories that have vanished while the node runs. That is damage, as it is at a start.
+//! Finds files and directories that have vanished while the node runs. The node reports that as damage, just as it
+//! would if they were missing when it starts.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -24,13 +25,15 @@ impl Replica {
         log.check_exists().err().unwrap_or_else(damage)
     }
 
-    /// Returns the damage that has stopped the applier, and stops it if a directory or an active store is missing.
-    /// Writes to open files without a name would succeed, and be lost.
+    /// Stops the applier if one of the node's directories or active stores is missing. This check is needed because
+    /// writes to an open file that was deleted still succeed, and their data is lost. Returns the damage that has
+    /// stopped the applier, whether this call found it or an earlier operation did.
     pub(crate) fn find_damage(&self) -> Option<LogError> {
         if let Some(LogError::Closed) = self.failure.get() {
             return None;
         }
-        // A write may have failed for this reason already. A failure to look shows no loss.
+        // Search even if the applier has already stopped, because a missing file may be why its write failed. An error
+        // during the search doesn't prove that anything is missing, so it is ignored.
         if let Ok(Some(finding)) = self.find_loss() {
             let damage = self.damaged(finding);
             self.fail(damage.clone());
@@ -43,7 +46,8 @@ impl Replica {
     }
 
     fn find_loss(&self) -> Result<Option<String>, LogError> {
-        // Checkpoints and the installation of a snapshot remove directories.
+        // Skip the search during a checkpoint or the installation of a snapshot, because those remove directories on
+        // purpose.
         let Some(_checkpointing) = self.checkpointing.try_lock() else { return Ok(None) };
         let root = &self.folder.root;
         if !RaftDir::of(root).is_member()? {
@@ -52,7 +56,8 @@ impl Replica {
         if !RaftDir::of(&root.wal()).is_member()? {
             return Ok(Some("its WAL is missing".to_owned()));
         }
-        // A log's directory is created before the log is known here.
+        // Take the list of logs before listing the directories. A log's directory is created before the log enters the
+        // state, so a log that is being created can't look lost.
         let logs = Vec::from_iter(self.state().logs.values().cloned());
         let found = BTreeSet::from_iter(self.folder.list()?.into_iter().map(|(id, _)| id));
         let lost = logs.iter().find(|log| !log.name.is_default() && !found.contains(&log.id));
@@ -75,6 +80,7 @@ fn lost_store(log: &Log) -> Option<PathBuf> {
     let path = active()?;
     let is_missing =
         || log.dir().fs.is_dir(&path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    // The WAL may have been truncated or purged meanwhile.
+    // Raft may have just truncated or purged the WAL, which removes stores on purpose. So check that the missing store
+    // is still the active one, and that it is still missing.
     (is_missing() && active()? == path && is_missing()).then_some(path)
 }

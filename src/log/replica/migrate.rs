@@ -13,11 +13,12 @@ use crate::log::member::{
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, LogId};
 
-/// Returns the new WAL, which is open.
+/// Migrates the directory, and returns the new WAL, which is open.
 pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog, LogError> {
     let old = MemberLog::open_on(root.fs.clone(), &root.path, config.log.clone())?.into_intact()?;
     old.sync()?;
-    // A saved commit index that is too low only leaves more entries to copy.
+    // The saved commit index may be lower than the real one. That is harmless: more entries are then copied into the
+    // WAL.
     let boundary = old.committed().map_or(Ok(old.boundary()), |last| old.boundary_after(last))?;
     let next = boundary.next_offset;
     let identity = old.identity();
@@ -25,7 +26,9 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     let stored = stored_end(old.log(), lowest, next)?;
     let mut checkpoint = Checkpoint::of_boundary(boundary);
     checkpoint.logs.insert(LogId::default(), stored);
-    // Opening the WAL counts this start again. Peers would take a higher count for a newer disk.
+    // Opening the old log has counted this start, and opening the WAL will count it again, so subtract one. Peers
+    // compare these counts to detect a disk that has gone back in time, and a count that is too high would make this
+    // disk look newer than it is.
     let before_start = Identity { n_starts: identity.n_starts - 1, ..identity };
     let wal = create_wal(root, config, before_start, &checkpoint)?;
     if let Some(vote) = old.vote() {

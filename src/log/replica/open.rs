@@ -53,7 +53,8 @@ pub(super) fn check(
     Ok((checkpoint, segments))
 }
 
-/// The WAL, if a Raft node may vote with it.
+/// Returns the WAL, or fails if it is damaged, since a node that may have lost entries must not vote. The error names
+/// the node's directory rather than the WAL's.
 pub(super) fn intact(wal: MemberLog, root: &LogDir) -> Result<MemberLog, LogError> {
     wal.into_intact().map_err(|error| match error {
         LogError::NodeDamaged { finding, .. } => {
@@ -89,7 +90,8 @@ impl Replica {
             return Replica::start(&root, wal, config);
         }
         let lock = lock_wal(&root)?;
-        // The last replacement of a file may have failed halfway: the rename is visible, but maybe not durable.
+        // The previous process may have renamed a file in `raft/` and failed before it synced the folder. Make that
+        // rename durable before relying on the file.
         raft.sync()?;
         let checked = check(&root)?;
         let wal = intact(MemberLog::recover(root.wal(), lock, config.of_wal())?, &root)?;
@@ -144,7 +146,8 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Makes the WAL continue at the checkpoint, which it doesn't yet when a snapshot was installed.
+    /// Makes sure that the WAL continues from the checkpoint's last entry. Right after a snapshot was installed, the
+    /// WAL doesn't have that entry, and is reset to begin after it. In any other case, a missing entry is damage.
     pub(super) fn join_wal(&self) -> Result<(), LogError> {
         let checkpoint = self.durable();
         let Some(last) = checkpoint.last else { return Ok(()) };
@@ -164,7 +167,8 @@ impl Replica {
         })
     }
 
-    /// Removes all that the checkpoint doesn't list.
+    /// Returns the directory to the state of the checkpoint: removes all records, logs and files that the checkpoint
+    /// doesn't list.
     fn roll_back(&self) -> Result<(), LogError> {
         self.finish_replacements()?;
         let checkpoint = self.durable();
@@ -176,7 +180,8 @@ impl Replica {
         let mut unlisted = found.iter().filter(|(id, _)| !checkpoint.logs.contains_key(id));
         unlisted.try_for_each(|(_, path)| self.folder.remove(path))?;
         self.discard_copies()?;
-        // Leftovers of a migration or `cluster init`. Until now `committed` hid the uncommitted records.
+        // Remove the files that a migration or `cluster init` has left behind. This has to come after the logs are cut
+        // back, because until then the file `committed` hides the uncommitted records from readers.
         let old = [FileKind::Durable, FileKind::Vote, FileKind::Control, FileKind::Committed];
         old.into_iter().try_for_each(|kind| raft.remove(kind))?;
         if self.folder.exists()? {

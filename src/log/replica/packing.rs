@@ -1,4 +1,5 @@
-//! Packs the logs of a node. Each node does so by itself, and only where its checkpoint never cuts.
+//! Packs the logs of a node. Each node packs independently of the others. It rewrites only the segments before the last
+//! one in its checkpoint, because a restart cuts the log back into that last segment, and a pack can't be cut.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -13,15 +14,18 @@ use crate::log::packing::control::PassControl;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::types::{LogError, Offset};
 
-/// How long a log isn't compacted after a peer's request for its frames. The peer's next request comes sooner.
+/// How long compaction of a log pauses after a peer has requested its frames. A peer that is still copying sends its
+/// next request within this time.
 const COPY_HOLD: Duration = Duration::from_secs(120);
 
 impl AppliedLog {
-    /// Suspends compaction, since a peer copies this log for a snapshot. A copy starts again if the source purges
-    /// delete markers ahead of it, and needs a newer snapshot if it compacts beyond its end.
+    /// Pauses compaction of this log, because a peer is copying it for a snapshot. If this node purged delete markers
+    /// that the peer hasn't copied yet, the peer would have to start again. If it compacted beyond the snapshot's end,
+    /// the peer would need a newer snapshot.
     pub(crate) fn note_copy(&self, start: Offset, now_us: u64) {
         let mut hold = self.copy_hold.lock();
-        // A retry doesn't renew the hold. Otherwise a peer with a full disk would let this one fill up, too.
+        // A repeated request for the same offset doesn't extend the pause. Otherwise a peer that keeps retrying because
+        // its disk is full would block compaction until this node's disk is full, too.
         if hold.start.replace(start) != Some(start) {
             hold.until_us = now_us.saturating_add(COPY_HOLD.as_micros() as u64);
         }
@@ -33,7 +37,8 @@ impl AppliedLog {
 }
 
 impl Replica {
-    /// Sets whether the copies of a snapshot are compressed, if their log has no setting.
+    /// Sets whether the records that are copied for a snapshot are compressed, for logs that have no setting of their
+    /// own.
     pub(crate) fn set_compression(&self, compresses: bool) {
         self.compresses.store(compresses, Ordering::Relaxed);
     }
@@ -51,8 +56,9 @@ impl Replica {
     /// Returns the offset up to which a pass may rewrite the log: the checkpoint and the saved producer table both have
     /// to cover that.
     ///
-    /// If that falls short of `wanted`, or a truncation isn't durable yet, this takes a checkpoint, provided that
-    /// `may_checkpoint` is set, and clears it. A checkpoint syncs all logs that were written, so passes share one.
+    /// If that offset is below `wanted`, or a truncation isn't durable yet, this takes a checkpoint first. It does so
+    /// only if `may_checkpoint` is set, and then clears that flag. The caller uses the flag to make several passes
+    /// share one checkpoint, which is costly because it syncs all logs that were written.
     pub(crate) fn prepare_pass(
         &self,
         log: &Arc<AppliedLog>,
@@ -66,7 +72,8 @@ impl Replica {
             Ok::<_, LogError>(self.pass_limit(log).min(saved_end))
         };
         let is_behind = covered()? < wanted || self.trimmed_to(log) < log.extent().lowest;
-        // A peer's copy may hold the pass up for long, and each attempt would take a checkpoint.
+        // Take no checkpoint while a peer copies the log. The copy may block the pass for a long time, and each attempt
+        // would take another checkpoint in vain.
         if is_behind && !log.is_being_copied(now_us) && std::mem::take(may_checkpoint) {
             self.checkpoint()?;
         }
@@ -78,13 +85,14 @@ impl Replica {
         self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.lowest)
     }
 
-    /// The base of the checkpoint's last segment. A start cuts that one by position, and replays what follows.
+    /// The base offset of the log's last segment in the checkpoint. A pass has to stay below it, because a restart
+    /// truncates that segment at a byte position and replays the WAL from there.
     fn pass_limit(&self, log: &AppliedLog) -> Offset {
         self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.segment)
     }
 
-    /// One pass within [`Replica::with_log`], so that no snapshot is installed meanwhile. Compaction stops when a peer
-    /// copies the log.
+    /// Runs one pass. The caller has to be inside [`Replica::with_log`], so that no snapshot is installed meanwhile. A
+    /// compacting pass stops as soon as a peer copies the log.
     pub(crate) fn pack(
         &self,
         (log, open): (&AppliedLog, &Log),

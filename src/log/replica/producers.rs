@@ -1,5 +1,6 @@
-//! The producer tables of a node. The applier keeps them, and each checkpoint saves the changed ones. A table that no
-//! file completes is rebuilt in the background, so that no append has to wait for a scan after a failover.
+//! The producer tables of a node, by which a leader recognizes a retried append. The applier updates the tables, and
+//! each checkpoint saves those that have changed. If a table can't be completed from its saved file, a background scan
+//! of the log rebuilds it, so that no append has to wait for that scan after a failover.
 
 use std::sync::Arc;
 
@@ -11,7 +12,8 @@ use crate::log::types::{LogError, Offset};
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 
 impl Replica {
-    /// Completes a leader's table of its own batches with a copy of the applier's.
+    /// Completes `table`, in which a leader has noted only the batches that it decided itself, with the older batches
+    /// from the applier's table.
     pub(crate) fn rebuild_producers(
         &self,
         log: &Arc<AppliedLog>,
@@ -27,7 +29,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Keeps the tables within their budget, and returns the logs for [`Replica::scan_producers`].
+    /// Shrinks the tables to their memory budget, and returns the logs whose tables need [`Replica::scan_producers`].
     pub(crate) fn logs_to_scan(&self) -> Vec<Arc<AppliedLog>> {
         self.producer_budget.shrink();
         let mut logs = Vec::from_iter(self.state().logs.values().cloned());
@@ -35,7 +37,8 @@ impl Replica {
         logs
     }
 
-    /// Completes the table of a log. Saves it if the log is unchanged since the checkpoint, as no other may follow.
+    /// Completes a log's table by scanning the log. If the checkpoint covers all of the log's records, this also saves
+    /// the table, because an idle node may not take another checkpoint that would save it.
     pub(crate) fn scan_producers(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
         self.check_working()?;
         let scanned = self.with_log(log, |open| log.producers.rebuild_beside(open, |_, _| ()));
@@ -53,7 +56,8 @@ impl Replica {
     pub(super) fn save_producers(&self, copies: TableCopies) -> TableCopies {
         let mut unsaved = Vec::new();
         for (log, mut copy) in copies {
-            // The log's next use reports why it can't be opened.
+            // A saved table includes the tag of its last record, which may have to be read from the log. If that fails,
+            // the table isn't saved, and the next use of the log reports the error.
             let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
             if has_tag && log.check_exists().is_ok() {
                 let must_sync = self.settings(&log.name).compact;

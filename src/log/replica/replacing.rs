@@ -1,5 +1,6 @@
-//! Replaces the directory of a log with a copy. Saving the checkpoint of the snapshot is the commit point: before it a
-//! start removes the copy, and after it a start finishes the replacement.
+//! Replaces the directory of a log with a copy that was fetched for a snapshot. Saving the snapshot's checkpoint is the
+//! commit point. If the node crashes before that, its next start removes the copy. If it crashes afterwards, its next
+//! start finishes the replacement.
 
 use std::io::ErrorKind;
 
@@ -9,7 +10,8 @@ use crate::log::checking::replacement;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, LogId};
 
-/// The suffix of a directory that was replaced. It is renamed first, so that no reader sees a part of it.
+/// The suffix of a directory that was replaced. The directory is renamed before it is deleted, so that no reader sees a
+/// half-deleted log.
 const OLD: &str = "replaced";
 
 fn rename(from: &LogDir, to: &LogDir) -> Result<(), LogError> {
@@ -31,7 +33,8 @@ pub(super) fn stage(
 }
 
 impl Replica {
-    /// Finishes the replacements of the durable checkpoint, and removes all others.
+    /// Finishes the replacements that the durable checkpoint has committed. Then removes the old directories, and the
+    /// staged copies that were never committed.
     pub(super) fn finish_replacements(&self) -> Result<(), LogError> {
         let checkpoint = self.durable();
         for log in checkpoint.catalog.logs() {

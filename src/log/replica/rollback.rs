@@ -1,5 +1,6 @@
-//! Cuts a log back to a checkpoint. What follows is never examined: after a failed sync it may look intact, and yet be
-//! only in the page cache.
+//! Cuts a log back to a checkpoint. The records after the checkpoint are discarded without being examined, and the
+//! WAL's replay writes them again. They can't be trusted, because after a failed sync they may look intact although
+//! they are only in the page cache.
 
 use std::path::Path;
 
@@ -15,7 +16,7 @@ pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
     for later in segments.iter().rev().take_while(|files| files.base > log.segment) {
         dir.remove_segment(*later)?;
     }
-    // The index comes first, since an entry must never lead to a missing record.
+    // Truncate the index before the store, so that a crash never leaves an index entry that points to a missing record.
     shorten(dir, &dir.index_path(log.segment), log.extent.next.since(log.segment) * ENTRY_BYTES)?;
     shorten(dir, &dir.store_path(log.segment), log.position)?;
     let mut trimmed = segments.iter().take_while(|files| log.has_trimmed(files));

@@ -1,4 +1,5 @@
-//! A round: the commands of one Raft entry. The leader has decided them, so they carry results, not requests.
+//! A round: the commands of one Raft entry. The leader has already checked the requests and assigned offsets and
+//! timestamps, so a command describes a result that every node only has to store.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -17,7 +18,8 @@ use crate::log::types::{LogId, LogName, Offset};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Round<'a> {
     pub(crate) id: u64,
-    /// The round that was decided before. This one is executed only right after that one.
+    /// The id of the round that the leader decided before this one. A node executes this round only if that was the
+    /// last round that it executed, and otherwise skips it.
     pub(crate) after: u64,
     pub(crate) commands: Vec<(LogId, Command<'a>)>,
 }
@@ -34,7 +36,8 @@ pub(crate) enum Command<'a> {
     Delete,
     SetCursor(Cursor),
     DeleteCursor(String),
-    /// The state of a consumer group, or its removal. The command is the default log's.
+    /// Stores the state of a consumer group, or removes the group if the state is `None`. A group belongs to no single
+    /// log, so the command carries the id of the default log.
     SetGroup(String, Option<Arc<[u8]>>),
 }
 
@@ -79,7 +82,8 @@ impl<'a> Command<'a> {
         matches!(self, Command::Create(..) | Command::Configure(_) | Command::Delete)
     }
 
-    /// The encoded size of an append, with its log's id. So its frames are copied only once.
+    /// The encoded size of an `Append`, including its log's id; `None` for other commands. Knowing the size in advance
+    /// lets `encode` copy the frames only once.
     fn append_bytes(&self) -> Option<usize> {
         let Command::Append(frames) = self else { return None };
         Some(FIXED_64_FIELD_BYTES + field_bytes(frames.len()))
@@ -134,7 +138,7 @@ impl<'a> Command<'a> {
 }
 
 impl Extent {
-    /// Adds the frames of a batch to `frames`, with the next offsets of this log.
+    /// Encodes a batch onto the end of `frames`, gives its records the log's next offsets, and advances this extent.
     pub(crate) fn append<'a>(
         &mut self,
         frames: &mut Vec<u8>,
@@ -149,8 +153,10 @@ impl Extent {
             let stamp = Stamp {
                 offset: self.next,
                 timestamp_us: Some(self.last_timestamp_us),
-                // If a power cut takes the start of the entry, recovery finds this frame. It must not look like a
-                // later entry which proves that the torn one was durable.
+                // These frames are nested in a record of the WAL. If a power cut destroys the start of that record,
+                // recovery may find this frame and take it for a later record of the WAL. The highest `unsynced` says
+                // that nothing before the frame is known to be synced, so recovery treats the loss as a torn tail
+                // rather than as damage to durable data.
                 unsynced: u32::MAX,
                 batch: BatchFields { has_more: self.next.next() < end, raft_index: 0 },
                 producer: producer.take(),

@@ -1,11 +1,14 @@
-//! Catches up by a snapshot. The records that the node lacks are first copied into `raft/incoming/`, which leaves its
-//! state untouched. Installing renames them into the logs, and replaces the checkpoint.
+//! Lets a node that lags catch up from a snapshot. The node first copies the records that it lacks into
+//! `raft/incoming/`, which doesn't change its state. It then installs the snapshot: it renames the copied segments into
+//! its logs, and replaces its checkpoint.
 //!
-//! A committed trim or deletion may take effect before its entry: those records are gone in any case, and the entry
-//! then changes less. So a node drops what a snapshot lacks before it copies, and skips what was removed since.
+//! A node may carry out a committed trim or deletion before it applies that entry. The records have to go in any case,
+//! and the entry then merely has less to do. So before the node copies, it frees the records that the snapshot no
+//! longer has. While it copies, it skips the records that the cluster has removed since the snapshot was taken.
 //!
-//! Invariant: a copy that lacks purged delete markers begins at the log's lowest offset, and replaces all of the log.
-//! The node's own records may include the values that those markers have deleted.
+//! Invariant: if the source has purged delete markers from the copied records, the copy begins at the log's lowest
+//! offset and replaces the whole log. The node can't keep its own older records, because they may include values that
+//! those markers have deleted.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -26,8 +29,8 @@ use crate::log::receiver::Receiver;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 
-/// A copy is synced in the background after this many bytes. The disk is hardly faster than the peer, so it has to
-/// begin at once, or the final sync would take long.
+/// A copy is synced in the background each time that it has grown by this many bytes. The disk is hardly faster than
+/// the peer that sends the records, so it has to start writing early, or the final sync would take a long time.
 const BYTES_PER_SYNC: usize = 16 << 20;
 
 /// The records of one log that are being copied.
@@ -40,7 +43,7 @@ pub(crate) struct LogCopy {
 }
 
 impl LogCopy {
-    /// The records that it still lacks.
+    /// The offsets that remain to be copied.
     pub(crate) fn missing(&self) -> Range<Offset> {
         self.receiver.next()..self.offsets.end
     }
@@ -51,11 +54,13 @@ impl LogCopy {
         continues_own && frames.purged_to > Offset(0) || self.receiver.is_stale_for(frames)
     }
 
-    /// Whether the source has removed records for successors that only a later snapshot has.
+    /// Whether the source has compacted beyond the end of the snapshot. It may then have removed records whose
+    /// successors aren't in this snapshot, so the node needs a later one.
     pub(crate) fn needs_later_snapshot(&self) -> bool {
         self.receiver.whole_at() > self.offsets.end
     }
 
+    /// Whether the source had purged delete markers from the copied records.
     fn lacks_markers(&self) -> bool {
         self.receiver.log.pack_status().purged_to > Offset(0)
     }
@@ -69,7 +74,8 @@ impl LogCopy {
         self.receiver.append(frames)
     }
 
-    /// Whether the copy is compacted, so that its frames don't show all producers.
+    /// Whether the copy is compacted. Its producer table then has to come from the source, because the remaining
+    /// records don't show all producers.
     pub(crate) fn is_compacted(&self) -> bool {
         self.receiver.whole_at() > Offset(0)
     }
@@ -79,7 +85,7 @@ impl LogCopy {
         self.receiver.save_producers(table)
     }
 
-    /// Syncs what was copied. A later copy continues there.
+    /// Syncs and closes the copy. A later call of [`Replica::copy`] continues from its end.
     pub(crate) fn close(mut self) -> Result<(), LogError> {
         self.receiver.end_pack()?;
         self.receiver.log.close()
@@ -97,7 +103,8 @@ impl Replica {
         self.folder.remove_tree(&self.incoming().path)
     }
 
-    /// Frees the space of the records and the copies that the cluster has removed before this snapshot.
+    /// Frees disk space before a snapshot is copied: removes the records that the snapshot no longer has, and the
+    /// earlier copies that it doesn't need.
     pub(crate) fn trim_to(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
         let applier = self.applier.lock();
         if self.state().next_index() >= snapshot.next_index() {
@@ -111,7 +118,7 @@ impl Replica {
         let LogDir { fs, path } = self.incoming();
         let is_needed =
             |id| snapshot.logs.get(&id).is_some_and(|log| self.needs_copy(id, log.extent));
-        // Without the folder there are no copies.
+        // If the folder doesn't exist, there are no copies to remove.
         for copy in fs.list(&path).unwrap_or_default() {
             if !LogId::parse(&copy.name).is_some_and(is_needed) {
                 self.folder.remove_tree(&path.join(copy.name))?;
@@ -120,7 +127,8 @@ impl Replica {
         self.checkpoint()
     }
 
-    /// Whether a log in a snapshot needs new segments here, be they empty.
+    /// Whether this node needs a copy for a log of a snapshot: it lacks the log, or its own log ends at a different
+    /// offset. The copy may have no records, and only provide an empty segment at the right offset.
     pub(crate) fn needs_copy(&self, id: LogId, extent: Extent) -> bool {
         self.log(id).is_none_or(|log| log.extent().next != extent.next)
     }
@@ -138,7 +146,8 @@ impl Replica {
         let log = &copy.receiver.log;
         let start = if copy.lacks_markers() { extent.lowest } else { missing.start };
         let continues = (log.lowest_offset()..=log.next_offset()).contains(&start);
-        // The snapshot of a new leader may be older than the last one, and packs can't be cut.
+        // An earlier copy may reach beyond this snapshot, because a new leader's snapshot can be older than the
+        // previous leader's. Plain segments are then truncated. Packs can't be, so a copy with packs starts again.
         let is_too_long = log.next_offset() > missing.end;
         if !continues || log.refusal().is_some() || is_too_long && log.pack_status().n_packs > 0 {
             drop(copy);
@@ -188,7 +197,8 @@ impl Replica {
         Ok(LogCopy { receiver, offsets: extent.lowest..extent.next, bytes_since_sync_request: 0 })
     }
 
-    /// Installs a snapshot that is ahead of the applied entry, and whose records were copied. Any failure is final.
+    /// Installs a snapshot that is ahead of the applied entry, and whose records have been copied. Any failure stops
+    /// the applier until the node restarts.
     pub(crate) fn install(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
         let _checkpointing = self.checkpointing.lock();
         let _applier = self.applier.lock();
@@ -198,7 +208,8 @@ impl Replica {
 
     fn replace_state(&self, snapshot: &Checkpoint) -> Result<(), LogError> {
         let old = self.state().logs.clone();
-        // Readers wait, since the files of a log don't fit its extent meanwhile.
+        // Lock all logs against readers, because a log's files and its offsets in memory disagree during the
+        // installation.
         let mut paused = BTreeMap::from_iter(old.iter().map(|(id, log)| (*id, log.exclusive())));
         for (id, files) in &mut paused {
             self.close_log(&old[id], files)?;
@@ -242,11 +253,12 @@ impl Replica {
         self.with_log(&self.default, |_| Ok(()))
     }
 
-    /// Adds the copied records to a closed log, durably, and returns where it ends then.
+    /// Adds the copied records to a closed log, durably, and returns the log's new end for the checkpoint.
     fn complete(&self, snapshot: &Checkpoint, entry: &LogEntry) -> Result<StoredLog, LogError> {
         let mut extent = snapshot.logs[&entry.id].extent;
         let own = self.log(entry.id).map(|log| log.extent());
-        // A snapshot of protocol 1 has no timestamp, and may start below the lowest offset.
+        // A snapshot from a peer with protocol 1 has no timestamp, and may start below this node's lowest offset. So
+        // keep the node's own values where they are higher.
         let Extent { lowest, last_timestamp_us, .. } = own.unwrap_or_default();
         extent.lowest = extent.lowest.max(lowest);
         extent.last_timestamp_us = extent.last_timestamp_us.max(last_timestamp_us);
@@ -267,13 +279,15 @@ impl Replica {
                     copy.close()?;
                     dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
                 }
-                // This node has applied entries since the copy began.
+                // This node has applied entries since the copy began, so the copy overlaps the log. Append only the
+                // records that the log still lacks.
                 Some(_) => append_rest(&copy, &dir, self.config_of(&entry.name, Offset(0)))?,
                 None => move_segments(copy, &dir)?,
             }
             move_producers(&self.copy_dir(entry.id), &dir)?;
         }
-        // The store of a closed segment ends with its last record.
+        // Closing the log has cut off the preallocated space, so the store's length is the position after its last
+        // record.
         let segment = dir.list()?.segments.last().map_or(extent.next, |last| last.base);
         let path = dir.store_path(segment);
         let (_, position) =

@@ -1,6 +1,8 @@
 //! An entry of the WAL: one record, whose type says what its value is.
 //!
-//! The entries of protocol 1 are records, too. As a control entry, a log start offset would trim the WAL itself.
+//! The entries of protocol 1, which version 0.1.0 speaks, are stored as records, too. That includes a new log start
+//! offset, which protocol 1 sends as a control entry. Stored as a control entry, it would trim the WAL itself instead
+//! of the default log.
 
 use super::round::{Command, Round};
 use crate::log::format::frame;
@@ -14,20 +16,20 @@ pub(crate) enum EntryKind {
     Round = 0,
     /// Protocol 1: frames for the default log.
     Frames = 1,
-    /// Protocol 1: its lowest offset, as 8 bytes.
+    /// Protocol 1: the default log's new lowest offset, as 8 bytes.
     LogStart = 2,
     /// Protocol 1: a rejected batch's expected offset and the next one, as 8 bytes each.
     Void = 3,
 }
 
-/// The records and the logs that commands add.
+/// How many bytes of frames and how many logs the commands of an entry add.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Growth {
     pub(crate) frame_bytes: u64,
     pub(crate) n_logs: u64,
 }
 
-/// An entry that is neither blank nor a membership.
+/// A Raft entry that changes the logs, as opposed to a blank entry or a change of membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WalEntry<'a> {
     pub(crate) kind: EntryKind,
@@ -50,12 +52,12 @@ impl<'a> WalEntry<'a> {
         NewRecord { record_type: self.kind as u32, ..NewRecord::new(self.bytes) }
     }
 
-    /// The bytes of an entry that consists of offsets.
+    /// Encodes the value of a `LogStart` or `Void` entry.
     pub(crate) fn encode_offsets(offsets: &[Offset]) -> Vec<u8> {
         offsets.iter().flat_map(|offset| offset.0.to_le_bytes()).collect()
     }
 
-    /// The offsets that it consists of.
+    /// Decodes the value of a `LogStart` or `Void` entry. `None` unless it has exactly `N` offsets.
     pub(crate) fn offsets<const N: usize>(self) -> Option<[Offset; N]> {
         let (offsets, []) = self.bytes.as_chunks() else { return None };
         let offsets: [[u8; 8]; N] = offsets.try_into().ok()?;

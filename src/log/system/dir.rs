@@ -1,7 +1,10 @@
 //! A log's directory: its segment files, and other names in it.
 //!
-//! Invariant: a segment's files are named by its base offset in decimal without padding. So each
-//! offset has exactly one name, and every other name is a stray.
+//! Invariant: a segment's files are named by its base offset in decimal without padding. So each offset has exactly one
+//! name, and `verify` reports any other spelling as an unknown file.
+//!
+//! The constants below name the other files and folders that belong in the directory. `verify` doesn't report those as
+//! unknown files.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -12,25 +15,25 @@ use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile, write_full};
 use super::system_names::is_systems;
 use crate::log::types::{LogError, LogId, Offset};
 
-/// The folder in which a cluster node keeps its own files. It's no stray.
+/// The folder in which a cluster node keeps its own files.
 pub(in crate::log) const RAFT_DIR: &str = "raft";
 
-/// The folder for a repair's copies if there is no place for them next to the log. It's no stray.
+/// The folder for a repair's copies if there is no place for them next to the log.
 pub(in crate::log) const QUARANTINE_DIR: &str = "quarantine";
 
-/// The folder with the catalog and the named logs. It's no stray.
+/// The folder with the catalog and the named logs.
 pub(in crate::log) const LOGS_DIR: &str = "logs";
 
-/// The folder with the WAL of a cluster node. It's no stray.
+/// The folder with the WAL of a cluster node.
 const WAL_DIR: &str = "wal";
 
-/// The empty file that marks a first copy until it is finished. It's no stray.
+/// An empty file that exists while a backup or a restore into this directory is unfinished.
 const INCOMPLETE_FILE: &str = "incomplete";
 
-/// The file that tells one backup from another. It's no stray.
+/// The file with a backup's random id, which distinguishes it from other backups.
 pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
 
-/// The file with the log's saved producer table. It's no stray.
+/// The file with the log's saved producer table.
 const PRODUCERS_FILE: &str = "producers";
 
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
@@ -67,7 +70,7 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) segments: Vec<SegmentFiles>,
     /// New files that may not be complete: a process is writing them, or was killed meanwhile.
     pub(in crate::log) unfinished: Vec<String>,
-    /// Names that don't belong to the log.
+    /// Names that don't belong to the log. `verify` reports them as unknown files.
     pub(in crate::log) strays: Vec<String>,
     /// Whether the directory is marked as a first copy that hasn't finished.
     pub(in crate::log) is_incomplete: bool,
@@ -257,13 +260,13 @@ impl LogDir {
         self.sync()
     }
 
-    /// Removes the mark of an unfinished copy, durably.
+    /// Removes the file `incomplete`, durably.
     pub(in crate::log) fn mark_complete(&self) -> Result<(), LogError> {
         self.remove_if_there(&self.path.join(INCOMPLETE_FILE))?;
         self.sync()
     }
 
-    /// Whether this log, or the directory that it belongs to, has that mark.
+    /// Whether the directory that this log belongs to is marked as an unfinished copy.
     pub(in crate::log) fn is_in_incomplete_copy(&self) -> bool {
         self.root().list().is_ok_and(|listing| listing.is_incomplete)
     }

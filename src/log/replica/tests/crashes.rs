@@ -25,7 +25,8 @@ fn every_acknowledged_entry_survives_a_crash_and_a_second_one() {
             disk.end_after(n_calls);
             let result = follow(&replica, &history, N_ROUNDS, &mut n_acknowledged);
             assert!(result.is_ok() || disk.has_ended(), "{result:?}");
-            // Only a dead disk keeps the files as they are.
+            // Return the replica, so that it isn't dropped yet. If the disk still works, dropping the replica would
+            // change the files before they are checked.
             (replica, n_acknowledged)
         };
         for_each_end(seed, work, |disk, &(_, mut n_acknowledged), random| {

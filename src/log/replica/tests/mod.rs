@@ -1,4 +1,4 @@
-//! A node's storage on a simulated disk, where the process ends before each call in turn.
+//! Tests a node's storage on a simulated disk. The tests stop the process before each file system call in turn.
 //!
 //! - `crashes`: the applier, checkpoints and the start
 //! - `snapshots`, `migration`: the other ways to a node's state

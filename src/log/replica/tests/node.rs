@@ -16,7 +16,7 @@ pub(super) fn dir() -> &'static Path {
     Path::new("/node")
 }
 
-/// So small that segments roll, logs are closed and the WAL is purged all the time.
+/// The limits are so small that segments roll, logs are closed and the WAL is purged all the time.
 pub(super) fn config() -> ReplicaConfig {
     let log = LogConfig { segment_bytes: 1024, ..LogConfig::default() };
     ReplicaConfig { log, wal_bytes: 1024, max_open_logs: 2, ..ReplicaConfig::default() }
@@ -96,8 +96,8 @@ pub(super) fn restart(disk: &MemoryDisk, history: &History, n_acknowledged: usiz
     replica
 }
 
-/// Ends `work` before each of its calls in turn, and after the last one. `check` gets what `work` has returned, and the
-/// disk after a kill or a power cut.
+/// Runs `work` repeatedly, and stops it before each of its file system calls in turn, and once after the last call.
+/// `check` gets what `work` has returned, and the disk as a kill or a power cut leaves it.
 pub(super) fn for_each_end<T>(
     seed: u64,
     mut work: impl FnMut(&MemoryDisk, u64) -> T,
@@ -118,7 +118,7 @@ pub(super) fn for_each_end<T>(
     }
 }
 
-/// `PROGLOG_HISTORIES` seeds, or one.
+/// The seeds of the histories to test: as many as `PROGLOG_HISTORIES` says, by default one.
 pub(super) fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("PROGLOG_HISTORIES").map_or(1, |number| number.parse().expect("a number"))
 }

@@ -15,7 +15,7 @@ use crate::log::{LogId, NewRecord, Offset};
 
 const LOG: LogId = LogId(1);
 
-/// With this, only the applier and a saved table can know a key.
+/// A `dedup_bytes` that forbids scanning the log, so that a key can only be known from the applier or a saved table.
 const NO_SCAN: u64 = 0;
 
 fn key(number: u64) -> ProducerStamp {
