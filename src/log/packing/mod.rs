@@ -1,31 +1,37 @@
 //! Rewrites a log's sealed segments as *packs*, the files that hold compressed or compacted records.
 //!
 //! One run over a log is a *pass*. A pass compresses records, or compacts them, or does both. To compact means to
-//! remove each record that has a *successor*, which is a later record with the same key. The other records keep their
-//! offsets. A compacting pass also merges small segments, and *purges* (removes) old delete markers. A delete marker is
-//! a record with a key and a null value. It stays for at least `retain_deletes`, so that consumers can see the delete,
-//! and forever if that option isn't set.
+//! remove each record that has a *successor*, which is a later record with the same key. The other records, including
+//! those without a key, stay and keep their offsets. A compacting pass also merges small segments, and *purges*
+//! (removes) old delete markers. A delete marker, which Kafka calls a tombstone, is a record with a key and a null
+//! value. It stays for at least `retain_deletes`, so that consumers can see the delete, and forever if that option
+//! isn't set. In this code, a *tombstone* is something else: the placeholder for a record that was lost to damage.
 //!
 //! # The steps of a pass
 //!
 //! `PackPass` in `pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2.
 //!
 //! 1. **Choose the inputs and the limit.** The inputs are the sealed segments whose records are all committed. The
-//!    limit is the end of the last input. The caller may lower it with `keep_from`, to protect records that a holding
-//!    cursor hasn't read or that are younger than the log's minimum lag. Compaction removes no record from the limit
-//!    on, and doesn't count such a record as a successor.
+//!    limit is the end of the last input. The caller may lower it with `keep_from`, to protect the records that are
+//!    younger than the log's minimum lag, or that a *holding cursor* hasn't read. That is a consumer's committed offset
+//!    which was set to keep its unread records. Compaction removes no record from the limit on, and doesn't count such
+//!    a record as a successor. If the limit is below `clean_to`, this pass uses the limit as its `clean_to`.
 //! 2. **Map the keys** (`key_map.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
 //!    offset of each key. It needn't read the records below `clean_to`, because earlier passes have already removed
 //!    everything that those records supersede. If the map is full, the limit is lowered to the first record whose key
 //!    didn't fit, and the next pass continues there.
 //! 3. **Plan** (`plan.rs`). The pass decides whether delete markers are old enough to be purged. It then divides the
-//!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A segment that
-//!    is alone in its group, and in which nothing would change, isn't rewritten.
+//!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A pack that is
+//!    alone in its group is left as it is if neither its records nor its head would change. A higher limit changes the
+//!    head, so a pass that compacts new records rewrites all older packs. The plan needs no records, because a pack's
+//!    head also has the offset of its oldest delete marker.
 //! 4. **Write the pack of a group** into a temporary file (`new_pack.rs`), beginning with the oldest group. The pass
 //!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
-//!    the records that a cluster has truncated. It then syncs the file, and reads it back to verify it.
+//!    the records below a cluster's log start offset, which `truncate` or retention has moved. It then syncs the file,
+//!    and reads it back to verify it.
 //! 5. **Swap the pack in** (`Log::swap` in `log/log/packs.rs`). The log renames the pack over the store of the group's
-//!    first segment, syncs the directory, and deletes the group's other segments. Steps 4 and 5 repeat for each group.
+//!    first segment, syncs the directory, renames the pack's index, and deletes the group's other segments. Steps 4
+//!    and 5 repeat for each group.
 //!
 //! If a group is larger than the free disk space, a dry run before step 4 measures its pack without writing the blocks.
 //! A group whose pack doesn't fit is skipped, and is tried again if the other groups have freed some space.
@@ -33,33 +39,38 @@
 //! # The offsets
 //!
 //! ```text
-//!        purged_to   purge_to        clean_to                 limit           next offset
-//!            |          |               |                       |                  |
-//! offsets ---+----------+---------------+-----------------------+------------------+--->
+//!                                 aging.offset    compacted_to
+//!                       purged_to  = purge_to     = clean_to              limit       next offset
+//!                           |          |               |                    |              |
+//! offsets           --------+----------+---------------+--------------------+--------------+--->
 //!
-//! step 2  [ at most one record per key ][ keys go into the map ][ not read         ]
-//! step 4  [ a record is removed if the map has a newer offset  ][ records are kept ]
-//!         [ markers go ][ delete markers stay, unless they have a successor        ]
+//! segments          [ packs from earlier passes       ][ sealed, plain     ][ active       ]
+//! step 2, keys      [ not read                        ][ put into the map  ][ not read     ]
+//! step 4, records   [ removed if the map has a newer offset                ][ kept         ]
+//! step 4, markers   [ purged          ][ treated like other records        ][ kept         ]
 //! ```
 //!
-//! The drawing shows the start of a pass that purges delete markers. Afterwards, `clean_to` has moved up to the limit,
-//! and `purged_to` has moved towards `purge_to`. Three of the values are stored in the head of each pack, so that they
-//! survive a restart. The others are computed for each pass.
+//! The drawing shows the start of a pass that purges delete markers. Afterwards, `compacted_to` and `clean_to` have
+//! moved up to the limit, and `purged_to` has moved towards `purge_to`. Three of the values are stored in the head of
+//! each pack, so that they survive a restart. The others are computed for each pass.
 //!
-//! - `compacted_to` (stored) is the limit of the last pass that compacted the pack. No record in the pack has a
-//!   successor below this offset.
-//! - `clean_to` (computed) is the offset up to which the whole log is compacted. It is the lowest `compacted_to` of all
-//!   segments that have records, where a segment that was never compacted counts with its base offset. So `clean_to`
-//!   reaches the limit only when every group has been rewritten.
+//! - `compacted_to` (stored) is the limit of the last pass that compacted the pack, so it may lie far beyond the pack's
+//!   own end. No record in the pack has a successor below this offset.
+//! - `clean_to` (computed) is the offset up to which the whole log is compacted: below it, each key has at most one
+//!   record. It is the lowest `compacted_to` of all segments that have records, where a segment that was never
+//!   compacted counts with its base offset. So if a pass stops before it has finished all groups, `clean_to` stays
+//!   below the limit, and the next pass maps those keys again.
 //! - `aging` (stored) is the timer for delete markers, and consists of an offset and a time. The markers below that
-//!   offset have been the only records of their keys since that time. A pass starts the timer with the current time and
-//!   the offset `clean_to - 1`. It subtracts 1 so that the log's last record is never purged. One timer serves the
-//!   whole log, and passes read it from the first pack.
+//!   offset have been the only records of their keys since that time. If a pass finds markers below `clean_to` and the
+//!   timer isn't running for any of them, it starts the timer with the current time and the offset `clean_to - 1`. It
+//!   subtracts 1 so that the log's last record is never purged, because a consumer has to read that record to reach the
+//!   end of the log. One timer serves the whole log, and passes read it from the first pack.
 //! - `purge_to` (computed) is the offset below which this pass purges delete markers. It is 0 until the timer has run
 //!   for `retain_deletes`. The next pass after that takes the timer's offset as `purge_to`, and starts the timer again
 //!   for the newer markers.
-//! - `purged_to` (stored) is the offset after the last marker that was really purged. A backup or another node that has
-//!   copied less than this may have missed a delete, and can't continue its copy (see `log/receiver.rs`).
+//! - `purged_to` (stored) is the offset after the last marker that was really purged. A merged pack gets the highest
+//!   value of its inputs. A backup or another node that has copied less than this may have missed a delete, and can't
+//!   continue its copy (see `log/receiver.rs`).
 //!
 //! # An example
 //!
@@ -73,7 +84,7 @@
 //!
 //! Pass 1 maps all five records, and removes the two that have successors. Pass 2 finds the marker below `clean_to`,
 //! which proves that no older value of `pear` is left, and starts the timer. Pass 3 is the first pass that runs at
-//! least `retain_deletes` after pass 2, and purges the marker.
+//! least `retain_deletes` after pass 2, and purges the marker. A server runs passes 2 and 3 even on an idle log.
 //!
 //! # Why a crash is safe
 //!

@@ -66,9 +66,9 @@ impl NewPack {
             let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
             let (record, after) =
                 decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-            // Timestamps must not decrease, but tombstones are exempt. The tombstones for a lost block carry the
-            // timestamp from before that block, so they can look older than the copy's end if the copy ends inside the
-            // block.
+            // Timestamps must not decrease, but the placeholders for lost records are exempt. If a block of the source
+            // was lost to damage, its placeholders carry the timestamp from before that block. This copy may have got
+            // the block's first records while they were intact, and then it already ends with a later timestamp.
             let is_older = record.record_type != TYPE_LOST
                 && record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
             if is_older || !(self.head().end..frames.next).contains(&record.offset) {
@@ -131,8 +131,8 @@ impl Drop for NewPack {
     }
 }
 
-/// The fields with which a copied record is encoded again. `unsynced` becomes 0, because it described the source's
-/// disk, and a pack is synced as a whole before it joins the log.
+/// Returns the header fields for a record that is copied from another log. The field `unsynced` says how many records
+/// before it weren't durable yet when it was written there. It becomes 0, since a pack is synced before it is used.
 fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
     let own = record.batch();
     Stamp {

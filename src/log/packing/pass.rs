@@ -256,7 +256,8 @@ impl<'a> PackPass<'a> {
         Ok((new, n_removed))
     }
 
-    /// Builds the new pack's head, which keeps how far the inputs were compacted and purged.
+    /// Builds the new pack's head. `purged_to` is the highest one of the inputs. `compacted_to` and `aging` come from
+    /// this pass if it compacts, and otherwise from the input.
     fn head_of(&self, segments: &[Arc<Segment>], filter: Option<&Filter>) -> PackHead {
         let heads = || segments.iter().filter_map(|segment| segment.pack.as_deref());
         let old = heads().next().copied().unwrap_or_default();

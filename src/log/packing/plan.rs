@@ -28,8 +28,8 @@ pub(super) struct Compaction {
     pub(super) purge_to: Offset,
     /// The timer for delete markers that the new packs get in their heads.
     pub(super) aging: Aging,
-    /// True if some delete markers haven't begun their retention period. The first pack is then rewritten to record
-    /// its start.
+    /// True if this pass starts the timer, because there are delete markers below `clean_to` and the timer covers none
+    /// of them. The first pack is then rewritten to store the timer.
     starts_aging: bool,
 }
 

@@ -6,8 +6,9 @@
 //! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
 //! The packer and retention:
-//! - The packer seals segments early, which must not let a size limit remove more records than it would otherwise. So a
-//!   size limit always leaves a packed log at least `segment_bytes` of records.
+//! - Retention never removes the active segment, but the packer seals that segment before it is full. A size limit
+//!   could then remove records that a plain log would keep. To prevent that, a size limit always leaves a packed log
+//!   its newest `segment_bytes` of records, counted before compression.
 //! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
 //! - A pass leaves out the records that a cluster has truncated.
 //! - Retention removes only whole packs, so a pass merges segments only up to a quarter of the log's size or age limit.
@@ -15,7 +16,8 @@
 //! The packer and the watermarks:
 //! - The temporary file of a pass doesn't count towards the watermarks.
 //! - While appends are accepted, a pass leaves some free space for them. If it can't, it fails and is retried.
-//! - While appends are rejected for lack of space, all new records are compacted without delay, if the new packs fit.
+//! - While appends are rejected for lack of space, the packer doesn't wait for [`Packing::delay`]. It compacts the log
+//!   at once, if the new packs fit.
 //!
 //! The packer and holds:
 //! - A pass keeps the records from a holding cursor on, up to `hold_bytes` of them.
@@ -26,6 +28,10 @@
 //! - Retention continues on a full disk, but a full disk never makes it remove more.
 //! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
 //! - A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space.
+//!
+//! A cluster node has one more rule. After a crash, it resets its logs to its last checkpoint, and applies the later
+//! commands from its WAL again. A pack can't be reset like that, so a pass takes only segments that a checkpoint
+//! covers. If newer segments are due, the packer first asks the node for a new checkpoint.
 
 mod keep_from;
 mod run;
@@ -51,8 +57,8 @@ use crate::telemetry::PackFigures;
 const TICK: Duration = Duration::from_secs(1);
 
 /// Limits how often passes make a cluster node take a checkpoint, which is costly because it syncs all logs that were
-/// written. After such a checkpoint, the packer waits this many times as long as the checkpoint took, and at least one
-/// tick. All passes that become due during the pause share the next checkpoint.
+/// written. After such a checkpoint, the packer asks for no other one during the checkpoint's duration multiplied by
+/// this factor, or at least for one [`TICK`]. All passes that become due in that time share the next checkpoint.
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// How a server packs its logs.
@@ -234,8 +240,8 @@ impl Packer {
                 Instant::now() + TICK.max(started.elapsed() * CHECKPOINT_PAUSE_FACTOR);
         }
         options.before = covered?;
-        // The node's checkpoint covers only some of the segments, and it is too early for another checkpoint. Wait for
-        // that one, because compacting in two parts would rewrite the older records twice.
+        // The node's last checkpoint covers only some of the segments, and it is too early to ask for a new one. Put
+        // off the whole compaction, because compacting in two parts would rewrite the older records twice.
         if options.compact && options.before < wanted && !is_allowed {
             return Ok(());
         }
@@ -248,8 +254,8 @@ impl Packer {
         }
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, compact_before, self.hold_bytes)?;
-        // If the node's checkpoint didn't cover all segments, the pass counts as stopped. It then stays due, and packs
-        // the remaining segments after the next checkpoint.
+        // A pass that only compresses doesn't wait for a checkpoint, and even a new checkpoint may not cover all
+        // segments. Such a pass counts as stopped, so that it stays due and packs the remaining segments later.
         packed.is_stopped |= options.before < wanted;
         schedule.status = log.pack_status()?;
         schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
