@@ -6,6 +6,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
@@ -64,6 +65,8 @@ impl Log {
         let _packing = self.packing.lock();
         self.permanent_rejection().map_or(Ok(()), Err)?;
         let options = PackOptions {
+            // A pack must not be marked as compressed if it isn't, or no later pass would compress it.
+            compress: options.compress && CAN_COMPRESS,
             before: options.before.min(self.committed_offset()),
             merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
             ..options.clone()
