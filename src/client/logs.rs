@@ -84,7 +84,7 @@ impl Client {
             let request = extended::ConfigureLogRequest {
                 log,
                 log_id,
-                settings: Some(extended::LogSettings::of_numbers(change.0.map(Option::flatten))),
+                settings: Some(extended::LogSettings::from_numbers(|key| change[key].flatten())),
                 unset: change.unset_names(),
             };
             async move { connection.logs.configure_log(request).await.map_err(Connection::explain) }

@@ -68,7 +68,7 @@ impl Client {
             let request = extended::ConfigureTopicRequest {
                 topic: name.to_string(),
                 log_id: connection.log_and_id().1,
-                settings: Some(extended::LogSettings::of_numbers(change.0.map(Option::flatten))),
+                settings: Some(extended::LogSettings::from_numbers(|key| change[key].flatten())),
                 unset: change.unset_names(),
                 partitions: n_partitions,
             };

@@ -73,8 +73,8 @@ pub(crate) mod fuzzing_pack;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    Change, GroupChange, GroupReader, ResetPlan, SettingsChange, TopicAction, TopicChange,
-    describe_hole, held_before,
+    Change, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange, TopicAction,
+    TopicChange, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -85,7 +85,7 @@ pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
     catalog::{
         CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS,
-        N_SETTINGS, OffsetUpdate,
+        OffsetUpdate,
     },
     format::producer::ProducerStamp,
     writing::batch::check_batch,

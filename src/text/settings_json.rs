@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::settings::{UNLIMITED, age_text, parse_lag, parse_retain_age, parse_retain_bytes};
 use super::values::parse_bytes;
-use crate::log::{LogSettings, SettingsChange};
+use crate::log::{LogSettings, SettingKey, SettingsChange};
 
 /// The settings of a named log. Where one is `null`, the server's flag applies. A change keeps those that it leaves out.
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -97,18 +97,18 @@ pub(crate) struct TopicSettings {
 
 #[cfg(feature = "program")]
 impl TopicSettings {
-    pub(crate) const fn change(&self) -> SettingsChange {
-        SettingsChange([
-            self.retain_age,
-            self.retain_bytes,
-            self.segment_bytes,
-            self.max_record_bytes,
-            self.compact,
-            self.compress,
-            self.compact_min_lag,
-            self.compact_max_lag,
-            self.retain_deletes,
-        ])
+    pub(crate) fn change(&self) -> SettingsChange {
+        SettingsChange::from_fn(|key| match key {
+            SettingKey::RetainAge => self.retain_age,
+            SettingKey::RetainBytes => self.retain_bytes,
+            SettingKey::SegmentBytes => self.segment_bytes,
+            SettingKey::MaxRecordBytes => self.max_record_bytes,
+            SettingKey::Compact => self.compact,
+            SettingKey::Compress => self.compress,
+            SettingKey::CompactMinLag => self.compact_min_lag,
+            SettingKey::CompactMaxLag => self.compact_max_lag,
+            SettingKey::RetainDeletes => self.retain_deletes,
+        })
     }
 }
 
@@ -117,36 +117,34 @@ type Setting = Option<Option<u64>>;
 
 impl From<LogSettings> for Settings {
     fn from(settings: LogSettings) -> Settings {
-        let [retain_age, retain_bytes, segment_bytes, max_record_bytes, packing @ ..] =
-            SettingsChange::to(settings).0;
-        let [compact, compress, compact_min_lag, compact_max_lag, retain_deletes] = packing;
+        let change = SettingsChange::to(settings);
         Settings {
-            retain_age,
-            retain_bytes,
-            segment_bytes,
-            max_record_bytes,
-            compact,
-            compress,
-            compact_min_lag,
-            compact_max_lag,
-            retain_deletes,
+            retain_age: change[SettingKey::RetainAge],
+            retain_bytes: change[SettingKey::RetainBytes],
+            segment_bytes: change[SettingKey::SegmentBytes],
+            max_record_bytes: change[SettingKey::MaxRecordBytes],
+            compact: change[SettingKey::Compact],
+            compress: change[SettingKey::Compress],
+            compact_min_lag: change[SettingKey::CompactMinLag],
+            compact_max_lag: change[SettingKey::CompactMaxLag],
+            retain_deletes: change[SettingKey::RetainDeletes],
         }
     }
 }
 
 impl From<Settings> for SettingsChange {
     fn from(settings: Settings) -> SettingsChange {
-        SettingsChange([
-            settings.retain_age,
-            settings.retain_bytes,
-            settings.segment_bytes,
-            settings.max_record_bytes,
-            settings.compact,
-            settings.compress,
-            settings.compact_min_lag,
-            settings.compact_max_lag,
-            settings.retain_deletes,
-        ])
+        SettingsChange::from_fn(|key| match key {
+            SettingKey::RetainAge => settings.retain_age,
+            SettingKey::RetainBytes => settings.retain_bytes,
+            SettingKey::SegmentBytes => settings.segment_bytes,
+            SettingKey::MaxRecordBytes => settings.max_record_bytes,
+            SettingKey::Compact => settings.compact,
+            SettingKey::Compress => settings.compress,
+            SettingKey::CompactMinLag => settings.compact_min_lag,
+            SettingKey::CompactMaxLag => settings.compact_max_lag,
+            SettingKey::RetainDeletes => settings.retain_deletes,
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 
-use crate::log::{LogSettings, SettingsChange};
+use crate::log::{LogSettings, SettingKey, SettingsChange};
 use crate::text::settings::{parse_lag, parse_retain_age, parse_retain_bytes};
 use crate::text::values::parse_bytes;
 
@@ -81,33 +81,36 @@ fn flag(text: &str) -> Result<Setting, String> {
 
 impl SettingsArgs {
     pub(crate) fn change(&self) -> SettingsChange {
-        let settings = [
-            self.retain_age,
-            self.retain_bytes,
-            self.segment_bytes,
-            self.max_record_bytes,
-            self.compact,
-            self.compress,
-            self.compact_min_lag,
-            self.compact_max_lag,
-            self.retain_deletes,
-        ];
-        SettingsChange(settings.map(|setting| Some(setting?.0)))
+        SettingsChange::from_fn(|key| {
+            let flag = match key {
+                SettingKey::RetainAge => self.retain_age,
+                SettingKey::RetainBytes => self.retain_bytes,
+                SettingKey::SegmentBytes => self.segment_bytes,
+                SettingKey::MaxRecordBytes => self.max_record_bytes,
+                SettingKey::Compact => self.compact,
+                SettingKey::Compress => self.compress,
+                SettingKey::CompactMinLag => self.compact_min_lag,
+                SettingKey::CompactMaxLag => self.compact_max_lag,
+                SettingKey::RetainDeletes => self.retain_deletes,
+            };
+            flag.map(|Setting(number)| number)
+        })
     }
 
     /// Drops settings that come from a configuration file: they are a server's, and not meant to be stored.
     pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
-        for (id, setting) in [
-            ("retain_age", &mut self.retain_age),
-            ("retain_bytes", &mut self.retain_bytes),
-            ("segment_bytes", &mut self.segment_bytes),
-            ("max_record_bytes", &mut self.max_record_bytes),
-            ("compact", &mut self.compact),
-            ("compress", &mut self.compress),
-            ("compact_min_lag", &mut self.compact_min_lag),
-            ("compact_max_lag", &mut self.compact_max_lag),
-            ("retain_deletes", &mut self.retain_deletes),
-        ] {
+        for key in SettingKey::ALL {
+            let (id, setting) = match key {
+                SettingKey::RetainAge => ("retain_age", &mut self.retain_age),
+                SettingKey::RetainBytes => ("retain_bytes", &mut self.retain_bytes),
+                SettingKey::SegmentBytes => ("segment_bytes", &mut self.segment_bytes),
+                SettingKey::MaxRecordBytes => ("max_record_bytes", &mut self.max_record_bytes),
+                SettingKey::Compact => ("compact", &mut self.compact),
+                SettingKey::Compress => ("compress", &mut self.compress),
+                SettingKey::CompactMinLag => ("compact_min_lag", &mut self.compact_min_lag),
+                SettingKey::CompactMaxLag => ("compact_max_lag", &mut self.compact_max_lag),
+                SettingKey::RetainDeletes => ("retain_deletes", &mut self.retain_deletes),
+            };
             setting.take_if(|_| matches.value_source(id) != Some(ValueSource::CommandLine));
         }
     }

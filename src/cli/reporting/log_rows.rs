@@ -1,7 +1,7 @@
 //! Logs in the tables of `logs` and `topics`.
 
 use super::output::{binary_bytes, exact_bytes};
-use crate::log::{LogSettings, LogSummary};
+use crate::log::{LogSettings, LogSummary, SettingKey};
 use crate::text::settings::{UNLIMITED, age_text};
 
 /// The name, the lowest and the next offset, the size and the settings.
@@ -19,28 +19,19 @@ pub(crate) fn log_row(log: &LogSummary) -> [String; 5] {
 /// The flags that give these settings.
 pub(crate) fn settings_flags(settings: LogSettings) -> String {
     let size = |bytes| if bytes == u64::MAX { UNLIMITED.to_owned() } else { exact_bytes(bytes) };
-    let [
-        age_ms,
-        retain_bytes,
-        segment_bytes,
-        max_record_bytes,
-        ..,
-        min_lag_ms,
-        max_lag_ms,
-        deletes_ms,
-    ] = settings.to_numbers();
-    let flags = [
-        age_ms.map(|age_ms| format!("--retain-age {}", age_text(age_ms))),
-        retain_bytes.map(|bytes| format!("--retain-bytes {}", size(bytes))),
-        segment_bytes.map(|bytes| format!("--segment-bytes {}", size(bytes))),
-        max_record_bytes.map(|bytes| format!("--max-record-bytes {}", size(bytes))),
-        settings.compact.then(|| "--compact".to_owned()),
-        settings
-            .compress
-            .map(|is_on| if is_on { "--compress" } else { "--compress=false" }.to_owned()),
-        min_lag_ms.map(|ms| format!("--compact-min-lag {}", age_text(ms))),
-        max_lag_ms.map(|ms| format!("--compact-max-lag {}", age_text(ms))),
-        deletes_ms.map(|ms| format!("--retain-deletes {}", age_text(ms))),
-    ];
-    Vec::from_iter(flags.into_iter().flatten()).join(" ")
+    let flag = |key, number| match key {
+        SettingKey::RetainAge => format!("--retain-age {}", age_text(number)),
+        SettingKey::RetainBytes => format!("--retain-bytes {}", size(number)),
+        SettingKey::SegmentBytes => format!("--segment-bytes {}", size(number)),
+        SettingKey::MaxRecordBytes => format!("--max-record-bytes {}", size(number)),
+        SettingKey::Compact => "--compact".to_owned(),
+        SettingKey::Compress if number == 0 => "--compress=false".to_owned(),
+        SettingKey::Compress => "--compress".to_owned(),
+        SettingKey::CompactMinLag => format!("--compact-min-lag {}", age_text(number)),
+        SettingKey::CompactMaxLag => format!("--compact-max-lag {}", age_text(number)),
+        SettingKey::RetainDeletes => format!("--retain-deletes {}", age_text(number)),
+    };
+    let flags =
+        SettingKey::ALL.into_iter().filter_map(|key| Some(flag(key, settings.number(key)?)));
+    Vec::from_iter(flags).join(" ")
 }

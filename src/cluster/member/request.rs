@@ -4,7 +4,7 @@ use crate::cluster::peers::protocol::{TOPICS_PROTOCOL, WAL_PROTOCOL};
 use crate::log::producers::Claim;
 use crate::log::{
     Change, CursorUpdate, Expected, GroupChange, LogId, LogName, Offset, ProducerStamp,
-    SegmentInfo, SettingsChange, TopicAction, TopicChange,
+    SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -245,18 +245,37 @@ fn to_topic(message: &peers::TopicChange) -> Option<TopicChange> {
     })
 }
 
-fn from_settings(SettingsChange(settings): SettingsChange) -> Vec<peers::Setting> {
-    let message = |setting: Option<Option<u64>>| peers::Setting {
-        is_changed: setting.is_some(),
-        value: setting.flatten(),
-    };
-    settings.map(message).to_vec()
+/// The position of a setting in the list that a node forwards. Nodes of other versions rely on these numbers.
+const fn position_of(key: SettingKey) -> usize {
+    match key {
+        SettingKey::RetainAge => 0,
+        SettingKey::RetainBytes => 1,
+        SettingKey::SegmentBytes => 2,
+        SettingKey::MaxRecordBytes => 3,
+        SettingKey::Compact => 4,
+        SettingKey::Compress => 5,
+        SettingKey::CompactMinLag => 6,
+        SettingKey::CompactMaxLag => 7,
+        SettingKey::RetainDeletes => 8,
+    }
+}
+
+fn from_settings(change: SettingsChange) -> Vec<peers::Setting> {
+    let mut messages = vec![peers::Setting::default(); SettingKey::COUNT];
+    for key in SettingKey::ALL {
+        messages[position_of(key)] =
+            peers::Setting { is_changed: change[key].is_some(), value: change[key].flatten() };
+    }
+    messages
 }
 
 fn to_settings(messages: &[peers::Setting]) -> SettingsChange {
-    SettingsChange(std::array::from_fn(|number| {
-        messages.get(number).filter(|setting| setting.is_changed).map(|setting| setting.value)
-    }))
+    SettingsChange::from_fn(|key| {
+        messages
+            .get(position_of(key))
+            .filter(|setting| setting.is_changed)
+            .map(|setting| setting.value)
+    })
 }
 
 fn from_update(name: &LogName, id: LogId, update: &CursorUpdate) -> peers::CursorUpdate {
@@ -310,7 +329,7 @@ mod tests {
         let name = LogName::new("orders").expect("a name");
         let id = LogId(7);
         let change =
-            SettingsChange(std::array::from_fn(|n| [None, Some(None), Some(Some(1))][n % 3]));
+            SettingsChange::from_fn(|key| [None, Some(None), Some(Some(1))][position_of(key) % 3]);
         let update =
             CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };
         let held = CursorUpdate { hold: Some(false), ..update.clone().expecting(Expected::Absent) };

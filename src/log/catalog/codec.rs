@@ -1,18 +1,41 @@
 //! The bytes of the catalog's first item, as `docs/format.md` specifies it.
 
 use std::collections::BTreeSet;
+use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use super::cursor::Cursor;
 use super::entry::LogEntry;
-use super::settings::{LogSettings, N_BASIC_SETTINGS, N_SETTINGS};
+use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
-/// The field numbers of a log's settings. Field 7, between the basic ones and the others, has its cursors.
-const SETTING_FIELDS: [u8; N_SETTINGS] = [3, 4, 5, 6, 8, 9, 10, 11, 12];
+/// The field with a log's cursors. It lies between the fields of the log's settings.
+const CURSORS_FIELD: u8 = 7;
+
+/// The field in which a setting is stored.
+const fn field_of(key: SettingKey) -> u8 {
+    match key {
+        SettingKey::RetainAge => 3,
+        SettingKey::RetainBytes => 4,
+        SettingKey::SegmentBytes => 5,
+        SettingKey::MaxRecordBytes => 6,
+        SettingKey::Compact => 8,
+        SettingKey::Compress => 9,
+        SettingKey::CompactMinLag => 10,
+        SettingKey::CompactMaxLag => 11,
+        SettingKey::RetainDeletes => 12,
+    }
+}
+
+/// The settings whose fields are in a range, in ascending order of their fields, as they are written and read.
+fn settings_in(fields: impl RangeBounds<u8>) -> impl Iterator<Item = SettingKey> {
+    let mut keys = SettingKey::ALL;
+    keys.sort_unstable_by_key(|key| field_of(*key));
+    keys.into_iter().filter(move |key| fields.contains(&field_of(*key)))
+}
 
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
@@ -67,7 +90,7 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
             message.bytes(2, log.name.as_str().as_bytes());
             write_settings_around(message, &log.settings, |message| {
                 for cursor in log.cursors() {
-                    message.message(7, |message| write_cursor(message, cursor));
+                    message.message(CURSORS_FIELD, |message| write_cursor(message, cursor));
                 }
             });
         });
@@ -83,12 +106,13 @@ fn write_settings_around(
     settings: &LogSettings,
     write_cursors: impl FnOnce(&mut MessageWriter),
 ) {
-    let mut fields = SETTING_FIELDS.into_iter().zip(settings.to_numbers());
-    for (field, setting) in fields.by_ref().take(N_BASIC_SETTINGS) {
-        message.optional_number(field, setting);
+    for key in settings_in(..CURSORS_FIELD) {
+        message.optional_number(field_of(key), settings.number(key));
     }
     write_cursors(message);
-    fields.for_each(|(field, setting)| message.optional_number(field, setting));
+    for key in settings_in(CURSORS_FIELD..) {
+        message.optional_number(field_of(key), settings.number(key));
+    }
 }
 
 pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor) {
@@ -127,7 +151,7 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
         let id = LogId(message.fixed_64(1)?);
         let name = read_name(message)?;
         let (settings, cursors) =
-            read_settings_around(message, |message| repeated(message, 7, read_cursor))?;
+            read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
         let is_valid = name.is_default() == (id == LogId::default())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
         is_valid.then(|| LogEntry::new(name, id, settings).with_cursors(cursors)).ok_or(MALFORMED)
@@ -148,17 +172,16 @@ fn read_settings_around<'a, T>(
     message: &mut MessageReader<'a>,
     read_cursors: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
 ) -> Result<(LogSettings, T), DecodeError> {
-    let mut numbers = [None; N_SETTINGS];
-    let mut fields = SETTING_FIELDS.into_iter().zip(&mut numbers);
-    for (field, number) in fields.by_ref().take(N_BASIC_SETTINGS) {
-        *number = message.optional_number(field)?;
+    let mut stored = SettingsChange::default();
+    for key in settings_in(..CURSORS_FIELD) {
+        stored[key] = Some(message.optional_number(field_of(key))?);
     }
     let cursors = read_cursors(message)?;
-    for (field, number) in fields {
-        *number = message.optional_number(field)?;
+    for key in settings_in(CURSORS_FIELD..) {
+        stored[key] = Some(message.optional_number(field_of(key))?);
     }
-    let settings = LogSettings::from_numbers(numbers);
-    let is_valid = settings.to_numbers() == numbers && settings.validate().is_ok();
+    let settings = LogSettings::from_numbers(|key| stored[key].flatten());
+    let is_valid = SettingsChange::to(settings) == stored && settings.validate().is_ok();
     is_valid.then_some((settings, cursors)).ok_or(MALFORMED)
 }
 

@@ -68,8 +68,8 @@ pub(crate) use hold::DEFAULT_HOLD_BYTES;
 #[cfg(feature = "directory")]
 pub(crate) use hold::held_before;
 pub use settings::LogSettings;
-#[cfg(feature = "program")]
-pub(crate) use settings::N_SETTINGS;
+#[cfg(feature = "directory")]
+pub(crate) use settings::SettingKey;
 pub(crate) use settings::SettingsChange;
 pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;

@@ -1,5 +1,6 @@
 //! The settings of a named log.
 
+use std::ops::{Index, IndexMut};
 use std::time::Duration;
 
 use crate::log::types::{CatalogError, ConfigError, LogConfig};
@@ -29,48 +30,116 @@ pub struct LogSettings {
     pub retain_deletes: Option<Duration>,
 }
 
-/// The number of settings, and of those among them that version 0.1.1 knows. The others are about packing.
-pub(crate) const N_SETTINGS: usize = 9;
-pub(super) const N_BASIC_SETTINGS: usize = 4;
+/// Declares [`SettingKey`] together with the list of its variants, so that the list can't lack one.
+macro_rules! setting_keys {
+    ($($key:ident),+ $(,)?) => {
+        /// Names one field of [`LogSettings`].
+        ///
+        /// To add a setting, add a variant: the compiler then points to each `match` that has to handle it. The order
+        /// of the variants is only the order in which settings are listed to users. No format depends on it.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum SettingKey {
+            $($key),+
+        }
 
-/// A change of settings, in the order of their fields: `None` keeps one, and `Some(None)` unsets it.
+        impl SettingKey {
+            pub(crate) const COUNT: usize = [$(SettingKey::$key),+].len();
+            pub(crate) const ALL: [SettingKey; SettingKey::COUNT] = [$(SettingKey::$key),+];
+        }
+    };
+}
+
+setting_keys! {
+    RetainAge,
+    RetainBytes,
+    SegmentBytes,
+    MaxRecordBytes,
+    Compact,
+    Compress,
+    CompactMinLag,
+    CompactMaxLag,
+    RetainDeletes,
+}
+
+#[cfg(feature = "program")]
+impl SettingKey {
+    /// The name of the setting in gRPC requests.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            SettingKey::RetainAge => "retain_age_ms",
+            SettingKey::RetainBytes => "retain_bytes",
+            SettingKey::SegmentBytes => "segment_bytes",
+            SettingKey::MaxRecordBytes => "max_record_bytes",
+            SettingKey::Compact => "compact",
+            SettingKey::Compress => "compress",
+            SettingKey::CompactMinLag => "compact_min_lag_ms",
+            SettingKey::CompactMaxLag => "compact_max_lag_ms",
+            SettingKey::RetainDeletes => "retain_deletes_ms",
+        }
+    }
+
+    /// Whether the setting is about compaction or compression, which version 0.1.1 doesn't know.
+    const fn is_about_packing(self) -> bool {
+        match self {
+            SettingKey::RetainAge
+            | SettingKey::RetainBytes
+            | SettingKey::SegmentBytes
+            | SettingKey::MaxRecordBytes => false,
+            SettingKey::Compact
+            | SettingKey::Compress
+            | SettingKey::CompactMinLag
+            | SettingKey::CompactMaxLag
+            | SettingKey::RetainDeletes => true,
+        }
+    }
+}
+
+/// A change of settings, indexed by [`SettingKey`]. `None` keeps a setting, `Some(None)` unsets it, and
+/// `Some(Some(number))` sets it to a number as [`LogSettings::number`] returns it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct SettingsChange(pub(crate) [Option<Option<u64>>; N_SETTINGS]);
+pub(crate) struct SettingsChange([Option<Option<u64>>; SettingKey::COUNT]);
+
+impl Index<SettingKey> for SettingsChange {
+    type Output = Option<Option<u64>>;
+
+    fn index(&self, key: SettingKey) -> &Self::Output {
+        &self.0[key as usize]
+    }
+}
+
+impl IndexMut<SettingKey> for SettingsChange {
+    fn index_mut(&mut self, key: SettingKey) -> &mut Self::Output {
+        &mut self.0[key as usize]
+    }
+}
 
 impl SettingsChange {
-    /// The names of the settings in requests.
-    #[cfg(feature = "program")]
-    pub(crate) const NAMES: [&str; N_SETTINGS] = [
-        "retain_age_ms",
-        "retain_bytes",
-        "segment_bytes",
-        "max_record_bytes",
-        "compact",
-        "compress",
-        "compact_min_lag_ms",
-        "compact_max_lag_ms",
-        "retain_deletes_ms",
-    ];
+    /// Builds a change by asking `change_of` what becomes of each setting.
+    pub(crate) fn from_fn(
+        change_of: impl FnMut(SettingKey) -> Option<Option<u64>>,
+    ) -> SettingsChange {
+        SettingsChange(SettingKey::ALL.map(change_of))
+    }
 
     /// The names of the settings that this change unsets.
     #[cfg(feature = "program")]
     pub(crate) fn unset_names(self) -> Vec<String> {
-        let settings = SettingsChange::NAMES.into_iter().zip(self.0);
-        settings.filter(|(_, new)| *new == Some(None)).map(|(name, _)| name.to_owned()).collect()
+        let unset = SettingKey::ALL.into_iter().filter(|key| self[*key] == Some(None));
+        unset.map(|key| key.name().to_owned()).collect()
     }
 
     /// This change without unsetting what version 0.1.1 doesn't know.
     #[cfg(feature = "program")]
-    pub(crate) fn without_unset_packing(mut self) -> SettingsChange {
-        for setting in &mut self.0[N_BASIC_SETTINGS..] {
-            setting.take_if(|new| new.is_none());
-        }
-        self
+    pub(crate) fn without_unset_packing(self) -> SettingsChange {
+        SettingsChange::from_fn(|key| match self[key] {
+            Some(None) if key.is_about_packing() => None,
+            change => change,
+        })
     }
 
     /// The change that replaces all settings.
     pub(crate) fn to(settings: LogSettings) -> SettingsChange {
-        SettingsChange(settings.to_numbers().map(Some))
+        SettingsChange::from_fn(|key| Some(settings.number(key)))
     }
 
     /// The settings that it sets.
@@ -100,26 +169,26 @@ impl LogSettings {
         }
     }
 
-    /// The settings as they are stored and sent, in the order of the fields. Times are in milliseconds, and true is 1.
-    pub(crate) fn to_numbers(self) -> [Option<u64>; N_SETTINGS] {
+    /// A setting as it is stored and sent. Times are in milliseconds, and true is 1.
+    pub(crate) fn number(&self, key: SettingKey) -> Option<u64> {
         let ms = |time: Option<Duration>| time.map(LogSettings::age_to_ms);
-        [
-            ms(self.retain_age),
-            self.retain_bytes,
-            self.segment_bytes,
-            self.max_record_bytes,
-            self.compact.then_some(1),
-            self.compress.map(u64::from),
-            ms(self.compact_min_lag),
-            ms(self.compact_max_lag),
-            ms(self.retain_deletes),
-        ]
+        match key {
+            SettingKey::RetainAge => ms(self.retain_age),
+            SettingKey::RetainBytes => self.retain_bytes,
+            SettingKey::SegmentBytes => self.segment_bytes,
+            SettingKey::MaxRecordBytes => self.max_record_bytes,
+            SettingKey::Compact => self.compact.then_some(1),
+            SettingKey::Compress => self.compress.map(u64::from),
+            SettingKey::CompactMinLag => ms(self.compact_min_lag),
+            SettingKey::CompactMaxLag => ms(self.compact_max_lag),
+            SettingKey::RetainDeletes => ms(self.retain_deletes),
+        }
     }
 
     /// Whether there is a setting about packing, which version 0.1.1 doesn't know.
     #[cfg(feature = "program")]
     pub(crate) fn has_packing(self) -> bool {
-        self.to_numbers()[N_BASIC_SETTINGS..].iter().any(Option::is_some)
+        SettingKey::ALL.into_iter().any(|key| key.is_about_packing() && self.number(key).is_some())
     }
 
     /// `compact_max_lag`, or its default. `retain_deletes` is the one in force.
@@ -135,28 +204,25 @@ impl LogSettings {
         age.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)
     }
 
-    pub(crate) fn from_numbers(numbers: [Option<u64>; N_SETTINGS]) -> LogSettings {
-        let [age_ms, retain_bytes, segment_bytes, max_record_bytes, packing @ ..] = numbers;
-        let [compact, compress, min_lag_ms, max_lag_ms, deletes_ms] = packing;
+    /// The inverse of [`LogSettings::number`].
+    pub(crate) fn from_numbers(number: impl Fn(SettingKey) -> Option<u64>) -> LogSettings {
         let time = |ms| if ms == u64::MAX { Duration::MAX } else { Duration::from_millis(ms) };
         LogSettings {
-            retain_age: age_ms.map(time),
-            retain_bytes,
-            segment_bytes,
-            max_record_bytes,
-            compact: compact.is_some_and(|flag| flag != 0),
-            compress: compress.map(|flag| flag != 0),
-            compact_min_lag: min_lag_ms.map(time),
-            compact_max_lag: max_lag_ms.map(time),
-            retain_deletes: deletes_ms.map(time),
+            retain_age: number(SettingKey::RetainAge).map(time),
+            retain_bytes: number(SettingKey::RetainBytes),
+            segment_bytes: number(SettingKey::SegmentBytes),
+            max_record_bytes: number(SettingKey::MaxRecordBytes),
+            compact: number(SettingKey::Compact).is_some_and(|flag| flag != 0),
+            compress: number(SettingKey::Compress).map(|flag| flag != 0),
+            compact_min_lag: number(SettingKey::CompactMinLag).map(time),
+            compact_max_lag: number(SettingKey::CompactMaxLag).map(time),
+            retain_deletes: number(SettingKey::RetainDeletes).map(time),
         }
     }
 
     /// These settings after a change.
     pub(crate) fn changed(self, change: SettingsChange) -> LogSettings {
-        let own = self.to_numbers();
-        let mut new =
-            LogSettings::from_numbers(std::array::from_fn(|n| change.0[n].unwrap_or(own[n])));
+        let mut new = LogSettings::from_numbers(|key| change[key].unwrap_or(self.number(key)));
         let delete_without_limit = Duration::from_millis(LogSettings::DELETE_WITHOUT_LIMIT_MS);
         if self.compact && !new.compact && new.retain_age == Some(delete_without_limit) {
             new.retain_age = Some(Duration::MAX);

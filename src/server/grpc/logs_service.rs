@@ -9,8 +9,8 @@ use super::response_memory::ResponseMemory;
 use super::status::{invalid, status};
 use super::{access, groups, target};
 use crate::log::{
-    CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingsChange, TopicAction,
-    TopicChange,
+    CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
+    TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
@@ -350,16 +350,15 @@ fn settings_change(
     set: Option<extended::LogSettings>,
     unset: &[String],
 ) -> Result<SettingsChange, Status> {
-    let numbers = set.unwrap_or_default().to_numbers();
-    let mut change = SettingsChange(numbers.map(|setting| setting.map(Some)));
+    let set = set.unwrap_or_default();
+    let mut change = SettingsChange::from_fn(|key| set.number(key).map(Some));
     for name in unset {
         let unknown = || {
-            let hint = format!("use {}", SettingsChange::NAMES.join(", "));
+            let hint = format!("use {}", SettingKey::ALL.map(SettingKey::name).join(", "));
             invalid("bad_log_settings", "`unset` has a name that is no setting", &hint)
         };
-        change.0
-            [SettingsChange::NAMES.iter().position(|known| known == name).ok_or_else(unknown)?] =
-            Some(None);
+        let key = SettingKey::ALL.into_iter().find(|key| key.name() == name).ok_or_else(unknown)?;
+        change[key] = Some(None);
     }
     Ok(change)
 }

@@ -1,12 +1,8 @@
 //! Kafka's `cleanup.policy` as settings of a log. A compacted log has `delete` if a retention limit applies to it, or
 //! if a Kafka client has asked for that policy.
 
+use crate::log::SettingKey::{Compact, RetainAge, RetainBytes};
 use crate::log::{LogSettings, SettingsChange};
-
-/// The positions of settings in a [`SettingsChange`].
-pub(super) const RETAIN_AGE: usize = 0;
-pub(super) const RETAIN_BYTES: usize = 1;
-pub(super) const COMPACT: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CleanupPolicy {
@@ -16,9 +12,8 @@ pub(super) struct CleanupPolicy {
 
 impl CleanupPolicy {
     pub(super) fn of(settings: &LogSettings) -> CleanupPolicy {
-        let numbers = settings.to_numbers();
-        let is_limit = |position: usize| numbers[position].is_some_and(|it| it != u64::MAX);
-        let has_retention = is_limit(RETAIN_AGE) || is_limit(RETAIN_BYTES);
+        let is_limit = |key| settings.number(key).is_some_and(|it| it != u64::MAX);
+        let has_retention = is_limit(RetainAge) || is_limit(RetainBytes);
         CleanupPolicy { compact: settings.compact, delete: !settings.compact || has_retention }
     }
 
@@ -60,24 +55,24 @@ impl CleanupPolicy {
 
     /// Completes a change of a log with the settings `own`, so that it leads to this policy.
     pub(super) fn apply(self, own: LogSettings, change: &mut SettingsChange) {
-        if self.compact != own.compact || change.0[COMPACT].is_some() {
-            change.0[COMPACT] = Some(self.compact.then_some(1));
+        if self.compact != own.compact || change[Compact].is_some() {
+            change[Compact] = Some(self.compact.then_some(1));
         }
         if own.compact && !self.compact {
             // Where the topic has shown no limit, the server's must not begin to delete its records.
-            for position in [RETAIN_AGE, RETAIN_BYTES] {
-                let limit = own.to_numbers()[position].unwrap_or(u64::MAX);
-                change.0[position].get_or_insert(Some(limit));
+            for key in [RetainAge, RetainBytes] {
+                let limit = own.number(key).unwrap_or(u64::MAX);
+                change[key].get_or_insert(Some(limit));
             }
         }
         if CleanupPolicy::of(&own.changed(*change)) == self {
             return;
         }
         if self.delete {
-            change.0[RETAIN_AGE] = Some(Some(LogSettings::DELETE_WITHOUT_LIMIT_MS));
+            change[RetainAge] = Some(Some(LogSettings::DELETE_WITHOUT_LIMIT_MS));
         } else {
-            change.0[RETAIN_AGE] = Some(None);
-            change.0[RETAIN_BYTES] = Some(None);
+            change[RetainAge] = Some(None);
+            change[RetainBytes] = Some(None);
         }
     }
 }

@@ -2,9 +2,13 @@
 
 use std::time::Duration;
 
-use super::cleanup_policy::{COMPACT, CleanupPolicy, RETAIN_AGE, RETAIN_BYTES};
+use super::cleanup_policy::CleanupPolicy;
 use super::nodes::Nodes;
-use crate::log::{LogConfig, LogSettings, SettingsChange};
+use crate::log::SettingKey::{
+    Compact, CompactMaxLag, CompactMinLag, Compress, MaxRecordBytes, RetainAge, RetainBytes,
+    RetainDeletes, SegmentBytes,
+};
+use crate::log::{LogConfig, LogSettings, SettingKey, SettingsChange};
 use crate::server::config::DEFAULT_TIMESTAMP_AHEAD;
 use crate::server::kafka::broker::TopicDefaults;
 use crate::server::kafka::call::Call;
@@ -15,8 +19,8 @@ use crate::server::kafka::protocol::request::ConfigChange;
 /// What becomes of a setting. Only honoured ones are stored.
 #[derive(Clone, Copy)]
 enum Rule {
-    /// The log's setting at this position of [`LogSettings::to_numbers`], and the name of the broker's default for it.
-    Honoured(usize, &'static str),
+    /// Stored as this setting of the log. The text is the name of the broker's default for it.
+    Honoured(SettingKey, &'static str),
     /// Any value is accepted, since none would change what clients can rely on.
     Harmless,
     /// Only these values say what the server does; the first is shown. Others are rejected for this reason.
@@ -47,22 +51,18 @@ use Kind::{Boolean, Double, Int, List, Long, Text};
 /// Kafka's value for "no limit".
 const UNLIMITED: &str = "9223372036854775807";
 
-/// The positions of further settings. From `COMPRESS` on, "no limit" isn't -1.
-const COMPRESS: usize = 5;
-const MAX_LAG: usize = 7;
-
 const NO_TIMESTAMP_LIMIT: Rule = Only(&[UNLIMITED], "old timestamps are always accepted");
 
 const TABLE: &[(&str, Kind, Rule)] = &[
-    ("retention.ms", Long, Honoured(RETAIN_AGE, "log.retention.ms")),
-    ("retention.bytes", Long, Honoured(RETAIN_BYTES, "log.retention.bytes")),
-    ("segment.bytes", Long, Honoured(2, "log.segment.bytes")),
-    ("max.message.bytes", Int, Honoured(3, "message.max.bytes")),
-    ("cleanup.policy", List, Honoured(COMPACT, "log.cleanup.policy")),
-    ("compression.type", Text, Honoured(COMPRESS, "compression.type")),
-    ("min.compaction.lag.ms", Long, Honoured(6, "log.cleaner.min.compaction.lag.ms")),
-    ("max.compaction.lag.ms", Long, Honoured(MAX_LAG, "log.cleaner.max.compaction.lag.ms")),
-    ("delete.retention.ms", Long, Honoured(8, "log.cleaner.delete.retention.ms")),
+    ("retention.ms", Long, Honoured(RetainAge, "log.retention.ms")),
+    ("retention.bytes", Long, Honoured(RetainBytes, "log.retention.bytes")),
+    ("segment.bytes", Long, Honoured(SegmentBytes, "log.segment.bytes")),
+    ("max.message.bytes", Int, Honoured(MaxRecordBytes, "message.max.bytes")),
+    ("cleanup.policy", List, Honoured(Compact, "log.cleanup.policy")),
+    ("compression.type", Text, Honoured(Compress, "compression.type")),
+    ("min.compaction.lag.ms", Long, Honoured(CompactMinLag, "log.cleaner.min.compaction.lag.ms")),
+    ("max.compaction.lag.ms", Long, Honoured(CompactMaxLag, "log.cleaner.max.compaction.lag.ms")),
+    ("delete.retention.ms", Long, Honoured(RetainDeletes, "log.cleaner.delete.retention.ms")),
     ("message.timestamp.type", Text, Only(&["CreateTime"], "clients see the producer's timestamp")),
     ("message.timestamp.before.max.ms", Long, NO_TIMESTAMP_LIMIT),
     ("message.timestamp.difference.max.ms", Long, NO_TIMESTAMP_LIMIT),
@@ -174,7 +174,7 @@ impl TopicSettings {
         for config in configs.iter().filter(|config| is_incremental || config.value.is_some()) {
             let added = match &*config.name {
                 "cleanup.policy" => {
-                    change.0[COMPACT] = Some(None);
+                    change[Compact] = Some(None);
                     changed_policy(policy, config).map(|new| policy = new).map_err(str::to_owned)
                 }
                 _ => self.add(config, &mut change),
@@ -204,9 +204,8 @@ impl TopicSettings {
         if let Some(expected) = value.and_then(|value| kind.expected_instead_of(value)) {
             return Err(format!("use {expected}"));
         }
-        if let Honoured(position, _) = rule {
-            change.0[position] =
-                Some(value.map(|value| number(position, value)).transpose()?.flatten());
+        if let Honoured(key, _) = rule {
+            change[key] = Some(value.map(|value| number(key, value)).transpose()?.flatten());
             change.settings().validate().map_err(|error| error.to_string())?;
         }
         value.and_then(|value| self.objection(rule, value)).map_or(Ok(()), Err)
@@ -238,11 +237,11 @@ impl TopicSettings {
     /// The settings of a topic. Harmless ones are left out: no value would say what the server does.
     pub(super) fn of_topic(&self, own: LogSettings) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| match rule {
-            Honoured(position, of_broker) => {
-                let fallback = self.default_of(position, of_broker, kind, own);
-                let own = match position {
-                    COMPACT => own.compact.then(|| CleanupPolicy::of(&own).text().to_owned()),
-                    _ => own.to_numbers()[position].map(|number| text(position, number)),
+            Honoured(key, of_broker) => {
+                let fallback = self.default_of(key, of_broker, kind, own);
+                let own = match key {
+                    Compact => own.compact.then(|| CleanupPolicy::of(&own).text().to_owned()),
+                    _ => own.number(key).map(|number| text(key, number)),
                 };
                 Some(Config {
                     name,
@@ -279,10 +278,10 @@ impl TopicSettings {
         configs
     }
 
-    /// The value that applies to a log with the settings `own`, if it lacks the one at this position.
+    /// The value that applies to a log with the settings `own`, if it lacks the setting `key`.
     fn default_of(
         &self,
-        position: usize,
+        key: SettingKey,
         name: &'static str,
         kind: Kind,
         own: LogSettings,
@@ -291,12 +290,16 @@ impl TopicSettings {
         let flags = self.defaults.settings;
         let max_lag = flags.max_lag(own.retain_deletes.or(flags.retain_deletes));
         let max_lag_ms = LogSettings::age_to_ms(max_lag);
-        let built_in =
-            [u64::MAX, u64::MAX, segment_bytes, max_record_bytes, 0, 0, 0, max_lag_ms, u64::MAX]
-                [position];
-        let applies = !own.compact || position > RETAIN_BYTES;
-        let value = flags.to_numbers()[position].filter(|_| applies).unwrap_or(built_in);
-        Config::fixed(name, kind, text(position, value), value == built_in)
+        let built_in = match key {
+            RetainAge | RetainBytes | RetainDeletes => u64::MAX,
+            SegmentBytes => segment_bytes,
+            MaxRecordBytes => max_record_bytes,
+            Compact | Compress | CompactMinLag => 0,
+            CompactMaxLag => max_lag_ms,
+        };
+        let applies = !own.compact || !matches!(key, RetainAge | RetainBytes);
+        let value = flags.number(key).filter(|_| applies).unwrap_or(built_in);
+        Config::fixed(name, kind, text(key, value), value == built_in)
     }
 }
 
@@ -314,25 +317,30 @@ fn changed_policy(
     }
 }
 
-/// The number for a value of the setting at this position; `None` if the server's flag is to apply.
-fn number(position: usize, value: &str) -> Result<Option<u64>, &'static str> {
-    match (position, value) {
-        (COMPRESS, "producer") => Ok(None),
-        (COMPRESS, "uncompressed") => Ok(Some(0)),
-        (COMPRESS, "gzip" | "snappy" | "lz4" | "zstd") => Ok(Some(1)),
-        (COMPRESS, _) => Err("use producer, uncompressed, gzip, snappy, lz4 or zstd"),
-        (RETAIN_AGE | RETAIN_BYTES, "-1") | (COMPRESS.., UNLIMITED) => Ok(Some(u64::MAX)),
+/// The number for a value of the setting `key`; `None` if the server's flag is to apply.
+fn number(key: SettingKey, value: &str) -> Result<Option<u64>, &'static str> {
+    match (key, value) {
+        (Compress, "producer") => Ok(None),
+        (Compress, "uncompressed") => Ok(Some(0)),
+        (Compress, "gzip" | "snappy" | "lz4" | "zstd") => Ok(Some(1)),
+        (Compress, _) => Err("use producer, uncompressed, gzip, snappy, lz4 or zstd"),
+        (RetainAge | RetainBytes, "-1")
+        | (CompactMinLag | CompactMaxLag | RetainDeletes, UNLIMITED) => Ok(Some(u64::MAX)),
         _ => value.parse().map(Some).map_err(|_| "use a positive number"),
     }
 }
 
-fn text(position: usize, number: u64) -> String {
-    match (position, number) {
-        (COMPACT, _) => "delete".to_owned(),
-        (COMPRESS, 0) => "uncompressed".to_owned(),
-        (COMPRESS, _) => "zstd".to_owned(),
-        (COMPRESS.., _) => i64::try_from(number).unwrap_or(i64::MAX).to_string(),
-        _ => i64::try_from(number).unwrap_or(-1).to_string(),
+fn text(key: SettingKey, number: u64) -> String {
+    match (key, number) {
+        (Compact, _) => "delete".to_owned(),
+        (Compress, 0) => "uncompressed".to_owned(),
+        (Compress, _) => "zstd".to_owned(),
+        (CompactMinLag | CompactMaxLag | RetainDeletes, _) => {
+            i64::try_from(number).unwrap_or(i64::MAX).to_string()
+        }
+        (RetainAge | RetainBytes | SegmentBytes | MaxRecordBytes, _) => {
+            i64::try_from(number).unwrap_or(-1).to_string()
+        }
     }
 }
 

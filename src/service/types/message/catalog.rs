@@ -1,61 +1,64 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
 use crate::log::{
-    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, N_SETTINGS, Offset, TopicSummary,
+    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset, SettingKey, TopicSummary,
 };
 use crate::wire::{extended, v1};
 
 impl From<LogSettings> for extended::LogSettings {
     fn from(settings: LogSettings) -> extended::LogSettings {
-        extended::LogSettings::of_numbers(settings.to_numbers())
+        extended::LogSettings::from_numbers(|key| settings.number(key))
     }
 }
 
 impl From<extended::LogSettings> for LogSettings {
     fn from(settings: extended::LogSettings) -> LogSettings {
-        LogSettings::from_numbers(settings.to_numbers())
+        LogSettings::from_numbers(|key| settings.number(key))
     }
 }
 
 impl extended::LogSettings {
     /// Unlike a conversion of [`LogSettings`], this keeps an explicit `compact: false`.
-    pub(crate) fn of_numbers(numbers: [Option<u64>; N_SETTINGS]) -> extended::LogSettings {
-        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes, packing @ ..] = numbers;
-        let [compact, compress, compact_min_lag_ms, compact_max_lag_ms, retain_deletes_ms] =
-            packing;
+    pub(crate) fn from_numbers(
+        number: impl Fn(SettingKey) -> Option<u64>,
+    ) -> extended::LogSettings {
         extended::LogSettings {
-            retain_age_ms,
-            retain_bytes,
-            segment_bytes,
-            max_record_bytes,
-            compact: compact.map(|flag| flag != 0),
-            compress: compress.map(|flag| flag != 0),
-            compact_min_lag_ms,
-            compact_max_lag_ms,
-            retain_deletes_ms,
+            retain_age_ms: number(SettingKey::RetainAge),
+            retain_bytes: number(SettingKey::RetainBytes),
+            segment_bytes: number(SettingKey::SegmentBytes),
+            max_record_bytes: number(SettingKey::MaxRecordBytes),
+            compact: number(SettingKey::Compact).map(|flag| flag != 0),
+            compress: number(SettingKey::Compress).map(|flag| flag != 0),
+            compact_min_lag_ms: number(SettingKey::CompactMinLag),
+            compact_max_lag_ms: number(SettingKey::CompactMaxLag),
+            retain_deletes_ms: number(SettingKey::RetainDeletes),
         }
     }
 
-    pub(crate) fn to_numbers(self) -> [Option<u64>; N_SETTINGS] {
-        [
-            self.retain_age_ms,
-            self.retain_bytes,
-            self.segment_bytes,
-            self.max_record_bytes,
-            self.compact.map(u64::from),
-            self.compress.map(u64::from),
-            self.compact_min_lag_ms,
-            self.compact_max_lag_ms,
-            self.retain_deletes_ms,
-        ]
+    /// A setting as [`LogSettings::number`] returns it.
+    pub(crate) fn number(&self, key: SettingKey) -> Option<u64> {
+        match key {
+            SettingKey::RetainAge => self.retain_age_ms,
+            SettingKey::RetainBytes => self.retain_bytes,
+            SettingKey::SegmentBytes => self.segment_bytes,
+            SettingKey::MaxRecordBytes => self.max_record_bytes,
+            SettingKey::Compact => self.compact.map(u64::from),
+            SettingKey::Compress => self.compress.map(u64::from),
+            SettingKey::CompactMinLag => self.compact_min_lag_ms,
+            SettingKey::CompactMaxLag => self.compact_max_lag_ms,
+            SettingKey::RetainDeletes => self.retain_deletes_ms,
+        }
     }
 }
 
 impl From<LogSettings> for v1::LogSettings {
     fn from(settings: LogSettings) -> v1::LogSettings {
-        let [retain_age_ms, retain_bytes, segment_bytes, max_record_bytes, ..] =
-            settings.to_numbers();
-        v1::LogSettings { retain_age_ms, retain_bytes, segment_bytes, max_record_bytes }
+        v1::LogSettings {
+            retain_age_ms: settings.number(SettingKey::RetainAge),
+            retain_bytes: settings.number(SettingKey::RetainBytes),
+            segment_bytes: settings.number(SettingKey::SegmentBytes),
+            max_record_bytes: settings.number(SettingKey::MaxRecordBytes),
+        }
     }
 }
 
