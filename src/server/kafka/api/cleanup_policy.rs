@@ -1,5 +1,8 @@
-//! Kafka's `cleanup.policy` as settings of a log. A compacted log has `delete` if a retention limit applies to it, or
-//! if a Kafka client has asked for that policy.
+//! Translates between Kafka's `cleanup.policy` and the settings of a log.
+//!
+//! A log stores whether it is compacted, but has no setting for `delete`. A log that isn't compacted always has that
+//! policy. A compacted log has it if the log has a retention limit of its own. If a client asks for `compact,delete`
+//! without a limit, that is recorded as a retention age which is too long ever to apply.
 
 use crate::log::SettingKey::{Compact, RetainAge, RetainBytes};
 use crate::log::{LogSettings, SettingsChange};
@@ -53,13 +56,14 @@ impl CleanupPolicy {
         }
     }
 
-    /// Completes a change of a log with the settings `own`, so that it leads to this policy.
+    /// Adds to `change` whatever is needed so that a log whose settings are `own` ends up with this policy.
     pub(super) fn apply(self, own: LogSettings, change: &mut SettingsChange) {
         if self.compact != own.compact || change[Compact].is_some() {
             change[Compact] = Some(self.compact.then_some(1));
         }
         if own.compact && !self.compact {
-            // Where the topic has shown no limit, the server's must not begin to delete its records.
+            // The server's retention limits don't apply to a compacted topic. When compaction is turned off, they must
+            // not suddenly delete its records, so a limit that the topic doesn't set becomes "unlimited".
             for key in [RetainAge, RetainBytes] {
                 let limit = own.number(key).unwrap_or(u64::MAX);
                 change[key].get_or_insert(Some(limit));

@@ -18,7 +18,7 @@ use crate::server::kafka::protocol::writer::Writer;
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// A topic shows the settings of its first partition.
+/// Serves DescribeConfigs. The settings that are shown for a topic are those of its first partition.
 pub(super) async fn describe(
     call: &Call<'_>,
     resources: Vec<ConfigResource<String>>,
@@ -28,7 +28,8 @@ pub(super) async fn describe(
     let catalog = call.catalog().await.map_err(of_controller);
     let nodes = Nodes::of(call);
     let table = TopicSettings::of(call, &nodes);
-    // Only the plain form of an id counts, or `01`, `001` and so on would each get all settings.
+    // Ids are compared as text. If they were parsed, a request could name one broker as `1`, `01`, `001` and so on, and
+    // get all settings each time.
     let brokers = Vec::from_iter(nodes.ids.iter().map(i32::to_string));
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
@@ -82,7 +83,8 @@ async fn settings_of(call: &Call<'_>, topic: &LogName) -> Result<LogSettings, Fa
     Ok(catalog.get(topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings)
 }
 
-/// Changes all partitions of each topic, or none. A resource that is named twice gets one response, a rejection.
+/// Serves AlterConfigs and IncrementalAlterConfigs. Either all partitions of a topic are changed, or none. A resource
+/// that the request names more than once gets a single rejection.
 pub(super) async fn alter(
     call: &Call<'_>,
     resources: &[ConfigResource<ConfigChange>],

@@ -1,4 +1,5 @@
-//! The one table of Kafka's topic settings: which are honoured, which are harmless, and which are rejected.
+//! The table of Kafka's topic settings. It says which are honoured, which are accepted and ignored, and which values
+//! are rejected.
 
 use std::time::Duration;
 
@@ -16,20 +17,22 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::repeated;
 use crate::server::kafka::protocol::request::ConfigChange;
 
-/// What becomes of a setting. Only honoured ones are stored.
+/// How the server treats a setting. Only honoured settings are stored.
 #[derive(Clone, Copy)]
 enum Rule {
     /// Stored as this setting of the log. The text is the name of the broker's default for it.
     Honoured(SettingKey, &'static str),
-    /// Any value is accepted, since none would change what clients can rely on.
+    /// Any value is accepted and ignored, since no value would change what clients can rely on.
     Harmless,
-    /// Only these values say what the server does; the first is shown. Others are rejected for this reason.
+    /// Only the listed values are accepted, because they describe what the server does anyway. The first is shown to
+    /// clients. Other values are rejected with the given reason.
     Only(&'static [&'static str], &'static str),
-    /// `min.insync.replicas`: up to the quorum.
+    /// For `min.insync.replicas`: any number up to the size of the quorum is accepted.
     UpToQuorum,
-    /// A limit on unsynced records: any, if the server syncs every append. Else only none.
+    /// For a limit on unsynced records: if the server syncs every append, any value is accepted. Otherwise only "no
+    /// limit" is.
     IfSynced,
-    /// A limit on timestamps in the future: the server's own.
+    /// For the limit on timestamps in the future: only the server's own `--max-timestamp-ahead` is accepted.
     TimestampAhead,
 }
 
@@ -102,13 +105,13 @@ const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
-/// The sources of a value.
+/// Kafka's codes for where the value of a setting comes from.
 const SET_FOR_TOPIC: i8 = 1;
 const SET_FOR_BROKER: i8 = 4;
 pub(super) const DEFAULT: i8 = 5;
 
 impl Kind {
-    /// `None` if the value is of this type.
+    /// Describes what a value of this type looks like if `value` isn't one. Returns `None` if `value` is valid.
     fn expected_instead_of(self, value: &str) -> Option<&'static str> {
         match self {
             Boolean if value.to_ascii_lowercase().parse::<bool>().is_err() => Some("true or false"),
@@ -138,7 +141,7 @@ impl Config {
     }
 }
 
-/// The table, with what it has to know of this server.
+/// Applies the table. It holds the facts about this server on which the rules depend.
 pub(super) struct TopicSettings {
     defaults: TopicDefaults,
     n_voters: usize,
@@ -156,8 +159,9 @@ impl TopicSettings {
         }
     }
 
-    /// The change that a request asks for. An incremental one has the topic's settings in `own`; any other unsets the
-    /// settings without a value.
+    /// Converts the settings in a request to a change of a log's settings. For an incremental request, `own` has the
+    /// topic's current settings. For any other request it is `None`, and every setting to which the request gives no
+    /// value is reset.
     pub(super) fn change_for(
         &self,
         configs: &[ConfigChange],
@@ -189,7 +193,7 @@ impl TopicSettings {
         Ok(change)
     }
 
-    /// The error says why the setting is rejected.
+    /// Checks one setting, and adds it to `change` if it is honoured. The error says why the setting is rejected.
     fn add(&self, config: &ConfigChange, change: &mut SettingsChange) -> Result<(), String> {
         let found = TABLE.iter().find(|(name, ..)| *name == config.name);
         let &(_, kind, rule) = found.ok_or("Kafka's topics have no such setting")?;
@@ -211,7 +215,7 @@ impl TopicSettings {
         value.and_then(|value| self.objection(rule, value)).map_or(Ok(()), Err)
     }
 
-    /// Why the server wouldn't do what a value asks for.
+    /// Returns the reason to reject a value, if the server wouldn't do what that value asks for.
     fn objection(&self, rule: Rule, value: &str) -> Option<String> {
         match rule {
             Only(values, reason) if !values.iter().any(|it| it.eq_ignore_ascii_case(value)) => {
@@ -234,7 +238,7 @@ impl TopicSettings {
         i64::try_from(self.max_timestamp_ahead.as_millis()).unwrap_or(i64::MAX).to_string()
     }
 
-    /// The settings of a topic. Harmless ones are left out: no value would say what the server does.
+    /// The settings of a topic. Ignored settings are left out, because no value would describe what the server does.
     pub(super) fn of_topic(&self, own: LogSettings) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| match rule {
             Honoured(key, of_broker) => {
@@ -278,7 +282,7 @@ impl TopicSettings {
         configs
     }
 
-    /// The value that applies to a log with the settings `own`, if it lacks the setting `key`.
+    /// The default for the setting `key`, which applies to a log with the settings `own` unless that log sets it.
     fn default_of(
         &self,
         key: SettingKey,
@@ -317,7 +321,7 @@ fn changed_policy(
     }
 }
 
-/// The number for a value of the setting `key`; `None` if the server's flag is to apply.
+/// Converts a value of the setting `key` to the number that is stored. `None` means that the server's flag applies.
 fn number(key: SettingKey, value: &str) -> Result<Option<u64>, &'static str> {
     match (key, value) {
         (Compress, "producer") => Ok(None),

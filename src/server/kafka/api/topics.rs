@@ -17,7 +17,7 @@ use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::request::{NewTopic, TopicRef};
 use crate::server::kafka::protocol::writer::Writer;
 
-/// A topic that was created, or could be.
+/// A topic that was created, or that could be created if the request only validates.
 struct Created {
     topic: LogName,
     n_partitions: u32,
@@ -53,7 +53,8 @@ pub(super) async fn create(
     });
 }
 
-/// The results of CreateTopics or CreatePartitions. A topic that is named twice gets one, a rejection.
+/// Calls `handle` for each topic of CreateTopics or CreatePartitions. A topic that the request names more than once
+/// isn't handled, and gets a single rejection.
 async fn handle_each<'a, T, F: Future<Output = Result<T, Failure>>>(
     topics: &'a [NewTopic],
     handle: impl Fn(&'a NewTopic) -> F,
@@ -76,7 +77,8 @@ async fn create_one(
 ) -> Result<Created, Failure> {
     let topic = call.topic(&new.name, Action::Admin)?;
     let catalog = call.catalog().await.map_err(of_controller)?;
-    // Checked first, as in Kafka: programs that create their topics at each start ignore only this error.
+    // As in Kafka, this is checked before the other arguments. Programs that create their topics at each start ignore
+    // only this error.
     if catalog.get(&topic).is_ok() {
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
     }
@@ -150,7 +152,7 @@ pub(super) async fn apply(
     call.set.change_topic(change).await.map_err(of_controller)
 }
 
-/// The cursors of a log go with it, so a topic that is created again has no offsets.
+/// Serves DeleteTopics. A log's cursors are deleted with it, so a topic that is created again has no offsets.
 pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mut Writer) {
     let catalog = call.catalog().await.map_err(of_controller);
     let ids = catalog.as_deref().map(TopicIds::new);
@@ -174,7 +176,8 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
     }
 }
 
-/// Only whole segments are removed, so the response has the lowest offset that is really kept.
+/// Serves DeleteRecords. Only whole segments are removed, so the response has the lowest offset that is really kept,
+/// which may be lower than the requested one.
 pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
     out.throttle(0).count(topics.len());
     for (name, partitions) in topics {
@@ -199,7 +202,8 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
     }
 }
 
-/// As in Kafka, a topic that is only compacted keeps its records: a tool's "clear messages" would wipe a table.
+/// Checks that records may be deleted from a topic. As in Kafka, they may not if its policy is only `compact`. Such a
+/// topic holds the latest value of each key, all of which a tool's "clear messages" button would wipe out.
 async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failure> {
     let topic = call.led_topic(name, Action::Admin)?;
     let catalog = call.catalog().await?;
