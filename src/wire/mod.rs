@@ -25,7 +25,12 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// `ConsumeBatchResponse.next_offset`, `Cursor.group`, the fields of `LogSummary` from `saved_bytes` on and those of
 /// `LogSettings` from `compact` on are missing here; [`crate::client::Client`] uses them.
 /// Released services get no new methods either, so `Logs.TruncateLog` and those for topics and groups are missing, too.
-#[allow(missing_docs, clippy::all, reason = "generated; the .proto file has the documentation")]
+#[allow(
+    missing_docs,
+    clippy::all,
+    clippy::too_many_lines,
+    reason = "generated; the .proto file has the documentation"
+)]
 pub mod v1 {
     tonic::include_proto!("log.v1");
 
@@ -40,6 +45,7 @@ pub mod v1 {
     missing_docs,
     unreachable_pub,
     clippy::all,
+    clippy::too_many_lines,
     reason = "generated; the .proto file has the documentation"
 )]
 pub(crate) mod extended {
@@ -53,6 +59,7 @@ pub(crate) mod extended {
     missing_docs,
     unreachable_pub,
     clippy::all,
+    clippy::too_many_lines,
     reason = "generated; the .proto file has the documentation"
 )]
 pub(crate) mod peers {

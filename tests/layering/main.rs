@@ -97,9 +97,3 @@ fn every_file_says_what_it_is() {
 fn a_line_binds_one_thing() {
     assert_none(sources("src").iter().flat_map(rules::tuple_bindings).collect());
 }
-
-#[test]
-fn no_function_is_longer_than_70_lines() {
-    let all = ["src", "tests"].into_iter().flat_map(sources);
-    assert_none(all.flat_map(|source| rules::long_functions(&source, 70)).collect());
-}

@@ -37,8 +37,17 @@ const LAYERS: [(&str, &[&str]); 15] = [
 ];
 
 /// The crates that `log` may use.
-const CRATES_OF_LOG: [&str; 8] =
-    ["thiserror", "tracing", "crc_fast", "memmap2", "arc_swap", "rustix", "memchr", "rpds"];
+const CRATES_OF_LOG: [&str; 9] = [
+    "thiserror",
+    "tracing",
+    "crc_fast",
+    "memmap2",
+    "arc_swap",
+    "rustix",
+    "memchr",
+    "rpds",
+    "ruzstd",
+];
 
 pub(crate) fn upward_imports(source: &Source) -> Vec<String> {
     let module = source.module();
@@ -200,46 +209,6 @@ fn after_parentheses(source: &Source, at: usize) -> Option<usize> {
     (len > 0).then_some(at + len + 1)
 }
 
-/// Functions whose lines from `fn` to the closing brace are more than `limit`.
-pub(crate) fn long_functions(source: &Source, limit: usize) -> Vec<String> {
-    let mut violations = Vec::new();
-    for at in 0..source.tokens.len() {
-        let named = source.texts(at + 1).next().is_some_and(|text| text != "(");
-        if source.tokens[at].text != "fn" || !named {
-            continue;
-        }
-        let n_lines = body_end(source, at).map_or(0, |line| line + 1 - source.tokens[at].line);
-        if n_lines > limit {
-            let name = &source.tokens[at + 1].text;
-            let place = source.place(at);
-            violations.push(format!("{place}: {name} has {n_lines} lines, at most {limit}"));
-        }
-    }
-    violations
-}
-
-/// The line of the brace that closes the function at token `at`; `None` if it has no body.
-fn body_end(source: &Source, at: usize) -> Option<usize> {
-    let mut brackets = 0;
-    let mut braces = 0;
-    for token in &source.tokens[at..] {
-        match token.text.as_str() {
-            "(" | "[" => brackets += 1,
-            ")" | "]" => brackets -= 1,
-            ";" if brackets == 0 && braces == 0 => return None,
-            "{" => braces += 1,
-            "}" => {
-                braces -= 1;
-                if braces == 0 {
-                    return Some(token.line);
-                }
-            }
-            _ => {}
-        }
-    }
-    None
-}
-
 #[test]
 fn each_way_up_is_found() {
     let upward = [
@@ -305,14 +274,6 @@ fn unsafe_code_and_missing_sentences_are_found() {
     assert_eq!(unsafe_code(&Source::new("log/system/mmap.rs", "unsafe {}")), [""; 0]);
     assert!(missing_file_doc(&Source::new("log/fs.rs", "// What?\n")).is_some());
     assert!(missing_file_doc(&Source::new("log/fs.rs", "//! What.\n")).is_none());
-}
-
-#[test]
-fn lines_are_counted_from_fn_to_the_closing_brace() {
-    let text = "trait T { fn a(); }\nfn b(x: [u8; 2]) {\n if x { }\n}\nfn c() {}";
-    let found = long_functions(&Source::new("log/x.rs", text), 2);
-    assert_eq!(found, ["log/x.rs:2: b has 3 lines, at most 2"]);
-    assert_eq!(long_functions(&Source::new("log/x.rs", text), 3), [""; 0]);
 }
 
 #[test]

@@ -28,6 +28,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use tokio::net::TcpListener;
 
 use self::bound_addresses::BoundAddresses;
 use self::cluster_args::{ClusterArgs, ClusterNode};
@@ -211,41 +212,15 @@ async fn serve(
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
-    let observer = Some(service::observer(&metrics, progress.clone()));
-    let log_config = LogConfig { observer, ..args.log.to_config() };
     let logs = Arc::new(LogRegistry::starting(progress.clone(), node.is_some()));
     let server = |config| {
         Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
             .with_metrics(Arc::clone(&metrics))
     };
     let addresses = BoundAddresses::of(&ports)?;
-    let dir = context.dir.clone();
-    let retention = args.retention.to_retention();
-    let packing = args.packer.to_packing();
-    let limits =
-        LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
-    let opener = match node.zip(ports.peers.take()) {
-        Some((node, listener)) => {
-            let advertised = args.listen.advertised(&ports);
-            let config = node.to_config(dir, log_config, &listener, advertised);
-            let progress = progress.clone();
-            let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
-            if let Some(tls) = &config.tls {
-                metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
-            }
-            let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
-            let metrics = Arc::clone(&metrics);
-            let kafka = kafka_args::addresses(&ports.kafka);
-            let opener =
-                ClusterOpener { listener, config, limits, metrics, retention, packing, kafka };
-            LogOpener::Cluster(Box::new(opener))
-        }
-        None => {
-            let config = log_config;
-            let metrics = Arc::clone(&metrics);
-            LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
-        }
-    };
+    let node = node.zip(ports.peers.take());
+    let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
+    let opener = opening.opener(disk, node);
     let probes = ports.probes.map(|listener| {
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
@@ -281,6 +256,51 @@ async fn serve(
     started?;
     served?;
     Ok(Exit::Done)
+}
+
+/// What a standalone server and a cluster node both need to open their logs.
+struct Opening<'a> {
+    args: &'a ServeArgs,
+    context: &'a Context,
+    ports: &'a Ports,
+    metrics: &'a Arc<Metrics>,
+    progress: &'a ProgressNote,
+}
+
+impl Opening<'_> {
+    /// Chooses how the logs are opened. `node` has the listener for peers, and is `None` for a standalone server.
+    fn opener(self, disk: DiskWatch, node: Option<(ClusterNode<'_>, TcpListener)>) -> LogOpener {
+        let Opening { args, context, ports, metrics, progress } = self;
+        let observer = Some(service::observer(metrics, progress.clone()));
+        let log_config = LogConfig { observer, ..args.log.to_config() };
+        let dir = context.dir.clone();
+        let retention = args.retention.to_retention();
+        let packing = args.packer.to_packing();
+        let limits =
+            LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
+        match node {
+            Some((node, listener)) => {
+                let advertised = args.listen.advertised(ports);
+                let config = node.to_config(dir, log_config, &listener, advertised);
+                let progress = progress.clone();
+                let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
+                if let Some(tls) = &config.tls {
+                    metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
+                }
+                let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
+                let metrics = Arc::clone(metrics);
+                let kafka = kafka_args::addresses(&ports.kafka);
+                let opener =
+                    ClusterOpener { listener, config, limits, metrics, retention, packing, kafka };
+                LogOpener::Cluster(Box::new(opener))
+            }
+            None => {
+                let config = log_config;
+                let metrics = Arc::clone(metrics);
+                LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
+            }
+        }
+    }
 }
 
 /// The settings of a log that has none of its own.
