@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 
 use proglog::log::{CursorUpdate, Expected, LogSettings, Offset};
 
-use crate::deployments::{Deployment, Route};
-use crate::interfaces::{Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Tail, Target};
+use crate::behaviour::deployments::{Deployment, Route};
+use crate::behaviour::interfaces::{
+    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Tail, Target,
+};
 use crate::kafka::Connection;
 use crate::nodes::PATIENCE;
 

@@ -9,7 +9,7 @@ use proglog::log::{Log, LogConfig};
 use proglog::server::{self, Listeners, ServerConfig};
 use proglog::service::{LocalLog, LocalLogConfig, LocalLogSet, LocalLogSetConfig, Retention};
 
-use crate::interfaces::{
+use crate::behaviour::interfaces::{
     Engine, Feature, Grpc, Http, Interface, Kafka, Library, RustClient, block_on,
 };
 use crate::nodes::{Nodes, listen};

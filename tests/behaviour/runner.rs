@@ -4,9 +4,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use crate::case::Case;
-use crate::deployments::{Deployment, Route};
-use crate::rules::{RULES, Rule, Scope};
+use crate::behaviour::case::Case;
+use crate::behaviour::deployments::{Deployment, Route};
+use crate::behaviour::rules::{RULES, Rule, Scope};
 
 /// The number of cases at a time. Those of retention mostly wait.
 const N_WORKERS: usize = 8;

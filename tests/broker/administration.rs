@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use crate::broker::support::{Broker, GROUP, Guarded, TOPIC, block_on, until};
 use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::proglog;
-use crate::support::{Broker, GROUP, Guarded, TOPIC, block_on, until};
 
 /// Runs a command whose words have no spaces, and returns its output with single spaces.
 fn run(command: &str) -> Result<String, String> {

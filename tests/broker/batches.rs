@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
+use crate::broker::support::{Broker, TOPIC};
 use crate::kafka::{Batch, Connection, Fields, HEADER_BYTES, LATEST, Record, code, put_varint};
-use crate::support::{Broker, TOPIC};
 
 /// The number of a codec, and its encoder.
 type Codec = (i16, fn(&[u8]) -> Vec<u8>);

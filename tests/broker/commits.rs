@@ -1,7 +1,7 @@
 //! Offsets of groups: who may commit them, what is stored, and when they are dropped.
 
+use crate::broker::support::{Broker, Consumer, GROUP, TOPIC, stable_pair};
 use crate::kafka::{Commit, Member, code};
-use crate::support::{Broker, Consumer, GROUP, TOPIC, stable_pair};
 
 #[test]
 fn only_a_member_of_the_current_generation_commits() {

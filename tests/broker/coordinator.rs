@@ -1,7 +1,7 @@
 //! The membership of a group: joining, syncing, heartbeats, leaving, static members and timeouts.
 
+use crate::broker::support::{Broker, Consumer, GROUP, stable_pair, until};
 use crate::kafka::{Join, Member, code};
-use crate::support::{Broker, Consumer, GROUP, stable_pair, until};
 
 /// The shortest timeout that a server accepts.
 const SHORT_MS: i32 = 1000;

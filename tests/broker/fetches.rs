@@ -1,7 +1,7 @@
 //! Fetches on one connection, which keeps their logs and waiters between requests.
 
+use crate::broker::support::{Broker, TOPIC};
 use crate::kafka::{Batch, Connection, Outcome, Record, code};
-use crate::support::{Broker, TOPIC};
 
 fn produce(connection: &mut Connection, value: &[u8]) -> i64 {
     connection.produce(TOPIC, &Batch::of(&[Record::of(value)]).encode()).expect("stored")

@@ -1,7 +1,7 @@
 //! A group at its size limit, or beside a full catalog, rejects newcomers and keeps its members.
 
+use crate::broker::support::{Broker, Consumer, stable_pair};
 use crate::kafka::{Commit, Join, Member, code};
-use crate::support::{Broker, Consumer, stable_pair};
 
 const MIB: usize = 1 << 20;
 

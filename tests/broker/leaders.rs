@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use crate::broker::restarts::{find_coordinator, start_cluster};
+use crate::broker::support::{Consumer, GROUP, TOPIC, block_on, until};
 use crate::kafka::{Batch, Connection, Fields, Record, api, code};
-use crate::restarts::{find_coordinator, start_cluster};
 use crate::servers::NAMES;
-use crate::support::{Consumer, GROUP, TOPIC, block_on, until};
 
 /// The longest wait that a fetch gets.
 const MAX_WAIT_MS: i32 = 30_000;

@@ -4,13 +4,13 @@ use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{DeleteTopicsRequest, MetadataRequest};
 
-use crate::conformance::settings::Change::Set;
-use crate::conformance::settings::{TOPIC_RESOURCE, assert_own, change, codes, replace};
-use crate::conformance::{delete_offsets, describe_cluster, log_dirs};
+use crate::broker::conformance::settings::Change::Set;
+use crate::broker::conformance::settings::{TOPIC_RESOURCE, assert_own, change, codes, replace};
+use crate::broker::conformance::{delete_offsets, describe_cluster, log_dirs};
+use crate::broker::support::{Broker, Consumer, GROUP, Guarded, TOPIC, block_on, until};
+use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Commit, Connection, Member, Record, code};
 use crate::servers::Servers;
-use crate::support::{Broker, Consumer, GROUP, Guarded, TOPIC, block_on, until};
-use crate::wire::{Wire, message, only, text};
 
 const DAY: (&str, &str) = ("retention.ms", "86400000");
 

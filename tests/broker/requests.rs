@@ -2,11 +2,11 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::conformance::offered;
+use crate::broker::conformance::offered;
+use crate::broker::layouts::REQUESTS;
+use crate::broker::schema::{Layout, Sample};
+use crate::broker::support::{Broker, GROUP, TOPIC};
 use crate::kafka::{Fields, LATEST, api, request};
-use crate::layouts::REQUESTS;
-use crate::schema::{Layout, Sample};
-use crate::support::{Broker, GROUP, TOPIC};
 
 /// Returns a name and a sample for each version of each API.
 fn samples(broker: &Broker) -> Vec<(String, Sample)> {

@@ -2,9 +2,9 @@
 
 use rustix::process::Signal;
 
+use crate::broker::support::{Broker, Consumer, GROUP, TOPIC, block_on, stable_pair, until};
 use crate::kafka::{Batch, Commit, Connection, Member, Record, code};
 use crate::servers::{NAMES, Servers};
-use crate::support::{Broker, Consumer, GROUP, TOPIC, block_on, stable_pair, until};
 
 /// Asserts that the members of a stable pair continue at this coordinator without a rebalance.
 fn assert_continue(address: &str, members: [&mut Consumer; 2]) {

@@ -1,12 +1,12 @@
 //! Changing the settings of topics: what takes effect, what is only accepted, and what is rejected.
 
-use crate::conformance::settings::Change::{self, Append, Delete, Null, Set, Subtract};
-use crate::conformance::settings::{
+use crate::broker::conformance::settings::Change::{self, Append, Delete, Null, Set, Subtract};
+use crate::broker::conformance::settings::{
     BROKER_RESOURCE, TOPIC_RESOURCE, Verdict, assert_own, change, codes, describe, replace,
 };
+use crate::broker::support::{Broker, TOPIC, block_on};
+use crate::broker::wire::Wire;
 use crate::kafka::{Batch, Record, code};
-use crate::support::{Broker, TOPIC, block_on};
-use crate::wire::Wire;
 
 const DAY: (&str, &str) = ("retention.ms", "86400000");
 

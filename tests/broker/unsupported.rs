@@ -7,10 +7,10 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable};
 
-use crate::conformance::offered;
+use crate::broker::conformance::offered;
+use crate::broker::support::{Broker, TOPIC};
+use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Record, code};
-use crate::support::{Broker, TOPIC};
-use crate::wire::{Wire, message, only, text};
 
 /// The name of a topic, a group or a user.
 const NAME: &str = "orders";

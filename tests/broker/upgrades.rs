@@ -7,10 +7,10 @@ use std::fs;
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::broker::restarts::start_cluster;
+use crate::broker::support::{block_on, until};
 use crate::kafka::{Connection, Fields, api};
-use crate::restarts::start_cluster;
 use crate::servers::Servers;
-use crate::support::{block_on, until};
 
 const DOWN: usize = 2;
 const DESCRIBE_CLUSTER: i16 = 60;

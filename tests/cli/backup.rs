@@ -9,9 +9,9 @@ use std::time::SystemTime;
 
 use rustix::process::Signal;
 
-use crate::logs::assert_fails;
+use crate::cli::logs::assert_fails;
+use crate::cli::support::{Place, RunOutput, signal, wait};
 use crate::serving::Serving;
-use crate::support::{Place, RunOutput, signal, wait};
 
 /// A directory that is changed while no server runs, and backed up directly or through one.
 pub(crate) struct Source {
@@ -211,7 +211,7 @@ fn a_restored_log_is_rejected_and_nothing_is_pruned() {
         source.run("restore older");
         source.assert_rejected(" --prune", 5, "ends before offsets 2 to 3");
         source.append("orders", 2..5);
-        source.assert_rejected(" --accept-loss", 5, "another record at offset 3");
+        source.assert_rejected(" --accept-loss", 5, "a different record at offset 3");
     });
 }
 
@@ -428,7 +428,7 @@ fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
     for file in ["0.index", "0.store"] {
         fs::remove_file(source.place.log().join(file)).expect("removed");
     }
-    assert_fails(source.back_up(""), 3, "damaged isn't copied whole");
+    assert_fails(source.back_up(""), 3, "damaged wasn't copied completely");
     source.in_copy("cluster init --node-name a");
     assert_eq!(source.in_copy("--log damaged read --format %o"), "0\n1\n");
     assert_eq!(source.in_copy("--log intact read").lines().count(), 7);

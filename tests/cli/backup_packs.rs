@@ -12,11 +12,11 @@ use proglog::log::{
 
 use rustix::process::Signal;
 
-use crate::backup::{Source, from_both};
-use crate::http::try_call;
-use crate::logs::assert_fails;
+use crate::cli::backup::{Source, from_both};
+use crate::cli::http::try_call;
+use crate::cli::logs::assert_fails;
+use crate::cli::support::RunOutput;
 use crate::serving::Serving;
-use crate::support::RunOutput;
 
 fn with_log(source: &Source, work: impl FnOnce(&Log)) {
     let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
@@ -306,7 +306,7 @@ fn a_source_that_was_restored_and_compacted_is_a_mismatch() {
             update(source, new);
             source.run(if new.starts_with("hA") { "pack --retain-deletes 0s" } else { "pack" });
             let before = n_in_copy(source);
-            assert_fails(source.back_up(""), 5, "another log or a restored one");
+            assert_fails(source.back_up(""), 5, "a different log, or was restored");
             assert_eq!(n_in_copy(source), before);
         });
     }

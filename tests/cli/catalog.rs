@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal};
 use serde_json::{Value, json};
 
-use crate::http::{call, try_call};
-use crate::support::{PATIENCE, Place};
+use crate::cli::http::{call, try_call};
+use crate::cli::support::{PATIENCE, Place};
 
 /// Sets a cursor of the log `a`, with `number` in a note of this length. Returns whether that was acknowledged.
 fn commit(address: SocketAddr, cursor: &str, number: u64, n_bytes: usize) -> bool {

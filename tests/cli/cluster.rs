@@ -6,8 +6,8 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
+use crate::cli::support::{Place, RunOutput};
 use crate::serving::Serving;
-use crate::support::{Place, RunOutput};
 
 const RECOVER: &str = "cluster recover --accept-loss --yes";
 const SERVE: &str = "serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0 --peer-addr 127.0.0.1:0";

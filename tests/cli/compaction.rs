@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::logs::{assert_fails, in_both_modes};
-use crate::support::Place;
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::Place;
 
 const PRICES: &str = r#"{"key":"fig","text":"1"}
 {"key":"pear","text":"2"}

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::http::call;
-use crate::logs::{assert_fails, in_both_modes};
-use crate::support::{PATIENCE, Place, RunOutput, signal, wait};
+use crate::cli::http::call;
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::{PATIENCE, Place, RunOutput, signal, wait};
 
 #[test]
 fn a_loop_whose_command_fails_every_third_time_processes_each_record() {

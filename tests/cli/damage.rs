@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::support::{Place, wait};
+use crate::cli::support::{Place, wait};
 
 /// Creates a log of ten records, `rec0` to `rec9`, with a flipped bit in the fifth.
 fn damaged() -> Place {

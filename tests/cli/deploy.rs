@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use crate::support::Place;
+use crate::cli::support::Place;
 
 const CONFIGURATION: &str = include_str!("../../deploy/proglog.toml");
 const DOCKERFILE: &str = include_str!("../../deploy/docker/Dockerfile");

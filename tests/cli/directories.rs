@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 
 use rustix::process::Signal;
 
-use crate::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 
 /// Commands that need an existing log.
 const ON_A_LOG: [&str; 7] = [

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use rustix::process::Signal;
 
-use crate::support::Place;
+use crate::cli::support::Place;
 
 const ENCRYPTED: &str = "--tls-cert certs/server.pem --tls-key certs/server-key.pem";
 const WITH_AUTH: &str = "--tls-client-ca certs/ca.pem --acl-policy-file policy.csv";

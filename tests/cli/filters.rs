@@ -6,10 +6,10 @@ use std::net::TcpStream;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use crate::http::call;
-use crate::logs::{assert_fails, in_both_modes};
+use crate::cli::http::call;
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::Place;
 use crate::serving::Serving;
-use crate::support::Place;
 
 const N_RECORDS: usize = 300;
 const KEYS: [&str; 4] = ["", "a", "a b", "ä+"];
@@ -166,7 +166,7 @@ fn filters_equal_a_model_through_every_interface() {
                     .command(words.split_whitespace().map(str::to_owned).chain(filters))
                     .output();
                 let printed =
-                    crate::support::RunOutput::of(output.expect("proglog runs")).success();
+                    crate::cli::support::RunOutput::of(output.expect("proglog runs")).success();
                 printed.lines().map(|line| line.parse().expect("an offset")).collect()
             };
             assert_eq!(read("--follow"), expected, "{source}");

@@ -11,8 +11,8 @@ use std::time::Duration;
 use bytes::{Buf, BufMut};
 use rustix::process::Signal;
 
+use crate::cli::support::Place;
 use crate::serving::Serving;
-use crate::support::Place;
 
 const PRODUCE: i16 = 0;
 const FETCH: i16 = 1;

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::http::call;
-use crate::support::{PATIENCE, Place, RunOutput};
+use crate::cli::http::call;
+use crate::cli::support::{PATIENCE, Place, RunOutput};
 
 /// Runs `test` in a directory, and on a server. It gets the flags that select either.
 pub(crate) fn in_both_modes(test: impl Fn(&Place, &str)) {

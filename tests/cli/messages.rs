@@ -7,8 +7,8 @@ use std::process::Stdio;
 
 use rustix::process::Signal;
 
+use crate::cli::support::{Place, RunOutput};
 use crate::serving::Serving;
-use crate::support::{Place, RunOutput};
 
 /// Sets the title, clears the screen with a C1 control, and begins a line that looks like ours.
 const FOREIGN: &str = "\u{1b}]0;x\u{7}\u{9b}2J\nhint: forged";

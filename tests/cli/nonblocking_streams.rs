@@ -7,7 +7,7 @@ use std::time::Instant;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
-use crate::support::{PATIENCE, Place, RunOutput};
+use crate::cli::support::{PATIENCE, Place, RunOutput};
 
 /// The unit in which a pipe gets space again.
 const PAGE: usize = 4096;

@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 
 fn log_of_one_record() -> Place {
     let place = Place::new();

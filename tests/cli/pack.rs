@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::http::call;
-use crate::logs::assert_fails;
-use crate::support::{PATIENCE, Place};
+use crate::cli::http::call;
+use crate::cli::logs::assert_fails;
+use crate::cli::support::{PATIENCE, Place};
 
 /// What is left of [`fill`] after compaction.
 const LEFT: &str = "0 298 299 300 ";

@@ -11,10 +11,10 @@ use std::{env, fs, thread};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::http::{call, try_call};
+use crate::cli::http::{call, try_call};
+use crate::cli::support::{PATIENCE, Place};
 use crate::key_lines::{self, FORMAT};
 use crate::key_updates::{LOG, key_at, value_at};
-use crate::support::{PATIENCE, Place};
 
 /// Errors after which the manual says to copy a log anew.
 const GAPS: [&str; 2] = ["has purged delete markers", "which the backup lacks"];

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::http::{call, try_call};
-use crate::support::{PATIENCE, Place, RunOutput};
+use crate::cli::http::{call, try_call};
+use crate::cli::support::{PATIENCE, Place, RunOutput};
 
 fn wait_until(mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;

@@ -6,8 +6,8 @@ use std::time::Instant;
 use proglog::client::RetryConfig;
 use rustix::process::Signal;
 
+use crate::cli::support::{Place, RunOutput, signal, wait};
 use crate::serving::Serving;
-use crate::support::{Place, RunOutput, signal, wait};
 
 /// Two records with times of their own, and one that isn't text.
 const RECORDS: &[u8] = br#"{"text":"one","key":"k","timestamp":"2026-01-01T00:00:00Z"}
@@ -228,7 +228,7 @@ fn wait_until_following(tailer: &std::process::Child) {
         if caught & (1 << (Signal::TERM.as_raw() - 1)) != 0 {
             return;
         }
-        assert!(begun.elapsed() < crate::support::PATIENCE, "it doesn't follow");
+        assert!(begun.elapsed() < crate::cli::support::PATIENCE, "it doesn't follow");
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
 }

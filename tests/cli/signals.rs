@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rustix::io::ioctl_fionread;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::{PATIENCE, Place, signal, wait};
+use crate::cli::support::{PATIENCE, Place, signal, wait};
 
 /// Returns the command with default signal handling, as a terminal starts it. The process that runs the tests may
 /// ignore signals, as after `nohup`, and children inherit that.

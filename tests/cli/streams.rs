@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::support::{Place, RunOutput, signal, wait};
+use crate::cli::support::{Place, RunOutput, signal, wait};
 
 fn line(reader: &mut impl BufRead) -> String {
     let mut line = String::new();

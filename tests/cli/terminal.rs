@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 
 /// Runs a line of shell on a terminal, and returns what that shows. `$P` stands for `proglog` with the test's log.
 fn on_terminal(place: &Place, line: &str) -> String {

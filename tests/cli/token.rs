@@ -2,7 +2,7 @@
 
 use rcgen::{KeyPair, PKCS_ED25519};
 
-use crate::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 
 const SECRET: &str = "a secret that has more than 32 bytes\n";
 

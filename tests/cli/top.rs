@@ -7,8 +7,8 @@ use std::process::{Child, ChildStdout, Command};
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::cli::support::{Place, RunOutput, signal, wait};
 use crate::serving::Serving;
-use crate::support::{Place, RunOutput, signal, wait};
 
 /// A running `top`, and the lines that it prints.
 struct Top {

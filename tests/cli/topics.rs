@@ -7,8 +7,8 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::logs::{assert_fails, in_both_modes};
-use crate::support::{Place, RunOutput, wait};
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::{Place, RunOutput, wait};
 
 fn append(place: &Place, to: &str, log: &str, lines: &str) {
     place.run_with(&format!("--log {log} append{to}"), lines.as_bytes()).success();

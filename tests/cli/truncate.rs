@@ -1,6 +1,6 @@
 //! `truncate --server`. `truncate.trycmd` has the cases for a directory.
 
-use crate::support::{Place, RunOutput};
+use crate::cli::support::{Place, RunOutput};
 
 /// A directory whose log `orders` has three segments of two records.
 fn place_with_orders() -> Place {

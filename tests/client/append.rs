@@ -7,8 +7,8 @@ use proglog::log::LogConfig;
 use proglog::service::{Durability, Offset};
 use tonic::Code;
 
-use crate::fake_service::{Fake, Fate, rejection};
-use crate::server::{Server, batch, patient};
+use crate::client::fake_service::{Fake, Fate, rejection};
+use crate::client::server::{Server, batch, patient};
 
 async fn client_of(fake: &Fake, config: ClientConfig) -> Client {
     let address = fake.serve().await.to_string();

@@ -6,8 +6,8 @@ use proglog::client::{AppenderConfig, Client, ClientError};
 use proglog::log::LogConfig;
 use proglog::service::{NewRecord, Offset};
 
-use crate::fake_service::{Fake, Fate};
-use crate::server::{Server, patient};
+use crate::client::fake_service::{Fake, Fate};
+use crate::client::server::{Server, patient};
 
 #[tokio::test]
 async fn records_keep_their_order_within_tight_bounds() {

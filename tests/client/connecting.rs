@@ -12,8 +12,8 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::callers::Callers;
-use crate::server::{Server, batch, patient};
-use crate::test_cluster::bootstrap;
+use crate::client::server::{Server, batch, patient};
+use crate::client::test_cluster::bootstrap;
 
 /// The system accepts connections here, and nobody reads them: a process that hangs.
 fn hung() -> (TcpListener, String) {

@@ -9,8 +9,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 
-use crate::fake_service::{Fake, Fate};
-use crate::server::{batch, patient};
+use crate::client::fake_service::{Fake, Fate};
+use crate::client::server::{batch, patient};
 
 /// Forwards connections to `server`. Each notification of `cut` closes those that are open.
 async fn proxy(server: SocketAddr, cut: Arc<Notify>) -> SocketAddr {
@@ -63,7 +63,7 @@ async fn a_connection_cut_before_the_response_is_resolved_by_an_expected_offset(
 #[tokio::test]
 async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producers() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (server, watcher, _) = crate::logs::serve(&dir).await;
+    let (server, watcher, _) = crate::client::logs::serve(&dir).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
     let target = server.grpc;

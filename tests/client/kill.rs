@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::server::patient;
+use crate::client::server::patient;
 use crate::serving::Serving;
 
 const N_WRITERS: u64 = 8;

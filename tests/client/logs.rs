@@ -9,7 +9,7 @@ use proglog::log::{LogName, LogSettings};
 use proglog::service::Offset;
 use proglog::wire::v1::{self, logs_client::LogsClient};
 
-use crate::server::{batch, patient};
+use crate::client::server::{batch, patient};
 use crate::serving::Serving;
 
 pub(crate) async fn serve(dir: &tempfile::TempDir) -> (Serving, Client, LogName) {

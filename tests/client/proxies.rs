@@ -18,8 +18,8 @@ use tokio::net::TcpListener;
 use tonic::body::Body;
 use tower::ServiceExt;
 
-use crate::fake_service::Fake;
-use crate::server::{batch, patient};
+use crate::client::fake_service::Fake;
+use crate::client::server::{batch, patient};
 
 /// Status, content type and body.
 type Page = (u16, &'static str, &'static [u8]);

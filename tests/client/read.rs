@@ -4,7 +4,7 @@ use futures_util::StreamExt;
 use proglog::client::{Records, RecordsOptions};
 use proglog::service::Offset;
 
-use crate::server::{Server, batch};
+use crate::client::server::{Server, batch};
 
 const FOLLOW: RecordsOptions =
     RecordsOptions { end: None, follow: true, max_records: 0, max_bytes: 0, skip_corrupt: false };

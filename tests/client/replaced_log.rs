@@ -6,8 +6,8 @@ use std::fs;
 use proglog::client::{Client, ClientError, Records, RecordsOptions};
 use proglog::service::Offset;
 
-use crate::fake_service::Fake;
-use crate::server::{Server, batch, patient};
+use crate::client::fake_service::Fake;
+use crate::client::server::{Server, batch, patient};
 
 /// Stops the server, removes its log, and starts it again.
 async fn start_empty(server: &mut Server) {

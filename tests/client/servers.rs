@@ -14,10 +14,10 @@ use tokio::time::timeout;
 use tonic::Code;
 
 use crate::callers::Callers;
-use crate::fake_service::{Fake, Fate, rejection};
+use crate::client::fake_service::{Fake, Fate, rejection};
+use crate::client::server::{Server, batch, patient};
+use crate::client::test_cluster::bootstrap;
 use crate::nodes::until;
-use crate::server::{Server, batch, patient};
-use crate::test_cluster::bootstrap;
 
 /// Makes one attempt at each call.
 fn hasty() -> ClientConfig {

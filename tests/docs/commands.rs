@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use crate::page::{Page, root};
+use crate::docs::page::{Page, root};
 
 /// A command, as its help describes it.
 struct Help {
@@ -15,7 +15,7 @@ struct Help {
 
 impl Help {
     fn of(path: &[&str]) -> Help {
-        let text = crate::proglog(&[path, &["--help"]].concat());
+        let text = crate::docs::proglog(&[path, &["--help"]].concat());
         let mut flags = BTreeMap::new();
         for line in text.lines().filter(|it| it.starts_with("  -") || it.starts_with("      --")) {
             let names = line.split([' ', ',', '.', '[']).filter(|word| word.starts_with('-'));
@@ -130,7 +130,7 @@ fn flags_that_a_message_names_without_a_command_exist() {
         for name in words.filter_map(|word| word.strip_prefix("--")) {
             let is_flag = name.starts_with(|c: char| c.is_ascii_lowercase());
             let flag = format!("--{}", name.trim_end_matches('-'));
-            let is_known = help.has_flag(&flag) || name == crate::FLAG_OF_CURL;
+            let is_known = help.has_flag(&flag) || name == crate::docs::FLAG_OF_CURL;
             assert!(is_known || !is_flag, "{}: {flag}", page.path.display());
         }
     }

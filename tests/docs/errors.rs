@@ -15,9 +15,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tonic_types::StatusExt;
 
-use crate::failures;
-use crate::page::Page;
-use crate::rejecting_log::RejectingLog;
+use crate::docs::failures;
+use crate::docs::page::Page;
+use crate::docs::rejecting_log::RejectingLog;
 
 /// A server whose log rejects every call with one error.
 struct Server {

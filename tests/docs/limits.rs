@@ -27,9 +27,9 @@ use tokio::time::timeout;
 use tonic::Code;
 use tonic::transport::Channel;
 
+use crate::docs::page::Page;
+use crate::docs::recording_log::{Asked, RecordingLog};
 use crate::nodes::{Nodes, PATIENCE};
-use crate::page::Page;
-use crate::recording_log::{Asked, RecordingLog};
 
 /// The numbers in the row of a limit that starts with these words, with KiB and MiB as bytes.
 fn limits_of(what: &str) -> Vec<usize> {

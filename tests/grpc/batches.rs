@@ -5,7 +5,7 @@ use proglog::log::LogConfig;
 use proglog::wire::v1;
 use tonic::{Code, Status};
 
-use crate::support::{
+use crate::grpc::support::{
     Client, Server, fill, flip_a_bit, log_dir, produce, record, rejected, within_patience,
 };
 

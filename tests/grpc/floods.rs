@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use crate::grpc::support::produce;
+use crate::grpc::tailing_readers::{connect, serve};
 use crate::serving::Serving;
-use crate::support::produce;
-use crate::tailing_readers::{connect, serve};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 

@@ -14,7 +14,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 use tonic_types::StatusExt;
 
-use crate::support::{Server, produce, record, rejected, within_patience};
+use crate::grpc::support::{Server, produce, record, rejected, within_patience};
 
 /// Watches a disk of 100 bytes, and returns the number of those in use, which tests change.
 fn watch_a_disk(server: &Server) -> Arc<AtomicU64> {

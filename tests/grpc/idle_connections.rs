@@ -7,7 +7,7 @@ use proglog::log::DEFAULT_MAX_RECORD_BYTES;
 use proglog::server::ServerConfig;
 use proglog::wire::v1;
 
-use crate::support::{Client, Server, produce, within_patience};
+use crate::grpc::support::{Client, Server, produce, within_patience};
 
 /// Starts a server that takes `max_connections`, and closes idle ones soon.
 async fn server_with(max_connections: usize) -> Server {

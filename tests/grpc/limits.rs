@@ -14,7 +14,7 @@ use proglog::wire::v1;
 use proglog::wire::v1::log_client::LogClient;
 use tonic::Code;
 
-use crate::support::{Server, produce, rejected, within_patience};
+use crate::grpc::support::{Server, produce, rejected, within_patience};
 
 #[tokio::test]
 async fn tailing_readers_leave_capacity_for_other_calls_of_their_channel() {

@@ -14,10 +14,10 @@ use tonic::codec::CompressionEncoding::Gzip;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
+use crate::grpc::support::{Client, MAX_RECORD_BYTES, produce, rejected, within_patience};
+use crate::grpc::tailing_readers::{connect, serve};
 use crate::raw::Raw;
 use crate::serving::Serving;
-use crate::support::{Client, MAX_RECORD_BYTES, produce, rejected, within_patience};
-use crate::tailing_readers::{connect, serve};
 
 async fn raw_client(serving: &Serving) -> tonic::client::Grpc<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{}", serving.grpc));

@@ -7,8 +7,8 @@ use proglog::wire::v1::log_client::LogClient;
 use rustix::process::Signal;
 use tonic::Code;
 
+use crate::grpc::support::{MAX_RECORD_BYTES, Server, produce, record, rejected};
 use crate::serving::Serving;
-use crate::support::{MAX_RECORD_BYTES, Server, produce, record, rejected};
 
 #[tokio::test]
 async fn a_record_comes_back_whole() {

@@ -11,7 +11,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
 use tokio::net::TcpStream;
 
-use crate::support::{Server, produce, within_patience};
+use crate::grpc::support::{Server, produce, within_patience};
 
 /// Each stream has more than `h2` alone would keep for a connection.
 const N_MESSAGES: usize = 8000;

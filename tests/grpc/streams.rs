@@ -5,7 +5,7 @@ use proglog::service::{CommitLog, Offset};
 use proglog::wire::v1;
 use tonic::{Code, Status};
 
-use crate::support::{MAX_RECORD_BYTES, Server, fill, produce, rejected, within_patience};
+use crate::grpc::support::{MAX_RECORD_BYTES, Server, fill, produce, rejected, within_patience};
 
 /// Sends these requests in one stream, and returns the offsets that were acknowledged, and the status if there was an
 /// error.

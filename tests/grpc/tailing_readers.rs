@@ -16,8 +16,8 @@ use tokio::task::JoinSet;
 use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::grpc::support::{Client, produce, within_patience};
 use crate::serving::Serving;
-use crate::support::{Client, produce, within_patience};
 
 /// Readers on one connection.
 const N_PER_CONNECTION: usize = 100;

@@ -9,10 +9,10 @@ use proglog::log::{LogConfig, SyncPolicy};
 use proglog::server::ServerConfig;
 use rustix::process::Signal;
 
-use crate::damage::{flip_a_bit, with_damage};
-use crate::process::serve_command;
+use crate::http::damage::{flip_a_bit, with_damage};
+use crate::http::process::serve_command;
+use crate::http::support::{EVENTS, JSON, NDJSON, PATIENCE, Server, defaults};
 use crate::serving::Serving;
-use crate::support::{EVENTS, JSON, NDJSON, PATIENCE, Server, defaults};
 
 /// All values together are far larger than the system's buffers for a client that reads nothing.
 const VALUE_BYTES: usize = 1 << 20;

@@ -3,11 +3,11 @@
 use proglog::log::{LogConfig, SyncPolicy};
 use rustix::process::Signal;
 
-use crate::process::serve_command;
+use crate::http::process::serve_command;
+use crate::http::support::{JSON, Server, defaults};
 use crate::serving::Serving;
-use crate::support::{JSON, Server, defaults};
 
-fn truncate(server: &Server, content_type: &str, body: &str) -> crate::support::Response {
+fn truncate(server: &Server, content_type: &str, body: &str) -> crate::http::support::Response {
     server.send_with("POST", "/v1/log/truncate", &[("Content-Type", content_type)], body)
 }
 

@@ -4,7 +4,7 @@ use proglog::log::{LogConfig, LogError};
 use proglog::service::{Offset, ServiceError};
 use serde_json::json;
 
-use crate::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults, request};
+use crate::http::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults, request};
 
 pub(crate) fn started() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");

@@ -1,6 +1,6 @@
 //! What people see who open an address of the server in a browser, or try it with curl.
 
-use crate::support::{NDJSON, Response, Server};
+use crate::http::support::{NDJSON, Response, Server};
 
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,image/webp,*/*;q=0.8";
 

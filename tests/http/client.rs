@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::support::PATIENCE;
+use crate::http::support::PATIENCE;
 
 /// One connection.
 pub(crate) struct Client {

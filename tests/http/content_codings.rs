@@ -9,7 +9,7 @@ use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
-use crate::support::{BYTES, NDJSON, Response, Server, defaults, request_with};
+use crate::http::support::{BYTES, NDJSON, Response, Server, defaults, request_with};
 
 fn gzip(body: &[u8]) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());

@@ -1,7 +1,7 @@
 //! How type, charset and length decide what a body is.
 
-use crate::append::{post, records, started};
-use crate::support::NDJSON;
+use crate::http::append::{post, records, started};
+use crate::http::support::NDJSON;
 
 #[test]
 fn a_request_without_a_body_appends_nothing() {

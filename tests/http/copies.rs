@@ -4,7 +4,7 @@ use std::path::Path;
 
 use proglog::log::{Append, DEFAULT_MAX_RECORD_BYTES, Header, Log, LogConfig, NewRecord};
 
-use crate::support::{BYTES, JSON, NDJSON, Response, Server};
+use crate::http::support::{BYTES, JSON, NDJSON, Response, Server};
 
 const MAX_RECORD_BYTES: usize = DEFAULT_MAX_RECORD_BYTES as usize;
 

@@ -3,7 +3,7 @@
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 
-use crate::support::{Response, Server, defaults};
+use crate::http::support::{Response, Server, defaults};
 
 const PAGE: &str = "https://app.example.com";
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{Client, EVENTS, JSON, NDJSON, Response, Server, request_with};
+use crate::http::support::{Client, EVENTS, JSON, NDJSON, Response, Server, request_with};
 
 /// Flips a bit of the record with this value.
 pub(crate) fn flip_a_bit(dir: &Path, value: &[u8]) {

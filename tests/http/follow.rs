@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::{SignedDuration, Timestamp};
 use proglog::server::ServerConfig;
 
-use crate::support::{Client, EVENTS, JSON, Response, Server, defaults, request_with};
+use crate::http::support::{Client, EVENTS, JSON, Response, Server, defaults, request_with};
 
 fn started() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");

@@ -2,7 +2,7 @@
 
 use proglog::server::ServerConfig;
 
-use crate::support::{Response, Server, defaults, produce_body};
+use crate::http::support::{Response, Server, defaults, produce_body};
 
 fn started(http_names: &[&str]) -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");

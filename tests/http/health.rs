@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proglog::log::{CorruptReason, Corruption, LogError, Position};
 use proglog::service::{Offset, Record, ServiceError};
 
-use crate::support::{Fake, Server, defaults, produce_body};
+use crate::http::support::{Fake, Server, defaults, produce_body};
 
 /// Creates a log that serves reads, and rejects appends for this reason.
 fn read_only(reason: ServiceError) -> Fake {

@@ -20,8 +20,8 @@ use fastrand::Rng;
 use proglog::log::{LogReader, Offset, Verdict, verify};
 use rustix::process::Signal;
 
+use crate::http::support::{Client, produce_body, request};
 use crate::serving::Serving;
-use crate::support::{Client, produce_body, request};
 
 const N_CLIENTS: u64 = 8;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use proglog::log::LogConfig;
 use proglog::server::ServerConfig;
 
-use crate::support::{Fake, NDJSON, PATIENCE, Server, defaults, produce_body, request};
+use crate::http::support::{Fake, NDJSON, PATIENCE, Server, defaults, produce_body, request};
 
 const SOON: Duration = Duration::from_secs(1);
 
@@ -72,7 +72,7 @@ fn a_response_is_completed_although_it_takes_longer_than_the_idle_timeout() {
 }
 
 /// Sends a request that the server completes only when a record is appended.
-fn waiting_for_records(server: &Server) -> crate::support::Client {
+fn waiting_for_records(server: &Server) -> crate::http::support::Client {
     let mut client = server.connect();
     client.write(request("GET", "/v1/records?wait=5m", b""));
     client

@@ -7,7 +7,7 @@ use flate2::write::GzEncoder;
 
 use proglog::service::ServiceError;
 
-use crate::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults};
+use crate::http::support::{BYTES, Fake, JSON, NDJSON, Response, Server, defaults};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 

@@ -11,8 +11,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::time::{ClockId, clock_gettime};
 use tempfile::TempDir;
 
-use crate::process::serve_command;
-use crate::support::{Client, PATIENCE};
+use crate::http::process::serve_command;
+use crate::http::support::{Client, PATIENCE};
 
 /// A service manager: a socket, in a directory that also holds the log.
 struct Manager {

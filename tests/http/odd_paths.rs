@@ -1,6 +1,6 @@
 //! Paths with extra slashes and the like, as clients make them of a base URL that ends in a slash.
 
-use crate::support::{Server, produce_body};
+use crate::http::support::{Server, produce_body};
 
 const ODD: [&str; 6] = [
     "//v1/records",

@@ -7,7 +7,7 @@ use std::thread;
 use proglog::log::LogConfig;
 use proglog::service::{Offset, ServiceError};
 
-use crate::support::{Fake, Server, defaults, produce_body};
+use crate::http::support::{Fake, Server, defaults, produce_body};
 
 #[test]
 fn an_offset_past_the_end_is_rejected_with_the_range() {

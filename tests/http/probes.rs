@@ -14,9 +14,9 @@ use rustix::process::Signal;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-use crate::process::serve_command;
+use crate::http::process::serve_command;
+use crate::http::support::{Client, PATIENCE, defaults, produce_body};
 use crate::serving::Serving;
-use crate::support::{Client, PATIENCE, defaults, produce_body};
 
 const PROBES: [&str; 4] = ["/livez", "/startupz", "/readyz", "/metrics"];
 

@@ -11,9 +11,9 @@ use proglog::log::{Verdict, verify};
 use rustix::process::{Resource, Rlimit, Signal, prlimit};
 use serde_json::Value;
 
-use crate::damage::flip_a_bit;
+use crate::http::damage::flip_a_bit;
+use crate::http::support::{Client, PATIENCE, Response, produce_body};
 use crate::serving::Serving;
-use crate::support::{Client, PATIENCE, Response, produce_body};
 
 const PROGLOG: &str = env!("CARGO_BIN_EXE_proglog");
 

@@ -3,7 +3,7 @@
 use proglog::log::LogConfig;
 use serde_json::Value;
 
-use crate::support::{JSON, NDJSON, Response, Server, defaults};
+use crate::http::support::{JSON, NDJSON, Response, Server, defaults};
 
 /// Starts a server with the records 0 to 9, each with its offset as text.
 fn with_ten() -> (tempfile::TempDir, Server) {

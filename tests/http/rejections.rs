@@ -7,8 +7,8 @@ use proglog::wire::v1::{self, log_client::LogClient};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+use crate::http::support::{Client, NDJSON};
 use crate::serving::Serving;
-use crate::support::{Client, NDJSON};
 
 fn started() -> (TempDir, Serving) {
     let dir = tempfile::tempdir().expect("a directory");

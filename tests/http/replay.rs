@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use serde::Deserialize;
 
-use crate::support::Server;
+use crate::http::support::Server;
 
 const RECORDED: &str = include_str!("../data/http/original.jsonl");
 

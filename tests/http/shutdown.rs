@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proglog::server::ServerConfig;
 
-use crate::support::{Client, Fake, Server, defaults, produce_body};
+use crate::http::support::{Client, Fake, Server, defaults, produce_body};
 
 /// Starts an append up to its body, which the server then waits for.
 fn start_append(server: &Server, body: &str) -> Client {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use crate::support::{BYTES, JSON, Response, Server};
+use crate::http::support::{BYTES, JSON, Response, Server};
 
 fn with_one() -> (tempfile::TempDir, Server) {
     let dir = tempfile::tempdir().expect("a directory");

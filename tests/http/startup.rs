@@ -9,8 +9,8 @@ use proglog::service::{
 };
 use proglog::telemetry::Metrics;
 
-use crate::fake_log::Fake;
-use crate::support::{EVENTS, Server, defaults, produce_body, request_with};
+use crate::http::fake_log::Fake;
+use crate::http::support::{EVENTS, Server, defaults, produce_body, request_with};
 
 const REQUESTS: [(&str, &str); 6] = [
     ("GET", "/v1/log"),

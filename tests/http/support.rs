@@ -13,8 +13,8 @@ use proglog::service::{CommitLog, LocalLogSet, LocalLogSetConfig};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-pub(crate) use crate::client::{Client, Response, request, request_with};
-pub(crate) use crate::fake_log::Fake;
+pub(crate) use crate::http::client::{Client, Response, request, request_with};
+pub(crate) use crate::http::fake_log::Fake;
 
 pub(crate) const NDJSON: &str = "application/x-ndjson";
 pub(crate) const JSON: &str = "application/json";

@@ -24,7 +24,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::server::call;
-use super::serving::Serving;
+use crate::servers::own_address;
+use crate::serving::Serving;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -224,10 +225,7 @@ fn assert_cluster_continues(version: &str) {
     let cluster = copy_of(&format!("{version}/cluster"));
     let dirs = NAMES.map(|name| cluster.path().join(name));
     assert_eq!(dirs.each_ref().map(|dir| verify(dir)), [Some(0), Some(0), Some(7)]);
-    // An address of this process alone, so that fixed ports are free.
-    let [_, high, middle, low] = std::process::id().to_be_bytes();
-    let peer = |number: usize| format!("127.{}.{middle}.{low}:{}", 100 + high, 20_000 + number);
-    let peers = [0, 1, 2].map(|number| format!("{}={}", NAMES[number], peer(number))).join(",");
+    let peers = NAMES.map(|name| format!("{name}={}", own_address())).join(",");
     let servers = [0, 1, 2].map(|number| {
         serve(&dirs[number], &format!("--node-name {} --initial-nodes {peers}", NAMES[number]))
     });

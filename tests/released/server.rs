@@ -15,7 +15,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::assert_nothing_vanished;
-use super::serving::Serving;
+use crate::serving::Serving;
 
 fn get(server: SocketAddr, path: &str) -> String {
     call(server, &format!("GET {path}"), "", "")

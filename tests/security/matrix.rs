@@ -8,7 +8,7 @@ use prost_types::FileDescriptorSet;
 use tonic::Code;
 
 use crate::callers::Callers;
-use crate::server::{Caller, Mode, Server};
+use crate::security::server::{Caller, Mode, Server};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\np, root, log, admin\n\
                       p, root, log, metrics\np, reader, log, consume\n";

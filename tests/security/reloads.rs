@@ -8,7 +8,7 @@ use proglog::security::Reload;
 use proglog::security::tls::Reloaded;
 
 use crate::callers::{Callers, write};
-use crate::server::{Caller, Mode, Server};
+use crate::security::server::{Caller, Mode, Server};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
 

@@ -7,7 +7,7 @@ use proglog::wire::v1;
 use tokio::time::timeout;
 
 use crate::callers::{Callers, now_s, write};
-use crate::server::{Caller, Mode, PATIENCE, Server};
+use crate::security::server::{Caller, Mode, PATIENCE, Server};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
 const TOKENS: Mode = Mode { certificates: false, tokens: true };

@@ -1,5 +1,4 @@
 //! Three nodes, or a standalone server, as processes of the program, or of the build that `PROGLOG_BIN` names.
-#![allow(dead_code, reason = "no test binary needs all of it")]
 
 use std::ffi::OsString;
 use std::fs::File;

@@ -11,9 +11,9 @@ use proglog::service::{Batch, NewRecord};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::collector::Collector;
 use crate::serving::Serving;
-use crate::support::send_with;
+use crate::telemetry::collector::Collector;
+use crate::telemetry::support::send_with;
 
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 const CALLER: &str = "b7ad6b7169203331";

@@ -4,8 +4,8 @@ use std::thread;
 
 use proglog::log::{CursorUpdate, Expected, Offset};
 
-use crate::case::{Case, Log, unused_name};
-use crate::interfaces::Cursor;
+use crate::behaviour::case::{Case, Log, unused_name};
+use crate::behaviour::interfaces::Cursor;
 
 fn to(name: &str, offset: u64) -> CursorUpdate {
     CursorUpdate::new(name, Offset(offset))

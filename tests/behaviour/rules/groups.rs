@@ -4,8 +4,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use proglog::log::{CursorUpdate, LogSettings, Offset, ResetOptions, ResetTo};
 
-use crate::case::{Case, Log, unused_name};
-use crate::interfaces::Group;
+use crate::behaviour::case::{Case, Log, unused_name};
+use crate::behaviour::interfaces::Group;
 use crate::kafka::{Commit, Member, code};
 
 const TO_START: ResetOptions = ResetOptions::new(ResetTo::Start);

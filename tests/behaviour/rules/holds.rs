@@ -3,8 +3,8 @@
 use proglog::log::{CursorUpdate, Offset};
 
 use super::logs::settings;
-use crate::case::{Case, Log};
-use crate::deployments::MAX_HELD_SEGMENTS;
+use crate::behaviour::case::{Case, Log};
+use crate::behaviour::deployments::MAX_HELD_SEGMENTS;
 
 fn set_hold(log: &Log<'_>, name: &str, offset: u64, hold: bool) {
     let mut update = CursorUpdate::new(name, Offset(offset));

@@ -4,9 +4,9 @@ use proglog::log::LogSettings;
 
 use super::logs::settings;
 use super::producers::new_producer;
-use crate::case::{Case, unique};
-use crate::deployments::TIGHT;
-use crate::interfaces::{Ack, Conditions, Sender, Target};
+use crate::behaviour::case::{Case, unique};
+use crate::behaviour::deployments::TIGHT;
+use crate::behaviour::interfaces::{Ack, Conditions, Sender, Target};
 
 fn create(case: &Case<'_>, names: [&str; 3]) {
     for name in names {

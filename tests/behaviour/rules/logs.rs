@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use proglog::log::LogSettings;
 
-use crate::case::{Case, Log, unused_name};
-use crate::deployments::MAX_RECORD_BYTES;
-use crate::interfaces::{Setting, Target};
+use crate::behaviour::case::{Case, Log, unused_name};
+use crate::behaviour::deployments::MAX_RECORD_BYTES;
+use crate::behaviour::interfaces::{Setting, Target};
 
 pub(super) fn settings(change: impl FnOnce(&mut LogSettings)) -> LogSettings {
     let mut settings = LogSettings::default();

@@ -11,8 +11,8 @@ mod producers;
 mod records;
 mod topics;
 
-use crate::case::Case;
-use crate::interfaces::Feature;
+use crate::behaviour::case::Case;
+use crate::behaviour::interfaces::Feature;
 
 /// The logs that a rule uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

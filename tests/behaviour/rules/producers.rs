@@ -3,9 +3,9 @@
 use std::thread;
 
 use super::logs::replace;
-use crate::case::{Case, unique};
-use crate::deployments::MAX_RECORD_BYTES;
-use crate::interfaces::{Ack, Conditions, Sender};
+use crate::behaviour::case::{Case, unique};
+use crate::behaviour::deployments::MAX_RECORD_BYTES;
+use crate::behaviour::interfaces::{Ack, Conditions, Sender};
 
 /// Creates a producer. The function returns the sender of a batch with an epoch and a sequence.
 pub(super) fn new_producer() -> impl Fn(u16, u32) -> Sender + Sync {

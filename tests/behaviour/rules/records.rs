@@ -2,8 +2,8 @@
 
 use std::thread;
 
-use crate::case::{Case, SEGMENT_FILLER};
-use crate::deployments::MAX_RECORD_BYTES;
+use crate::behaviour::case::{Case, SEGMENT_FILLER};
+use crate::behaviour::deployments::MAX_RECORD_BYTES;
 
 pub(super) fn offsets_are_dense(case: &Case<'_>) {
     let log = case.log();

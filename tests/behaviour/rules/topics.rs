@@ -5,9 +5,9 @@ use std::thread;
 use proglog::log::LogSettings;
 
 use super::logs::settings;
-use crate::case::{Case, unused_name};
-use crate::deployments::TIGHT;
-use crate::interfaces::{Setting, Target};
+use crate::behaviour::case::{Case, unused_name};
+use crate::behaviour::deployments::TIGHT;
+use crate::behaviour::interfaces::{Setting, Target};
 
 fn partition(topic: &str, number: u32) -> String {
     if number == 0 { topic.to_owned() } else { format!("{topic}~{number}") }

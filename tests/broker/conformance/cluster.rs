@@ -6,9 +6,9 @@ use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::*;
 
 use super::{Case, offered};
+use crate::broker::support::{Guarded, TOPIC};
+use crate::broker::wire::{Wire, bytes, message, only, text};
 use crate::kafka::{Batch, Connection, Fields, Record, api, code};
-use crate::support::{Guarded, TOPIC};
-use crate::wire::{Wire, bytes, message, only, text};
 
 /// The types of endpoints.
 const BROKERS: i8 = 1;

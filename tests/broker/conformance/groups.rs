@@ -6,8 +6,8 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 
 use super::Case;
+use crate::broker::wire::{CLIENT_ID, Wire, bytes, find, message, only, text};
 use crate::kafka::{Commit, Connection, Join, Member, code};
-use crate::wire::{CLIENT_ID, Wire, bytes, find, message, only, text};
 
 const INSTANCE: &str = "worker";
 

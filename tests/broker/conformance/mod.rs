@@ -15,9 +15,9 @@ use std::ops::RangeInclusive;
 
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest};
 
+use crate::broker::support::Broker;
+use crate::broker::wire::Wire;
 use crate::kafka::Connection;
-use crate::support::Broker;
-use crate::wire::Wire;
 
 pub(crate) use self::cluster::{describe_cluster, log_dirs};
 pub(crate) use self::offsets::delete_offsets;

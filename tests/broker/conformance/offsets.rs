@@ -12,9 +12,9 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::*;
 
 use super::Case;
+use crate::broker::support::TOPIC;
+use crate::broker::wire::{Wire, find, message, text};
 use crate::kafka::{Commit, Connection, Member, Outcome, code};
-use crate::support::TOPIC;
-use crate::wire::{Wire, find, message, text};
 
 const UNKNOWN: i16 = code::UNKNOWN_TOPIC_OR_PARTITION;
 

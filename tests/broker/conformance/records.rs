@@ -14,8 +14,8 @@ use kafka_protocol::records::RecordBatchDecoder;
 use super::Case;
 use super::settings::Change::Set;
 use super::settings::{TOPIC_RESOURCE, change};
+use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Connection, EARLIEST, LATEST, Record, code};
-use crate::wire::{Wire, message, only, text};
 
 /// The timestamps that stand for the newest record, the first one on local disk, and the last one in remote storage.
 const MAX_TIMESTAMP: i64 = -3;

@@ -9,8 +9,8 @@ use kafka_protocol::messages::{
 };
 
 use super::Case;
+use crate::broker::wire::{Wire, find, message, only, text};
 use crate::kafka::{Connection, code};
-use crate::wire::{Wire, find, message, only, text};
 
 /// The types of resources.
 pub(crate) const TOPIC_RESOURCE: i8 = 2;

@@ -13,9 +13,9 @@ use kafka_protocol::messages::*;
 
 use super::Case;
 use super::settings::{SET_FOR_TOPIC, assert_own};
+use crate::broker::support::{Broker, TOPIC};
+use crate::broker::wire::{Wire, find, message, only, text};
 use crate::kafka::{Connection, code};
-use crate::support::{Broker, TOPIC};
-use crate::wire::{Wire, find, message, only, text};
 
 const UNKNOWN: i16 = code::UNKNOWN_TOPIC_OR_PARTITION;
 

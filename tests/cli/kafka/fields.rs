@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use bytes::Buf;
 
-use crate::support::Place;
+use crate::cli::support::Place;
 
 pub(super) fn string(text: &str) -> Vec<u8> {
     [&(text.len() as u16).to_be_bytes(), text.as_bytes()].concat()

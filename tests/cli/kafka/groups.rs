@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::fields::{array, damage, folder_of, string, take_string};
 use super::{Client, batch, place_with_topic, produce, record, request, serve};
-use crate::support::Place;
+use crate::cli::support::Place;
 
 const OFFSET_COMMIT: i16 = 8;
 const OFFSET_FETCH: i16 = 9;

@@ -13,7 +13,7 @@ use super::{
     Client, FETCH, METADATA, ONE_PARTITION, PRODUCE, batch, place_with_topic, produce, record,
     request, serve,
 };
-use crate::support::Place;
+use crate::cli::support::Place;
 
 const LIST_OFFSETS: i16 = 2;
 const CREATE_TOPICS: i16 = 19;

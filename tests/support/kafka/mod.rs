@@ -3,7 +3,6 @@
 //! - `fields`: the fields of requests and responses
 //! - `records`: record batches
 //! - `topics` and `groups`: the calls, in the last versions before the flexible encoding
-#![allow(dead_code, unused_imports, reason = "no test binary needs all of it")]
 
 mod fields;
 mod groups;
@@ -15,7 +14,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 pub(crate) use self::fields::{Fields, Response};
-pub(crate) use self::groups::{Commit, Described, Join, Joined, Member};
+pub(crate) use self::groups::{Commit, Join, Joined, Member};
 pub(crate) use self::records::{Batch, HEADER_BYTES, Record, put_varint};
 pub(crate) use self::topics::{EARLIEST, LATEST};
 
@@ -76,7 +75,6 @@ pub(crate) mod code {
     pub(crate) const INVALID_REPLICA_ASSIGNMENT: i16 = 39;
     pub(crate) const INVALID_CONFIG: i16 = 40;
     pub(crate) const INVALID_REQUEST: i16 = 42;
-    pub(crate) const UNSUPPORTED_FOR_MESSAGE_FORMAT: i16 = 43;
     pub(crate) const POLICY_VIOLATION: i16 = 44;
     pub(crate) const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
     pub(crate) const INVALID_PRODUCER_EPOCH: i16 = 47;

@@ -1,5 +1,4 @@
 //! Runs `proglog serve` as a process, for the tests of each interface.
-#![allow(dead_code, reason = "no test binary needs all of it")]
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};

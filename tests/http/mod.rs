@@ -54,8 +54,6 @@ mod process;
 mod read;
 mod rejections;
 mod replay;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 mod shutdown;
 mod single_record;
 mod startup;

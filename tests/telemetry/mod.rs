@@ -10,18 +10,13 @@
 mod call_log;
 mod collector;
 mod names;
-#[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../support/nodes.rs"]
-mod nodes;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 mod support;
 mod traces;
 
 use std::collections::BTreeSet;
 
+use crate::nodes::Nodes;
 use names::{mentioned_in, shown_in};
-use nodes::Nodes;
 use support::{Server, scrape};
 
 const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");

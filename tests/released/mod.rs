@@ -7,14 +7,12 @@
 //!   versions; metrics
 //!
 //! The `.txt` files list it, one thing a line. After a release, delete them, and write them again from its commit with
-//! `tests/released/document && PROGLOG_BLESS=1 cargo test --test released -- --include-ignored`.
+//! `tests/released/document && PROGLOG_BLESS=1 cargo test --test program released:: -- --include-ignored`.
 
 mod command_line;
 mod directories;
 mod library;
 mod server;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 
 use std::collections::BTreeSet;
 use std::fs;

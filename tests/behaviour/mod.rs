@@ -13,15 +13,8 @@
 mod case;
 mod deployments;
 mod interfaces;
-#[path = "../support/kafka/mod.rs"]
-mod kafka;
-#[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../support/nodes.rs"]
-mod nodes;
 mod rules;
 mod runner;
-#[path = "../support/servers.rs"]
-mod servers;
 
 use deployments::{ROOMY, TIGHT, cluster, cluster_log_set, local_log_set, single_log, standalone};
 use runner::{run_concurrently, run_in_turn};

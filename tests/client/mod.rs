@@ -16,23 +16,15 @@
 
 mod append;
 mod appender;
-#[allow(dead_code, reason = "tests/security uses the rest")]
-#[path = "../support/callers.rs"]
-mod callers;
 mod connecting;
 mod cut_connection;
 mod fake_service;
 mod kill;
 mod logs;
-#[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../support/nodes.rs"]
-mod nodes;
 mod proxies;
 mod read;
 mod replaced_log;
 mod server;
 mod servers;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 mod slow_reader;
 mod test_cluster;

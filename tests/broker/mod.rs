@@ -25,19 +25,12 @@ mod conformance;
 mod coordinator;
 mod fetches;
 mod full_groups;
-#[path = "../support/kafka/mod.rs"]
-mod kafka;
 mod layouts;
 mod leaders;
-#[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../support/nodes.rs"]
-mod nodes;
 mod operations;
 mod requests;
 mod restarts;
 mod schema;
-#[path = "../support/servers.rs"]
-mod servers;
 mod settings;
 mod support;
 mod unsupported;

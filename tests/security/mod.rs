@@ -6,11 +6,7 @@
 //!
 //! `callers` makes certificates and tokens, good and bad; `server` is a protected one.
 
-#[path = "../support/callers.rs"]
-mod callers;
 mod matrix;
-#[path = "../support/serving/raw.rs"]
-mod raw;
 mod reloads;
 mod server;
 mod streams;

@@ -39,10 +39,6 @@ mod exposure;
 mod filters;
 mod http;
 mod kafka;
-#[path = "../support/key_lines.rs"]
-mod key_lines;
-#[path = "../support/key_updates.rs"]
-mod key_updates;
 mod logs;
 mod messages;
 mod nonblocking_streams;
@@ -51,8 +47,6 @@ mod pack;
 mod pack_kills;
 mod retries;
 mod server;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 mod signals;
 mod streams;
 mod support;

@@ -14,9 +14,6 @@ mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
 mod library_example;
 mod limits;
-#[allow(dead_code, reason = "tests/cluster uses the rest")]
-#[path = "../support/nodes.rs"]
-mod nodes;
 mod page;
 mod recording_log;
 mod rejecting_log;

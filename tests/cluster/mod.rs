@@ -32,16 +32,12 @@ mod leaders;
 mod logs;
 mod members;
 mod metrics;
-#[path = "../support/nodes.rs"]
-mod nodes;
 mod offline;
 mod packs;
 mod processes;
 mod readiness;
 mod released;
 mod retries;
-#[path = "../support/servers.rs"]
-mod servers;
 mod slow_links;
 mod snapshots;
 mod stale_reads;

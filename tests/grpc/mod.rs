@@ -20,10 +20,6 @@ mod idle_connections;
 mod limits;
 mod misbehaving_clients;
 mod produce;
-#[path = "../support/serving/raw.rs"]
-mod raw;
-#[path = "../support/serving/mod.rs"]
-mod serving;
 mod short_messages;
 mod streams;
 mod support;

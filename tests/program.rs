@@ -1,0 +1,35 @@
+//! The suites that test the program or its servers. They share one binary, so that their support is compiled and
+//! linked once, and so that no core idles while the last tests of a suite wait.
+//!
+//! A test's name begins with its suite: `cargo test --test program cli::` runs one suite. Each suite's `mod.rs` says
+//! what it covers.
+
+mod behaviour;
+mod broker;
+mod cli;
+mod client;
+mod cluster;
+mod docs;
+mod grpc;
+mod http;
+mod released;
+mod security;
+mod telemetry;
+
+// These modules are shared by several suites.
+#[path = "support/callers.rs"]
+mod callers;
+#[path = "support/kafka/mod.rs"]
+mod kafka;
+#[path = "support/key_lines.rs"]
+mod key_lines;
+#[path = "support/key_updates.rs"]
+mod key_updates;
+#[path = "support/nodes.rs"]
+mod nodes;
+#[path = "support/serving/raw.rs"]
+mod raw;
+#[path = "support/servers.rs"]
+mod servers;
+#[path = "support/serving/mod.rs"]
+mod serving;
