@@ -29,9 +29,9 @@ jobs:
       matrix:
         # The jobs of a line share a build.
         jobs:
-          - clippy lint
+          - clippy embedded patches lint
           - macos
-          - tests dockerfile simulation portable
+          - tests interface dockerfile simulation portable
           - e2e chart disks backup kafka console kubernetes
     steps:
       - uses: actions/checkout@v4
