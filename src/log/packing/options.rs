@@ -14,7 +14,7 @@ pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackOptions {
-    /// Compresses the blocks of new packs. Without the feature `zstd`, they are stored uncompressed.
+    /// Compresses the blocks of new packs. A build without the feature `zstd` ignores this option.
     pub compress: bool,
     /// Removes each record that has a later one with the same key.
     pub compact: bool,

@@ -109,10 +109,8 @@ fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Resul
     }
     let is_valid = |number: &u32| (n_existing + 1..=MAX_PARTITIONS).contains(number);
     u32::try_from(n_partitions).ok().filter(is_valid).ok_or_else(|| {
-        let message = format!(
-            "the number of partitions must be above {n_existing}, which the topic has now, \
-             and at most {MAX_PARTITIONS}"
-        );
+        let min = n_existing + 1;
+        let message = format!("the number of partitions must be from {min} to {MAX_PARTITIONS}");
         code::INVALID_PARTITIONS.because(message)
     })
 }
