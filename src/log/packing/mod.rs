@@ -7,28 +7,46 @@
 //! value. It stays for at least `retain_deletes`, so that consumers can see the delete, and forever if that option
 //! isn't set. In this code, a *tombstone* is something else: the placeholder for a record that was lost to damage.
 //!
+//! # Terms
+//!
+//! - A *frame* is one record as it is encoded on disk, with its length and its checksum.
+//! - A *store* is a segment's data file, like Kafka's `.log` file. The store of a *plain* segment is a series of
+//!   frames. The store of a pack consists of a head, blocks and a table, and ends with a copy of the head.
+//! - A *block* holds about 32 KiB of frames, which may be compressed.
+//! - The *table* lists the first offset of each block, and the block's position in the store.
+//! - The *head* is the pack's metadata, such as its range of offsets and how far it is compacted. A finished pack is
+//!   never changed in place, so changing its head means writing the whole pack again.
+//! - A record is *committed* once `Log::truncate_after` can no longer remove it. In a standalone log, that is so from
+//!   its append on. In a cluster, Raft decides it.
+//! - A *cursor* is a consumer's saved offset. A *holding cursor* has a flag, its *hold*, that protects the records
+//!   which the consumer hasn't read yet.
+//! - The *Go original* is the program on which this project is based. Its frames have no checksums, and a log that it
+//!   wrote can still be opened and continued.
+//!
 //! # The steps of a pass
 //!
-//! `PackPass` in `pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2.
+//! `PackPass` in `pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2. The steps use
+//! several offsets, such as `clean_to`, which the next section defines.
 //!
 //! 1. **Choose the inputs and the limit.** The inputs are the sealed segments whose records are all committed. The
 //!    limit is the end of the last input. The caller may lower it with `keep_from`, to protect the records that are
-//!    younger than the log's minimum lag, or that a *holding cursor* hasn't read. That is a consumer's committed offset
-//!    which was set to keep its unread records. Compaction removes no record from the limit on, and doesn't count such
-//!    a record as a successor. If the limit is below `clean_to`, this pass uses the limit as its `clean_to`.
+//!    younger than the log's minimum lag, or that a holding cursor hasn't read. Compaction removes no record from the
+//!    limit on, and doesn't count such a record as a successor. If the limit is below `clean_to`, this pass uses the
+//!    limit as its `clean_to`.
 //! 2. **Map the keys** (`key_map.rs`). The pass reads the records from `clean_to` to the limit, and notes the newest
 //!    offset of each key. It needn't read the records below `clean_to`, because earlier passes have already removed
 //!    everything that those records supersede. If the map is full, the limit is lowered to the first record whose key
 //!    didn't fit, and the next pass continues there.
 //! 3. **Plan** (`plan.rs`). The pass decides whether delete markers are old enough to be purged. It then divides the
 //!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A pack that is
-//!    alone in its group is left as it is if neither its records nor its head would change. A higher limit changes the
-//!    head, so a pass that compacts new records rewrites all older packs. The plan needs no records, because a pack's
-//!    head also has the offset of its oldest delete marker.
+//!    alone in its group is left as it is if neither its records nor its head would change. Each head stores the limit
+//!    of the last pass that compacted the pack, as `compacted_to`. A pass that compacts new records has a higher limit
+//!    than that, so it rewrites all older packs. Planning reads no records: to find the packs with markers to purge, it
+//!    uses the offset of each pack's oldest delete marker, which the head stores too.
 //! 4. **Write the pack of a group** into a temporary file (`new_pack.rs`), beginning with the oldest group. The pass
 //!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
-//!    the records below a cluster's log start offset, which `truncate` or retention has moved. It then syncs the file,
-//!    and reads it back to verify it.
+//!    the records below a cluster's log start offset, which `truncate` or retention has moved. Tombstones have no key,
+//!    so they are copied like other records without one. The pass then syncs the file, and reads it back to verify it.
 //! 5. **Swap the pack in** (`Log::swap` in `log/log/packs.rs`). The log renames the pack over the store of the group's
 //!    first segment, syncs the directory, renames the pack's index, and deletes the group's other segments. Steps 4
 //!    and 5 repeat for each group.
@@ -61,16 +79,23 @@
 //!   compacted counts with its base offset. So if a pass stops before it has finished all groups, `clean_to` stays
 //!   below the limit, and the next pass maps those keys again.
 //! - `aging` (stored) is the timer for delete markers, and consists of an offset and a time. The markers below that
-//!   offset have been the only records of their keys since that time. If a pass finds markers below `clean_to` and the
-//!   timer isn't running for any of them, it starts the timer with the current time and the offset `clean_to - 1`. It
-//!   subtracts 1 so that the log's last record is never purged, because a consumer has to read that record to reach the
-//!   end of the log. One timer serves the whole log, and passes read it from the first pack.
+//!   offset have been the only records of their keys since that time. One timer serves the whole log, and *covers* all
+//!   markers below its offset. If the timer covers no marker, a pass starts it again, with the current time and the
+//!   offset `clean_to - 1`. That leaves out the record just before `clean_to`, which may be the log's last record. The
+//!   last record is never purged, because a consumer has to read it to reach the end of the log.
+//!
+//!   A pass stores the timer in every pack that it compacts, but reads it only from the first pack. If retention
+//!   removes that pack, the timer of the next pack takes over. That timer may be an older one, which is safe, because
+//!   what it says about the markers below its offset is still true.
 //! - `purge_to` (computed) is the offset below which this pass purges delete markers. It is 0 until the timer has run
-//!   for `retain_deletes`. The next pass after that takes the timer's offset as `purge_to`, and starts the timer again
-//!   for the newer markers.
+//!   for `retain_deletes`. The first pass that finds the timer expired takes the timer's offset as `purge_to`. If this
+//!   pass has a lower `clean_to - 1`, for example because a hold was moved back, it takes that instead. The same pass
+//!   starts the timer again for the newer markers, with the `clean_to` that it began with. If it stores the new timer
+//!   in the first pack but skips a later group, that group's markers wait for the new timer.
 //! - `purged_to` (stored) is the offset after the last marker that was really purged. A merged pack gets the highest
-//!   value of its inputs. A backup or another node that has copied less than this may have missed a delete, and can't
-//!   continue its copy (see `log/receiver.rs`).
+//!   value of its inputs. When a backup or another node copies a pack, it gets this value with the records. If the
+//!   copy's own `clean_to` is lower, the copy may hold an old value whose delete marker it will never receive. It then
+//!   can't be continued, and the log has to be copied again from the start (see `log/receiver.rs`).
 //!
 //! # An example
 //!

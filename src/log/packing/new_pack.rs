@@ -66,9 +66,10 @@ impl NewPack {
             let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
             let (record, after) =
                 decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-            // Timestamps must not decrease, but the placeholders for lost records are exempt. If a block of the source
-            // was lost to damage, its placeholders carry the timestamp from before that block. This copy may have got
-            // the block's first records while they were intact, and then it already ends with a later timestamp.
+            // Timestamps must not decrease, but the placeholders for lost records are exempt. Suppose that an earlier
+            // fetch copied the first half of a block, and that the source has since lost the whole block to damage.
+            // This fetch then gets placeholders for the second half. They carry the timestamp from before the block,
+            // which may be older than the records that the earlier fetch copied.
             let is_older = record.record_type != TYPE_LOST
                 && record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
             if is_older || !(self.head().end..frames.next).contains(&record.offset) {

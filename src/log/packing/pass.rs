@@ -5,8 +5,9 @@
 //! - A record is removed only if its successor is in a sealed segment, and is therefore durable.
 //! - A delete marker is purged only below `clean_to`, where earlier passes have removed the older values of its key. So
 //!   the groups don't depend on each other, and the pass may skip one.
-//! - Damage ends the pass. The key of a record that can't be read is unknown, so that record could be the successor of
-//!   any other.
+//! - Damage ends the pass. A record that can't be read has an unknown key, so it could be the successor of any other.
+//!   If step 2 skipped it, an old value could stay in a pack whose `compacted_to` says that it has no successor. If
+//!   step 4 skipped it, the record would vanish without an error. A tombstone that a repair has left isn't damage.
 
 use std::io;
 use std::sync::Arc;
@@ -134,8 +135,9 @@ impl<'a> PackPass<'a> {
         skipped
     }
 
-    /// Step 1: returns the sealed segments that end at or before `options.before`. Segments with frames of the Go
-    /// original, which have no checksums, are left out.
+    /// Step 1: returns the sealed segments that end at or before `options.before`. A segment with frames of the Go
+    /// original, which have no checksums, is skipped, and the segments after it are still returned. The skipped segment
+    /// is never compacted. While it is in the log, `clean_to` can't pass its base offset, so no later marker is purged.
     fn inputs(&self) -> Result<Vec<Input>, LogError> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);

@@ -145,7 +145,8 @@ impl MergeGroup {
             && options.merge_age.is_none_or(|age| span_us <= micros(age))
     }
 
-    /// An upper bound on the size of the group's pack, with an allowance for the headers of blocks and the table.
+    /// An upper bound on the size of the group's pack, with an allowance for the header of each block and for the table
+    /// that lists the blocks.
     pub(super) fn max_packed_bytes(&self, options: &PackOptions) -> u64 {
         let n_bytes: u64 = self.segments().map(|it| max_packed_bytes(it, options)).sum();
         n_bytes + n_bytes / 100 + 4096

@@ -6,9 +6,9 @@
 //! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
 //! The packer and retention:
-//! - Retention never removes the active segment, but the packer seals that segment before it is full. A size limit
-//!   could then remove records that a plain log would keep. To prevent that, a size limit always leaves a packed log
-//!   its newest `segment_bytes` of records, counted before compression.
+//! - Retention removes only sealed segments, and the packer seals the active segment before it is full. So a size limit
+//!   could remove records that a plain log would still have in its active segment. To prevent that, a size limit never
+//!   removes the newest `segment_bytes` of a packed log's records, counted before compression.
 //! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
 //! - A pass leaves out the records that a cluster has truncated.
 //! - Retention removes only whole packs, so a pass merges segments only up to a quarter of the log's size or age limit.
@@ -57,8 +57,9 @@ use crate::telemetry::PackFigures;
 const TICK: Duration = Duration::from_secs(1);
 
 /// Limits how often passes make a cluster node take a checkpoint, which is costly because it syncs all logs that were
-/// written. After such a checkpoint, the packer asks for no other one during the checkpoint's duration multiplied by
-/// this factor, or at least for one [`TICK`]. All passes that become due in that time share the next checkpoint.
+/// written. After such a checkpoint has finished, the packer pauses before it asks for another. The pause is this many
+/// times as long as the checkpoint took, but at least one [`TICK`]. All passes that become due during the pause share
+/// the next checkpoint.
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// How a server packs its logs.
@@ -254,8 +255,9 @@ impl Packer {
         }
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, compact_before, self.hold_bytes)?;
-        // A pass that only compresses doesn't wait for a checkpoint, and even a new checkpoint may not cover all
-        // segments. Such a pass counts as stopped, so that it stays due and packs the remaining segments later.
+        // If the checkpoint covered only some of the wanted segments, the pass counts as stopped, so that it stays due
+        // and packs the others later. That happens to a pass that only compresses, since it doesn't wait for a new
+        // checkpoint. It also happens to any pass if even the new checkpoint doesn't cover all segments.
         packed.is_stopped |= options.before < wanted;
         schedule.status = log.pack_status()?;
         schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
