@@ -178,7 +178,7 @@ async fn a_node_whose_disk_is_full_does_not_keep_leading() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
+async fn damage_on_the_leader_costs_no_record_and_an_intact_node_takes_over() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let late = (leader + 1) % 3;
@@ -197,11 +197,14 @@ async fn damage_on_the_leader_costs_neither_a_record_nor_the_leader() {
     for reader in 0..3 {
         assert_eq!(nodes.values(reader).await, values, "server {reader}");
     }
-    assert!(nodes.log(leader).is_leader());
+    let successor = until("an intact node leads", async || {
+        (0..3).find(|number| *number != leader && nodes.log(*number).is_leader())
+    })
+    .await;
     let problem =
         |servers: Vec<ServerInfo>| servers.into_iter().filter_map(|server| server.problem);
     until("only the damage is reported", async || {
-        let problems: Vec<_> = problem(nodes.log(leader).cluster()?.servers).collect();
+        let problems: Vec<_> = problem(nodes.log(successor).cluster()?.servers).collect();
         matches!(&problems[..], [damage] if damage.contains("replace it")).then_some(())
     })
     .await;
