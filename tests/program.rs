@@ -19,6 +19,8 @@ mod telemetry;
 // These modules are shared by several suites.
 #[path = "support/callers.rs"]
 mod callers;
+#[path = "support/interruptions.rs"]
+mod interruptions;
 #[path = "support/kafka/mod.rs"]
 mod kafka;
 #[path = "support/key_lines.rs"]

@@ -12,6 +12,7 @@ use bytes::{Buf, BufMut};
 use rustix::process::Signal;
 
 use crate::cli::support::Place;
+use crate::interruptions::uninterrupted;
 use crate::serving::Serving;
 
 const PRODUCE: i16 = 0;
@@ -94,7 +95,7 @@ impl Client {
     }
 
     fn is_closed(&mut self) -> bool {
-        self.0.read(&mut [0]).expect("no timeout") == 0
+        uninterrupted(|| self.0.read(&mut [0])).expect("no timeout") == 0
     }
 }
 

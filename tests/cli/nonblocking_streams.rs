@@ -8,6 +8,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
 use crate::cli::support::{PATIENCE, Place, RunOutput};
+use crate::interruptions::uninterrupted;
 
 /// The unit in which a pipe gets space again.
 const PAGE: usize = 4096;
@@ -32,7 +33,8 @@ fn run_slowly(
     let mut child = command(writer.try_clone().expect("the same pipe"));
     let deadline = Instant::now() + PATIENCE;
     let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
-    while poll(&mut [PollFd::new(&writer, PollFlags::OUT)], Some(&at_once)).expect("a pipe") > 0 {
+    let n_writable = || Ok(poll(&mut [PollFd::new(&writer, PollFlags::OUT)], Some(&at_once))?);
+    while uninterrupted(n_writable).expect("a pipe") > 0 {
         assert!(Instant::now() < deadline, "too little is printed");
         std::thread::yield_now();
     }

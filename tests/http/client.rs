@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::http::support::PATIENCE;
+use crate::interruptions::uninterrupted;
 
 /// One connection.
 pub(crate) struct Client {
@@ -130,7 +131,7 @@ impl Client {
     pub(crate) fn is_silent(&mut self) -> bool {
         let stream = self.stream.get_ref();
         stream.set_read_timeout(Some(Duration::from_millis(200))).expect("a time-out");
-        let read = self.stream.fill_buf().map(<[u8]>::len);
+        let read = uninterrupted(|| self.stream.fill_buf().map(<[u8]>::len));
         self.stream.get_ref().set_read_timeout(Some(PATIENCE)).expect("a time-out");
         matches!(read, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
     }

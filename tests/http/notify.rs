@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use crate::http::process::serve_command;
 use crate::http::support::{Client, PATIENCE};
+use crate::interruptions::uninterrupted;
 
 /// A service manager: a socket, in a directory that also holds the log.
 struct Manager {
@@ -43,7 +44,7 @@ impl Manager {
 
     fn receive(&self) -> io::Result<String> {
         let mut message = [0; 4096];
-        let n_bytes = self.socket.recv(&mut message)?;
+        let n_bytes = uninterrupted(|| self.socket.recv(&mut message))?;
         Ok(String::from_utf8(message[..n_bytes].to_vec()).expect("text"))
     }
 
