@@ -49,7 +49,7 @@ const OLD_SERVER: &str =
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Copy logs, settings and cursors into a directory, incrementally, while they are in use
+/// Copy logs, settings and cursors into a directory, incrementally, even while in use
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct BackupArgs {
