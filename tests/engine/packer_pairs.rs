@@ -253,7 +253,9 @@ async fn a_full_disk_does_not_override_a_hold_and_frees_itself_after_it() {
     server.hold(10).await;
     server.fill_disk(96).await;
     server.wait_for_offsets(&Vec::from_iter(9..200)).await;
-    assert!(!server.accepts_appends().await);
+    // A measurement right after the swap still subtracts the temporary file, and so may find too much free space.
+    server.wait_for_measurement().await;
+    until("appends are rejected", async || !server.accepts_appends().await).await;
     server.release().await;
     server.wait_for_offsets(&[199]).await;
     until("appends resume", async || server.accepts_appends().await).await;
