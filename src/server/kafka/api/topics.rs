@@ -109,8 +109,13 @@ fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Resul
     }
     let is_valid = |number: &u32| (n_existing + 1..=MAX_PARTITIONS).contains(number);
     u32::try_from(n_partitions).ok().filter(is_valid).ok_or_else(|| {
-        let min = n_existing + 1;
-        let message = format!("the number of partitions must be from {min} to {MAX_PARTITIONS}");
+        let message = match n_existing {
+            0 => format!("the number of partitions must be from 1 to {MAX_PARTITIONS}"),
+            _ => format!(
+                "the topic has {n_existing} partitions: the new number must be greater, \
+                 and at most {MAX_PARTITIONS}"
+            ),
+        };
         code::INVALID_PARTITIONS.because(message)
     })
 }
