@@ -5,10 +5,10 @@ use bytes::Bytes;
 
 use crate::log::Offset;
 use crate::log::fuzzing::lend;
-use crate::text::NewRecord;
 use crate::text::decode::InputFormat;
 use crate::text::json_record;
 use crate::text::pieces::{BlockReader, pieces};
+use crate::text::{NewRecord, TopicRecord};
 
 /// Uses `bytes` as the standard input of `append --format json`, and of `--format base64`.
 ///
@@ -27,7 +27,9 @@ pub fn json_lines(bytes: &[u8]) {
     }
     assert_eq!(joined, bytes, "lines are what they were cut from");
     for line in lines {
-        let _ = InputFormat::Base64.decode(line.clone(), false, &NewRecord::default());
+        let defaults = &NewRecord::default();
+        let _ = InputFormat::Base64.decode::<NewRecord>(line.clone(), false, defaults);
+        let _ = InputFormat::Json.decode::<TopicRecord>(line.clone(), false, defaults);
         if let Some(record) = decoded(line) {
             comes_back(&record);
         }

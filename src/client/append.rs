@@ -34,6 +34,14 @@ impl Client {
     /// been appended. With any other error it was not. If the server's disk failed during the append (codes `io` and
     /// `disk_full`), the first records may be in the log after the server restarts.
     pub async fn append(&self, batch: Batch) -> Result<Appended, ClientError> {
+        self.append_counting_expired(batch).await.map(|(appended, _)| appended)
+    }
+
+    /// Like [`Client::append`], and also returns the number of records that retention may remove at once.
+    pub(crate) async fn append_counting_expired(
+        &self,
+        batch: Batch,
+    ) -> Result<(Appended, u64), ClientError> {
         let mut send = BatchSend::new(self, &batch);
         // Cloning it for a retry is cheap, since it shares the bytes of values and keys.
         let request = extended::ProduceBatchRequest {
@@ -51,10 +59,10 @@ impl Client {
                 })
             };
             match self.attempt(call).await {
-                Ok(response) => return send.acknowledged(&response),
+                Ok(response) => return Ok((send.acknowledged(&response)?, response.n_expired)),
                 Err(failed) => {
                     if let Some(appended) = send.handle_failure(failed).await? {
-                        return Ok(appended);
+                        return Ok((appended, 0));
                     }
                 }
             }

@@ -18,7 +18,8 @@
 //! # }
 //! ```
 //!
-//! [`Client::log`] chooses a named log, and [`Client::set_cursor`] stores how far a consumer has come.
+//! [`Client::log`] chooses a named log, and [`Client::set_cursor`] stores how far a consumer has come. A
+//! [`TopicProducer`] appends to the partitions of a topic.
 //!
 //! Invariants
 //! - Reads are retried until the retry deadline. So are appends, which are idempotent. On a server without producers,
@@ -52,6 +53,7 @@ mod records;
 mod servers;
 mod status;
 mod token;
+mod topic_producer;
 mod topics;
 
 pub(crate) use address::authority;
@@ -65,5 +67,10 @@ pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;
 pub use status::LogStatus;
 pub use token::{BadToken, Token};
+pub use topic_producer::{
+    FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
+};
 
+pub use crate::text::TopicRecord;
 pub use crate::text::filter::{BadPattern, RecordFilter};
+pub use crate::text::partitioner::Partitioner;

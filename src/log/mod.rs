@@ -85,7 +85,7 @@ pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
     catalog::{
         CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS,
-        OffsetUpdate,
+        OffsetUpdate, count_partitions,
     },
     format::producer::ProducerStamp,
     writing::batch::check_batch,

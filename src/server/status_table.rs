@@ -95,6 +95,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::BadCursor { .. } => row(StatusCode::BAD_REQUEST, Code::InvalidArgument),
         CatalogError::NoSuchLog { .. }
         | CatalogError::NoSuchTopic { .. }
+        | CatalogError::NoSuchPartition { .. }
         | CatalogError::NoSuchGroup { .. }
         | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
         CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
@@ -107,6 +108,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TooManyLogs { .. }
         | CatalogError::TooManyPartitions { .. }
         | CatalogError::TopicHasHole { .. }
+        | CatalogError::PartitionerMismatch { .. }
         | CatalogError::GroupActive { .. }
         | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {

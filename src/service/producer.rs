@@ -51,6 +51,12 @@ impl Producer {
         self.claim.stamp.epoch == KEY_EPOCH
     }
 
+    /// A number that is the same for every attempt of this producer, and looks random otherwise.
+    pub(crate) const fn hash_of_id(&self) -> u32 {
+        let [first, second, third, fourth, ..] = self.claim.stamp.id;
+        u32::from_le_bytes([first, second, third, fourth])
+    }
+
     /// Names a next offset that the sender saw before its first attempt. With it, a retry is never appended twice,
     /// however late it comes.
     #[must_use]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::pieces::Delimiter;
 use crate::text::NewRecord;
 use crate::text::byte_order_mark::{check_first_line, without_mark};
-use crate::text::json_record;
+use crate::text::json_record::{self, FromJson};
 
 /// The format of an input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,12 +53,12 @@ impl InputFormat {
     }
 
     /// Decodes one piece. What the piece doesn't say of its record is taken from `defaults`, such as the headers.
-    pub(crate) fn decode(
+    pub(crate) fn decode<R: FromJson>(
         self,
         piece: Bytes,
         is_first: bool,
         defaults: &NewRecord,
-    ) -> Result<NewRecord, String> {
+    ) -> Result<R, String> {
         let value = match self {
             InputFormat::Line => {
                 if is_first {
@@ -70,7 +70,7 @@ impl InputFormat {
             InputFormat::Base64 => decode_base64(&piece)?,
             InputFormat::Json => return decode_json(&piece, defaults),
         };
-        Ok(NewRecord { value, ..defaults.clone() })
+        Ok(NewRecord { value, ..defaults.clone() }.into())
     }
 }
 
@@ -85,7 +85,7 @@ fn decode_base64(piece: &Bytes) -> Result<Bytes, String> {
         .map_err(|error| format!("not base64: {}", error.to_string().trim_end_matches('.')))
 }
 
-fn decode_json(piece: &Bytes, defaults: &NewRecord) -> Result<NewRecord, String> {
+fn decode_json<R: FromJson>(piece: &Bytes, defaults: &NewRecord) -> Result<R, String> {
     json_record::parse(piece, defaults).map_err(|reason| {
         if json_record::is_application_json(piece) {
             format!("{reason}; {AS_IT_IS}")

@@ -1,4 +1,5 @@
-//! The text forms of records, offsets, times and sizes: JSON, templates, and what people type.
+//! The text forms of records, offsets, times and sizes: JSON, templates, and what people type. The
+//! filters and the partitioners are here, too, since the command line, the server and the client all need them.
 //!
 //! Invariant: it knows nothing of connections or terminals, so that the fuzzer can build it with the log alone.
 
@@ -17,6 +18,8 @@ pub(crate) mod json_record;
 mod new_record;
 pub(crate) mod object;
 pub(crate) mod offset_spec;
+#[cfg(feature = "directory")]
+pub(crate) mod partitioner;
 pub(crate) mod pieces;
 #[cfg(feature = "directory")]
 pub(crate) mod printable;
@@ -36,4 +39,4 @@ pub(crate) mod topic_json;
 pub(crate) mod unix_time;
 pub(crate) mod values;
 
-pub use new_record::NewRecord;
+pub use new_record::{NewRecord, TopicRecord};

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::log::{self, Header};
+use crate::log::{self, Header, Reserved};
 
 /// The most bytes that a short record and a short header take in addition to their own, in a segment or a message.
 const AROUND_RECORD: u64 = 40;
@@ -54,8 +54,50 @@ impl NewRecord {
         keyless.map_or(Ok(()), |index| Err(log::LogError::KeyRequired { record: index as u64 + 1 }))
     }
 
+    /// Removes the record's times, so that it gets the time of its append.
+    pub(crate) fn forget_times(&mut self) {
+        self.timestamp_us = None;
+        Reserved::remove_created(&mut self.headers);
+    }
+
+    /// Counts the records at the start of a batch whose own times are before `time_us`. The log may give later ones a
+    /// newer time, since times never go back.
+    pub(crate) fn count_before(records: &[NewRecord], time_us: u64) -> u64 {
+        let is_before = |record: &&NewRecord| record.timestamp_us.is_some_and(|own| own < time_us);
+        records.iter().take_while(is_before).count() as u64
+    }
+
     /// The size of the record in a segment or a message, or a bit more.
     pub(crate) fn encoded_bytes(&self) -> u64 {
         AROUND_RECORD + self.content_bytes() + AROUND_HEADER * self.headers.len() as u64
+    }
+}
+
+/// A record to be appended to a topic. Unless it names a partition, its key chooses one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TopicRecord {
+    /// The record.
+    pub record: NewRecord,
+    /// The partition that it has to go to.
+    pub partition: Option<u32>,
+}
+
+impl TopicRecord {
+    /// Creates a record that goes to this partition, whatever its key is.
+    #[must_use]
+    pub const fn in_partition(record: NewRecord, partition: u32) -> TopicRecord {
+        TopicRecord { record, partition: Some(partition) }
+    }
+
+    /// Whether a partitioner chooses its partition.
+    pub(crate) const fn is_placed_by_key(&self) -> bool {
+        self.partition.is_none() && self.record.key.is_some()
+    }
+}
+
+impl From<NewRecord> for TopicRecord {
+    fn from(record: NewRecord) -> TopicRecord {
+        TopicRecord { record, partition: None }
     }
 }

@@ -10,6 +10,11 @@ pub(crate) fn now_us() -> u64 {
     u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
 }
 
+/// Returns the time that lies this long before now, in Unix microseconds; 0 if that is before 1970.
+pub(crate) fn micros_ago(ago: Duration) -> u64 {
+    now_us().saturating_sub(u64::try_from(ago.as_micros()).unwrap_or(u64::MAX))
+}
+
 /// Formats a time as RFC 3339 in UTC, with six digits for microseconds; `None` after the year 9999.
 pub(crate) fn format_rfc3339(micros: u64) -> Option<String> {
     let time = Timestamp::from_microsecond(i64::try_from(micros).ok()?).ok()?;

@@ -1,4 +1,4 @@
-//! Parsing the values of flags: sizes, sync policies, delimiters, headers.
+//! Parsing the values of flags: sizes, sync policies, delimiters, headers, bytes in hex.
 
 use std::time::Duration;
 
@@ -62,6 +62,21 @@ pub(crate) fn split_header(text: &[u8]) -> Option<Header> {
     Some(Header { name: name.to_owned(), value: text[separator + 1..].to_vec() })
 }
 
+/// Parses bytes in hex: `002a`, `00 2A`, `0x002a`, or `hex:002a` as the console shows them. The result isn't a `Vec`,
+/// which clap would take for a list of arguments.
+pub(crate) fn parse_hex(text: &str) -> Result<Box<[u8]>, String> {
+    let bad = || "use two hex digits for each byte, such as 0000002a".to_owned();
+    let text = text.trim();
+    let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("hex:")).unwrap_or(text);
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let byte = |pair: &[u8]| match *pair {
+        [high, low] => u8::try_from(digit(high)? << 4 | digit(low)?).ok(),
+        _ => None,
+    };
+    let pairs = digits.split_whitespace().flat_map(|group| group.as_bytes().chunks(2));
+    pairs.map(byte).collect::<Option<_>>().ok_or_else(bad)
+}
+
 /// Parses a number that can't be 0.
 pub(crate) fn parse_positive(text: &str) -> Result<u64, String> {
     match text.parse() {
@@ -123,6 +138,16 @@ mod tests {
         assert_eq!(parse_header("a:").expect("a header").value, b"");
         assert!(parse_header("a").is_err());
         assert!(parse_header(":b").is_err());
+    }
+
+    #[test]
+    fn hex_has_two_digits_for_each_byte() {
+        for text in ["00ff2a", "00 FF 2a", "0x00ff2a", "hex:00ff2a", " 00ff 2a\n"] {
+            assert_eq!(parse_hex(text).as_deref(), Ok([0, 255, 42].as_slice()), "{text}");
+        }
+        for bad in ["2", "0 0", "+1", "0g", "é", "0x0x00"] {
+            assert!(parse_hex(bad).is_err(), "{bad}");
+        }
     }
 
     #[test]

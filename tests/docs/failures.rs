@@ -31,6 +31,8 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::TooManyLogs { max: 1 },
         CatalogError::BadTopicName { name: name(), reason: "" },
         CatalogError::NoSuchTopic { name: name() },
+        CatalogError::NoSuchPartition { name: name(), partition: 1, n_partitions: 1 },
+        CatalogError::PartitionerMismatch { name: name(), fits: "crc32" },
         CatalogError::TopicExists { name: name() },
         CatalogError::TopicHasHole { name: name(), partition: 1 },
         CatalogError::BadPartitions { requested: 0, min: 1, max: 2 },

@@ -1,6 +1,7 @@
 //! The backend of a node, which commits through Raft. The Raft leader also leads all of Kafka's partitions and groups.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -15,7 +16,7 @@ use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, TopicChange};
 use crate::service::{
     Backend, BrokerInfo, BrokerWatch, KafkaAddresses, Limits, LogHandle, LogTable, Reply,
-    ServiceError,
+    Retention, ServiceError,
 };
 use crate::wire::peers;
 
@@ -49,6 +50,11 @@ impl Backend for Frontend {
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
         Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
+    }
+
+    fn default_retention(&self) -> Retention {
+        let own = self.state.retention.get().copied().unwrap_or_default();
+        Retention { max_age: own.max_age_ms.map(Duration::from_millis), max_bytes: own.max_bytes }
     }
 
     fn is_replicated(&self) -> bool {

@@ -75,7 +75,7 @@ pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};
 #[cfg(feature = "program")]
-pub(crate) use topic::MAX_PARTITIONS;
+pub(crate) use topic::{MAX_PARTITIONS, count_partitions};
 #[cfg(feature = "directory")]
 pub(crate) use topic::{TopicAction, TopicChange, describe_hole};
 #[cfg(feature = "directory")]

@@ -59,7 +59,7 @@ impl TopicChange {
 }
 
 /// The number of partitions of a topic whose logs have these names, in order. Further logs are behind a hole.
-pub(super) fn count_partitions<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> u32 {
+pub(crate) fn count_partitions<'a>(logs: impl IntoIterator<Item = &'a LogName>) -> u32 {
     (0..).zip(logs).take_while(|(number, log)| log.partition_number() == *number).count() as u32
 }
 

@@ -31,6 +31,12 @@ impl Reserved {
         name == CREATED_MS
     }
 
+    /// Removes the producer's own timestamp from the headers of a record.
+    #[cfg(feature = "text")]
+    pub(crate) fn remove_created(headers: &mut Vec<Header>) {
+        headers.pop_if(|last| last.name == CREATED_MS);
+    }
+
     /// Removes the reserved headers from `headers` and decodes them. `value` is the record's value.
     pub(crate) fn take(value: &[u8], headers: &mut Vec<(&str, &[u8])>) -> Reserved {
         let created_ms = take_last(headers, CREATED_MS, |text, _| number(text));

@@ -71,6 +71,26 @@ pub enum CatalogError {
         /// The name that was requested.
         name: String,
     },
+    /// A record or a request names a partition that the topic doesn't have.
+    #[error("topic `{name}` has no partition {partition}: its last one is {}", n_partitions.saturating_sub(1))]
+    NoSuchPartition {
+        /// The topic's name.
+        name: String,
+        /// The partition that was requested.
+        partition: u32,
+        /// The number of partitions that the topic has.
+        n_partitions: u32,
+    },
+    /// The topic's producers use another partitioner, so a key would get records in two partitions.
+    #[error(
+        "the newest keys of topic `{name}` are in the partitions that the partitioner {fits} chooses"
+    )]
+    PartitionerMismatch {
+        /// The topic's name.
+        name: String,
+        /// The name of the partitioner that explains where the keys are.
+        fits: &'static str,
+    },
     /// The topic's first partition exists.
     #[error("topic `{name}` exists already")]
     TopicExists {
@@ -202,6 +222,8 @@ impl CatalogError {
             CatalogError::TooManyLogs { .. } => "too_many_logs",
             CatalogError::BadTopicName { .. } => "bad_topic_name",
             CatalogError::NoSuchTopic { .. } => "no_such_topic",
+            CatalogError::NoSuchPartition { .. } => "no_such_partition",
+            CatalogError::PartitionerMismatch { .. } => "partitioner_mismatch",
             CatalogError::TopicExists { .. } => "topic_exists",
             CatalogError::TopicHasHole { .. } => "topic_has_hole",
             CatalogError::BadPartitions { .. } => "bad_partitions",
@@ -222,6 +244,9 @@ impl CatalogError {
             CatalogError::TooManyLogs { max } | CatalogError::Full { max } => vec![("max", *max)],
             CatalogError::TopicHasHole { partition, .. } => {
                 vec![("partition", (*partition).into())]
+            }
+            CatalogError::NoSuchPartition { partition, n_partitions, .. } => {
+                vec![("partition", (*partition).into()), ("n_partitions", (*n_partitions).into())]
             }
             CatalogError::BadPartitions { requested, min, max } => {
                 let numbers = [("requested", requested), ("min", min), ("max", max)];

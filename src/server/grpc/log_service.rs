@@ -16,6 +16,7 @@ use super::produce::{self, Acknowledgements, AppendTarget};
 use super::response_memory::ResponseMemory;
 use super::status::{invalid, status, with_record_number};
 use super::target;
+use crate::log::LogName;
 use crate::server::Shutdown;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::admission::Admission;
@@ -49,22 +50,23 @@ pub(super) struct LogService {
 }
 
 impl LogService {
-    /// Appends the records of one request.
+    /// Appends the records of one request. Also returns the number of those that retention may remove at once.
     async fn append(
         &self,
-        log: &LogHandle,
+        (name, log): (&LogName, &LogHandle),
         batch: Batch,
         producer: Option<Producer>,
-    ) -> Result<Receipt, Status> {
+    ) -> Result<(Receipt, u64), Status> {
         let max_record_bytes = log.info().max_record_bytes;
         check_records(&batch.records, max_record_bytes, self.timestamps)
             .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
+        let n_expired = self.logs.count_expired(name, log, &batch.records).await;
         // The memory for the request's message is reserved already.
         let BatchSize { content_bytes, memory_bytes } = batch.size();
         let n_bytes = memory_bytes - content_bytes;
         let submitted = self.limits.submit(n_bytes, log.submit_by(batch, producer)).await;
         let appended = async { submitted?.receipt().await };
-        appended.await.map_err(|error| status(&error))
+        Ok((appended.await.map_err(|error| status(&error))?, n_expired))
     }
 
     fn source<T>(&self, log: LogHandle, request: &Request<T>) -> Result<LogSource, Status> {
@@ -89,7 +91,9 @@ impl extended::log_server::Log for LogService {
     ) -> Result<Response<extended::ProduceResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, None)?;
-        let receipt = self.append(&log, batch::of_one(request.into_inner())?, producer).await?;
+        let name = target::name(&request);
+        let batch = batch::of_one(request.into_inner())?;
+        let (receipt, _) = self.append((&name, &log), batch, producer).await?;
         let offset = receipt.appended.first_offset;
         Ok(with_summary(Some(offset), extended::ProduceResponse { offset: offset.0 }))
     }
@@ -100,10 +104,13 @@ impl extended::log_server::Log for LogService {
     ) -> Result<Response<extended::ProduceBatchResponse>, Status> {
         let log = target::log(&self.logs, &request).await?;
         let producer = target::producer(&request, request.get_ref().producer.as_ref())?;
+        let name = target::name(&request);
         let batch = batch::of_many(request.into_inner())?;
-        let Receipt { appended, is_duplicate } = self.append(&log, batch, producer).await?;
+        let (receipt, n_expired) = self.append((&name, &log), batch, producer).await?;
+        let Receipt { appended, is_duplicate } = receipt;
         let response = extended::ProduceBatchResponse {
             duplicate: is_duplicate,
+            n_expired,
             first_offset: appended.first_offset.0,
             last_offset: appended.last_offset.0,
             durability: extended::Durability::from(appended.durability).into(),
@@ -118,7 +125,12 @@ impl extended::log_server::Log for LogService {
         let long = LongCall::of(&request)?;
         target::expect_no_key(&request)?;
         let log = target::log(&self.logs, &request).await?;
-        let target = AppendTarget { log, limits: Arc::clone(&self.limits) };
+        let target = AppendTarget {
+            log,
+            name: target::name(&request),
+            logs: Arc::clone(&self.logs),
+            limits: Arc::clone(&self.limits),
+        };
         let batches = BatchStream::new(
             request.into_inner(),
             target.log.info().max_record_bytes,

@@ -13,8 +13,9 @@ use tonic::Status;
 use super::batch_stream::{BatchStream, NextBatch};
 use super::messages::MessageLimits;
 use super::status::status;
+use crate::log::LogName;
 use crate::server::Shutdown;
-use crate::service::{Appended, Batch, LogHandle, ServiceError};
+use crate::service::{Appended, Batch, LogHandle, LogRegistry, ServiceError};
 use crate::wire::v1;
 
 /// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
@@ -28,6 +29,8 @@ pub(super) type Acknowledgements =
 #[derive(Debug)]
 pub(super) struct AppendTarget {
     pub(super) log: LogHandle,
+    pub(super) name: LogName,
+    pub(super) logs: Arc<LogRegistry>,
     pub(super) limits: Arc<MessageLimits>,
 }
 
@@ -86,6 +89,7 @@ async fn append(
     batch: Batch,
     batches: &mut BatchStream,
 ) -> Result<Appended, ServiceError> {
+    target.logs.count_expired(&target.name, &target.log, &batch.records).await;
     let n_bytes = batch.size().memory_bytes + batches.held_back_bytes();
     let mut pending = target.limits.submit(n_bytes, target.log.submit(batch)).await?;
     tokio::select! {

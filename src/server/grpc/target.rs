@@ -16,13 +16,17 @@ pub(super) fn caller<T>(request: &Request<T>) -> Caller {
     request.extensions().get::<Caller>().cloned().unwrap_or_default()
 }
 
+/// The name of the log in the metadata.
+pub(super) fn name<T>(request: &Request<T>) -> LogName {
+    request.extensions().get::<Caller>().map(|caller| caller.log.clone()).unwrap_or_default()
+}
+
 /// The log that the metadata names. A method calls this once.
 pub(super) fn log<'a, T>(
     logs: &'a LogRegistry,
     request: &Request<T>,
 ) -> impl Future<Output = Result<LogHandle, Status>> + use<'a, T> {
-    let name =
-        request.extensions().get::<Caller>().map(|caller| caller.log.clone()).unwrap_or_default();
+    let name = name(request);
     let id = request.metadata().get(LOG_ID).map(|id| log_id(id.to_str().unwrap_or("?")));
     async move { logs.get(&name, id.transpose()?.flatten()).await.map_err(|error| status(&error)) }
 }

@@ -55,6 +55,12 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "choose another name; one with ~N is that of a log, not of a topic"
         }
         CatalogError::NoSuchTopic { .. } => "list the topics, or create it",
+        CatalogError::NoSuchPartition { .. } => {
+            "add partitions to the topic, or let the key choose one; over HTTP, `partition=key` does that"
+        }
+        CatalogError::PartitionerMismatch { .. } => {
+            "name that partitioner, over HTTP with the parameter `partitioner`; a partitioner that is named isn't checked"
+        }
         CatalogError::TopicExists { .. } => "use it, change it, or choose another name",
         CatalogError::TopicHasHole { .. } => {
             "create the missing partition's log, or delete the logs behind it, or the topic"

@@ -12,7 +12,7 @@ use crate::log::{
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogInfo, LogTable, Reply, ServiceError,
+    Backend, Limits, LocalLog, LogHandle, LogInfo, LogTable, Reply, Retention, ServiceError,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
@@ -115,6 +115,10 @@ impl Backend for Direct {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
         Limits { max_record_bytes, max_logs: directory.config.max_logs }
+    }
+
+    fn default_retention(&self) -> Retention {
+        self.slots.directory.config.retention
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {

@@ -11,7 +11,7 @@ use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, TopicChange,
 };
-use crate::service::{BrokerInfo, Meter, RetainedLog, ServiceError};
+use crate::service::{BrokerInfo, Meter, RetainedLog, Retention, ServiceError};
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -23,6 +23,9 @@ pub(crate) trait Backend: Send + Sync {
     fn table(&self) -> Arc<dyn LogTable>;
 
     fn limits(&self) -> Limits;
+
+    /// The retention of logs without settings of their own.
+    fn default_retention(&self) -> Retention;
 
     /// Whether other servers create and delete logs, too, so that the cached catalog may name the wrong ones.
     fn is_replicated(&self) -> bool {

@@ -2,6 +2,7 @@
 //!
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
+//! - `expiry`: warns of records that arrive older than the retention
 //! - `packer`: compression and compaction
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
@@ -14,6 +15,7 @@ pub(super) mod backend;
 pub(super) mod broker_state;
 mod catalog_space;
 pub(super) mod commit_log;
+mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;
 pub(super) mod packer;

@@ -5,8 +5,11 @@ use std::sync::Arc;
 
 use tokio::sync::SetOnce;
 
+use super::expiry::ExpiryCheck;
 use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
-use crate::service::{ClusterInfo, CommitLog, LogHandle, Logs, ProgressNote, ServiceError};
+use crate::service::{
+    ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, ProgressNote, ServiceError,
+};
 
 /// The default and the largest number of logs in a page.
 const MAX_PAGE_LOGS: u64 = 1000;
@@ -17,6 +20,7 @@ pub(crate) struct LogRegistry {
     opened: SetOnce<Opened>,
     progress: ProgressNote,
     is_replicated: bool,
+    expiry: ExpiryCheck,
 }
 
 struct Opened {
@@ -34,7 +38,7 @@ impl fmt::Debug for Opened {
 impl LogRegistry {
     /// A registry whose logs are being opened.
     pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
-        LogRegistry { opened: SetOnce::new(), progress, is_replicated }
+        LogRegistry { progress, is_replicated, ..LogRegistry::default() }
     }
 
     /// Offers one log. Only the first call of this or of [`LogRegistry::open_all`] counts.
@@ -76,6 +80,18 @@ impl LogRegistry {
             }
             _ => self.set()?.handle(name, id).await,
         }
+    }
+
+    /// Counts the records of a batch that retention may remove as soon as they are appended, and logs a warning if
+    /// there are any. Every interface calls this before it submits a batch.
+    pub(crate) async fn count_expired(
+        &self,
+        name: &LogName,
+        log: &LogHandle,
+        records: &[NewRecord],
+    ) -> u64 {
+        let Ok(set) = self.set() else { return 0 };
+        self.expiry.count(set, (name, log), records).await
     }
 
     /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.

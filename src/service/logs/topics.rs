@@ -1,5 +1,7 @@
 //! The calls of `Logs` about topics. Each change is one change of the catalog, and one round in a cluster.
 
+use std::sync::Arc;
+
 use super::backend::LogTable;
 use super::service::{Logs, after_change, summary};
 use crate::log::{
@@ -46,6 +48,14 @@ impl Logs {
         let catalog = self.backend.read_barrier().await?;
         let name = name.clone();
         self.with_table(move |table| topic_summary(table, &catalog, name)).await
+    }
+
+    /// A catalog that has the current logs and settings of every topic. Its cursors may be stale.
+    pub(crate) async fn current_catalog(&self) -> Result<Arc<Catalog>, ServiceError> {
+        match self.backend.cached_catalog().filter(|_| !self.backend.is_replicated()) {
+            Some(catalog) => Ok(catalog),
+            None => self.backend.read_barrier().await,
+        }
     }
 
     /// Creates, grows, configures or deletes a topic: all of its logs, or none.

@@ -1,11 +1,12 @@
 //! Parsing a JSON document with several records, `{"records":[…]}`. Each is parsed as strictly as a line.
 
 use std::fmt;
+use std::marker::PhantomData;
 
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny, SeqAccess, Visitor};
 
-use super::parse::{RECORD, RecordLine};
+use super::parse::{FromJson, RECORD, RecordLine};
 use crate::text::NewRecord;
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object};
@@ -17,34 +18,38 @@ pub(crate) const MAX_DOCUMENT_RECORDS: usize = 100_000;
 
 /// Parses a document; `None` if it has more than [`MAX_DOCUMENT_RECORDS`]. An error names the number of the bad record,
 /// from 1, and its place.
-pub(crate) fn parse_document(document: &[u8]) -> Result<Option<Vec<NewRecord>>, String> {
-    let parsed: Result<RecordsDocument, _> = parse_object(without_mark(document)?, DOCUMENT);
+pub(crate) fn parse_document<R: FromJson>(document: &[u8]) -> Result<Option<Vec<R>>, String> {
+    let parsed: Result<RecordsDocument<R>, _> = parse_object(without_mark(document)?, DOCUMENT);
     parsed.map(|document| document.records.0).map_err(|error| error.to_string())
 }
 
-/// A document. Pages of records that the server returns are accepted, too: their `next_offset` is ignored. But a page
+/// A document. Pages of records that the server returns are accepted, too: where they continue is ignored. But a page
 /// with `missing` records is rejected, so that nobody copies a log with a gap without noticing.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RecordsDocument {
-    records: RecordList,
+#[serde(deny_unknown_fields, bound = "R: FromJson")]
+struct RecordsDocument<R> {
+    records: RecordList<R>,
     #[serde(rename = "next_offset")]
     _next_offset: Option<IgnoredAny>,
+    #[serde(rename = "resume")]
+    _resume: Option<IgnoredAny>,
+    #[serde(rename = "more")]
+    _more: Option<IgnoredAny>,
 }
 
-struct RecordList(Option<Vec<NewRecord>>);
+struct RecordList<R>(Option<Vec<R>>);
 
-impl<'de> Deserialize<'de> for RecordList {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<RecordList, D::Error> {
-        struct RecordListVisitor;
-        impl<'de> Visitor<'de> for RecordListVisitor {
-            type Value = RecordList;
+impl<'de, R: FromJson> Deserialize<'de> for RecordList<R> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct RecordListVisitor<R>(PhantomData<R>);
+        impl<'de, R: FromJson> Visitor<'de> for RecordListVisitor<R> {
+            type Value = RecordList<R>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a list of records")
             }
 
-            fn visit_seq<S: SeqAccess<'de>>(self, mut list: S) -> Result<RecordList, S::Error> {
+            fn visit_seq<S: SeqAccess<'de>>(self, mut list: S) -> Result<Self::Value, S::Error> {
                 let mut records = Vec::new();
                 loop {
                     let number = records.len() + 1;
@@ -57,18 +62,22 @@ impl<'de> Deserialize<'de> for RecordList {
                         while list.next_element::<IgnoredAny>()?.is_some() {}
                         return Ok(RecordList(None));
                     }
-                    let record = line.into_record(&NewRecord::default());
+                    let record = R::from_json(line, &NewRecord::default());
                     records.push(record.map_err(|error| S::Error::custom(in_record(error)))?);
                 }
             }
         }
-        deserializer.deserialize_seq(RecordListVisitor)
+        deserializer.deserialize_seq(RecordListVisitor(PhantomData))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse_document(document: &[u8]) -> Result<Option<Vec<NewRecord>>, String> {
+        super::parse_document(document)
+    }
 
     fn rejected(document: &str) -> String {
         parse_document(document.as_bytes()).expect_err(document)

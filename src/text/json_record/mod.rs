@@ -17,5 +17,5 @@ mod timestamp;
 
 pub(crate) use application_json::is_application_json;
 pub(crate) use document::{MAX_DOCUMENT_RECORDS, parse_document};
-pub(crate) use parse::parse;
+pub(crate) use parse::{FromJson, parse};
 pub(crate) use print::{write, write_object, write_of_partition};

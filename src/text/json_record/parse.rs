@@ -12,24 +12,59 @@ use serde_json::error::Category;
 
 use super::timestamp::Timestamp;
 use crate::log::{Header, Reserved, TYPE_DATA, TYPE_LOST};
-use crate::text::NewRecord;
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object_str};
+use crate::text::{NewRecord, TopicRecord};
 
 /// The expected form of a line and of an element of `records`, for messages.
 pub(super) const RECORD: &str = "a record as an object such as {\"text\":\"hello\"}";
 const HEADER: &str = "a header as an object such as {\"name\":\"a\",\"text\":\"b\"}";
 
+/// What a record in JSON is parsed into: a record for a log, or one for a topic.
+pub(crate) trait FromJson: From<NewRecord> {
+    fn from_json(line: RecordLine, defaults: &NewRecord) -> Result<Self, String>;
+
+    fn record(&self) -> &NewRecord;
+}
+
+impl FromJson for NewRecord {
+    fn from_json(line: RecordLine, defaults: &NewRecord) -> Result<NewRecord, String> {
+        // `read --topic` prints both. Without an offset, the sender expects the record to go to that partition.
+        if line.partition.is_some() && line.offset.is_none() {
+            return Err("`partition` selects nothing in a log: append to the topic instead".into());
+        }
+        line.into_record(defaults)
+    }
+
+    fn record(&self) -> &NewRecord {
+        self
+    }
+}
+
+impl FromJson for TopicRecord {
+    fn from_json(line: RecordLine, defaults: &NewRecord) -> Result<TopicRecord, String> {
+        let checked = |number| {
+            u32::try_from(number).map_err(|_| format!("{number} is not the number of a partition"))
+        };
+        let partition = line.partition.map(checked).transpose()?;
+        Ok(TopicRecord { record: line.into_record(defaults)?, partition })
+    }
+
+    fn record(&self) -> &NewRecord {
+        &self.record
+    }
+}
+
 /// Parses one line. A record without a key or headers of its own gets those of `defaults`. `offset` and `term` are
 /// ignored, since the log assigns them.
-pub(crate) fn parse(line: &[u8], defaults: &NewRecord) -> Result<NewRecord, String> {
+pub(crate) fn parse<R: FromJson>(line: &[u8], defaults: &NewRecord) -> Result<R, String> {
     let text = std::str::from_utf8(without_mark(line)?)
         .map_err(|error| format!("not UTF-8 at byte {}, so not JSON", error.valid_up_to() + 1))?;
     if text.trim_ascii().is_empty() {
         return Err("the line is empty, which is no JSON object".into());
     }
     let line: Result<RecordLine, _> = parse_object_str(text, RECORD);
-    line.map_err(|error| without_line_number(&error))?.into_record(defaults)
+    R::from_json(line.map_err(|error| without_line_number(&error))?, defaults)
 }
 
 /// Removes the line number from a message. It is always 1, since each line is parsed as a document of its own.
@@ -47,7 +82,7 @@ fn without_line_number(error: &serde_json::Error) -> String {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct RecordLine {
+pub(crate) struct RecordLine {
     text: Option<String>,
     #[serde(default, deserialize_with = "given")]
     value: Option<Option<String>>,
@@ -62,20 +97,16 @@ pub(super) struct RecordLine {
     _term: Option<IgnoredAny>,
     #[serde(rename = "tag")]
     _tag: Option<IgnoredAny>,
-    partition: Option<IgnoredAny>,
+    partition: Option<i64>,
 }
 
 impl RecordLine {
-    pub(super) fn into_record(self, defaults: &NewRecord) -> Result<NewRecord, String> {
+    fn into_record(self, defaults: &NewRecord) -> Result<NewRecord, String> {
         let value = nullable_bytes_of(self.text, self.value)?;
         if self.record_type == TYPE_LOST {
             return Err(format!("type {TYPE_LOST} is reserved for records lost to damage"));
         }
         let is_printed = self.offset.is_some();
-        // `read --topic` prints both. Without an offset, the sender expects the record to go to that partition.
-        if self.partition.is_some() && !is_printed {
-            return Err("`partition` selects nothing: append to that partition's log".into());
-        }
         let timestamp_us = self.timestamp.map(|time| time.to_micros(is_printed)).transpose()?;
         let HeaderList(mut headers, null_headers) =
             self.headers.unwrap_or_else(|| HeaderList(defaults.headers.clone(), Vec::new()));

@@ -108,8 +108,9 @@ pub(in crate::server::kafka) async fn submit(
             let ahead = decompressor.next().await;
             let submitted = async {
                 let log = log?;
-                let requires_keys = is_compacted(call, &topic, index);
-                submit_batch(call, &log, requires_keys, bytes, ahead, is_pipelined).await
+                let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
+                submit_batch(call, (&name.unwrap_or_default(), &log), bytes, ahead, is_pipelined)
+                    .await
             };
             let submitted = submitted.await;
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
@@ -173,8 +174,7 @@ async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<
 
 async fn submit_batch(
     call: &Call<'_>,
-    log: &LogHandle,
-    requires_keys: bool,
+    (name, log): (&LogName, &LogHandle),
     bytes: &Bytes,
     ahead: Option<Decompressed>,
     is_pipelined: bool,
@@ -211,16 +211,16 @@ async fn submit_batch(
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::new(&call.broker.config);
     check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
-    if requires_keys {
+    if is_compacted(call, name) {
         check_keys(&batch.records)?;
     }
+    call.broker.logs.count_expired(name, log, &batch.records).await;
     Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined })
 }
 
-fn is_compacted(call: &Call<'_>, topic: &Result<LogName, Failure>, index: i32) -> bool {
-    let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
-    let found = name.zip(call.set.backend.cached_catalog());
-    found.is_some_and(|(name, catalog)| catalog.get(&name).is_ok_and(|log| log.settings.compact))
+fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {
+    let catalog = call.set.backend.cached_catalog();
+    catalog.is_some_and(|catalog| catalog.get(name).is_ok_and(|log| log.settings.compact))
 }
 
 /// Rejects a batch for a compacted topic if some records have no key. The log checks this too, but names only the first

@@ -22,6 +22,7 @@ use crate::server::kafka::protocol::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
     Backend, Limits, LocalLogSet, LocalLogSetConfig, LogHandle, LogRegistry, LogTable, Logs, Reply,
+    Retention,
 };
 use crate::telemetry::Metrics;
 
@@ -43,6 +44,10 @@ impl Backend for Counting {
 
     fn is_replicated(&self) -> bool {
         true
+    }
+
+    fn default_retention(&self) -> Retention {
+        self.backend.default_retention()
     }
 
     fn table(&self) -> Arc<dyn LogTable> {
