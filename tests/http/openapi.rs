@@ -53,6 +53,8 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/v1/servers",
         "/v1/topics",
         "/v1/topics/{topic}",
+        "/v1/topics/{topic}/records",
+        "/v1/topics/{topic}/truncate",
     ];
     assert_eq!(paths, expected.into(), "a path was added or removed: say so here, too");
     for path in paths {

@@ -28,7 +28,7 @@ enum Permission {
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 54] = [
+const ROUTES: [(&str, &str, Permission); 58] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -66,6 +66,10 @@ const ROUTES: [(&str, &str, Permission); 54] = [
     ("PUT", "/v1/topics/{topic}", Permission::Admin),
     ("PATCH", "/v1/topics/{topic}", Permission::Admin),
     ("DELETE", "/v1/topics/{topic}", Permission::Admin),
+    ("POST", "/v1/topics/{topic}/records", Permission::Produce),
+    ("GET", "/v1/topics/{topic}/records", Permission::Consume),
+    ("HEAD", "/v1/topics/{topic}/records", Permission::Consume),
+    ("POST", "/v1/topics/{topic}/truncate", Permission::Admin),
     ("GET", "/v1/groups", Permission::Authenticated),
     ("HEAD", "/v1/groups", Permission::Authenticated),
     ("GET", "/v1/groups/{group}", Permission::Group),

@@ -11,7 +11,9 @@ use super::accept::JSON;
 use super::context::Context;
 use super::problem::Problem;
 use super::query::Query;
-use super::schemas::{JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes};
+use super::schemas::{
+    JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes, TopicPage,
+};
 use super::{original, v1};
 use crate::text::catalog_json::{CursorDocument, ListedLog};
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
@@ -41,6 +43,8 @@ use crate::text::topic_json::{Partition, TopicDocument};
         v1::Appended, v1::About, v1::Refusal, v1::Truncate, v1::Truncated, v1::Servers,
         v1::LogServer, v1::NodeStatus, v1::Logs, ListedLog, Settings,
         v1::Topics, TopicDocument, Partition, TopicSettings,
+        v1::TopicAppended, v1::PartitionAppended, TopicPage,
+        v1::TruncateTopic, v1::TopicTruncated, v1::PartitionTruncated,
         v1::Cursors, CursorDocument, v1::SetCursor,
         v1::Groups, ListedGroup, GroupDocument, v1::ResetGroup, ResetDocument,
         original::ProduceRequest, original::ProduceRecord, original::ProduceResponse,

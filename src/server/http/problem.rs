@@ -12,6 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request_error::RequestError;
+use crate::log::{CatalogError, LogError};
 use crate::security::Refusal;
 use crate::server::admission::Denial;
 use crate::server::limits::record_check::InvalidRecord;
@@ -41,6 +42,17 @@ pub(super) struct Problem {
     /// The numbers in the detail by name, such as `offset`, `lowest` and `next`.
     #[serde(flatten)]
     numbers: BTreeMap<&'static str, u64>,
+    /// After a request to a topic has failed in one partition: what the other partitions have done.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<Object>>)]
+    partitions: Option<serde_json::Value>,
+    /// The partitions that may have stored their records of such a request, although they have failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    unknown_partitions: Vec<u32>,
+    /// For `partitioner_mismatch`: the partitioner that fits the topic's keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partitioner: Option<&'static str>,
     #[serde(skip)]
     header: Option<(HeaderName, HeaderValue)>,
 }
@@ -55,6 +67,9 @@ impl Problem {
             code,
             hint,
             numbers: BTreeMap::new(),
+            partitions: None,
+            unknown_partitions: Vec::new(),
+            partitioner: None,
             header: None,
         }
     }
@@ -76,6 +91,36 @@ impl Problem {
             problem.numbers.insert(RECORD, number);
         }
         problem
+    }
+
+    /// The problem of one partition of a topic.
+    pub(super) fn in_partition(error: ServiceError, partition: u32) -> Problem {
+        let mut problem = Problem::from(error);
+        problem.detail.insert_str(0, &format!("in partition {partition}: "));
+        problem.numbers.insert("partition", partition.into());
+        problem
+    }
+
+    /// The problem of a change of a topic that has failed in this partition. `done` lists what others have done.
+    pub(super) fn of_partition(
+        error: ServiceError,
+        partition: u32,
+        done: &[impl Serialize],
+        unknown: Vec<u32>,
+    ) -> Problem {
+        let mut problem = Problem::in_partition(error, partition);
+        if !done.is_empty() {
+            problem
+                .detail
+                .insert_str(0, "the request has succeeded only in the listed `partitions`; ");
+        }
+        // `Retry-After` would promise that nothing was done.
+        problem.header.take_if(|_| !done.is_empty() || !unknown.is_empty());
+        Problem {
+            partitions: serde_json::to_value(done).ok(),
+            unknown_partitions: unknown,
+            ..problem
+        }
     }
 
     fn with_status(mut self, status: StatusCode) -> Problem {
@@ -114,7 +159,20 @@ impl From<ServiceError> for Problem {
         let mut problem = Problem::new(http, error.code(), detail, hint);
         problem.header = retry_after.map(|seconds| (RETRY_AFTER, HeaderValue::from(seconds)));
         problem.numbers = error.numbers().into_iter().collect();
+        if let ServiceError::Failed(LogError::Catalog(CatalogError::PartitionerMismatch {
+            fits,
+            ..
+        })) = error
+        {
+            problem.partitioner = Some(fits);
+        }
         problem
+    }
+}
+
+impl From<CatalogError> for Problem {
+    fn from(error: CatalogError) -> Problem {
+        ServiceError::from(LogError::from(error)).into()
     }
 }
 

@@ -57,6 +57,20 @@ pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Result<Option<Producer
     Ok(Some(producer.not_before(integer(NOT_BEFORE)?.map(Offset))))
 }
 
+/// The idempotency key of an append to a topic. Sequences and offsets belong to one log, so they are rejected.
+pub(super) fn key_for_topic(
+    headers: &HeaderMap,
+    caller: &Caller,
+) -> Result<Option<Producer>, Box<Problem>> {
+    match headers.keys().find(|name| is_header(name.as_str()) && *name != KEY) {
+        Some(name) => {
+            let reason = "is for one log: an append to a topic takes an Idempotency-Key".to_owned();
+            Err(Box::new(RequestError::BadHeader { name: name.to_string(), reason }.into()))
+        }
+        None => of(headers, caller),
+    }
+}
+
 /// Appends a batch.
 pub(super) async fn append(
     log: &LogHandle,

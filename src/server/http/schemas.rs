@@ -7,6 +7,8 @@ use utoipa::ToSchema;
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "describes what text::json_record reads and writes")]
 pub(super) struct JsonRecord {
+    /// In a topic: the partition that the record is in, or that it has to go to.
+    partition: Option<u32>,
     /// The offset of the record. Ignored in an append.
     offset: Option<u64>,
     /// The time of the record, in RFC 3339. An append may also have a Unix time, as a number.
@@ -82,6 +84,19 @@ pub(super) struct Page {
     end_offset: Option<u64>,
 }
 
+/// Some records of a topic, merged by time, and where the next page begins.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes what v1::topic_list writes")]
+pub(super) struct TopicPage {
+    records: Vec<JsonRecord>,
+    /// Records that can't be read any more. Left out if there are none.
+    missing: Option<Vec<Missing>>,
+    /// The parameter `resume` for the next page, or to poll for new records.
+    resume: String,
+    /// Whether the range has records that this request hasn't scanned.
+    more: bool,
+}
+
 /// Records that can't be read any more.
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "describes what v1::chunk writes")]
@@ -94,4 +109,6 @@ pub(super) struct Missing {
     reason: String,
     /// Whether a repair has removed them. If not, they are damaged.
     lost: bool,
+    /// In a topic: the partition that they were in.
+    partition: Option<u32>,
 }

@@ -80,6 +80,7 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         ("GET", "/v1/records/{offset}" | "/v1/logs/{log}/records/{offset}") => {
             (&[JSON, BYTES], Size::Large)
         }
+        ("GET", "/v1/topics/{topic}/records") => (&[JSON, NDJSON], Size::Large),
         ("GET", "/" | "/openapi.json" | "/v1/logs/{log}/cursors") => (&[JSON], Size::Large),
         ("HEAD", _)
         | ("GET", "/livez" | "/readyz" | "/startupz" | "/metrics")
@@ -87,6 +88,7 @@ fn largest(method: &str, path: &str) -> (&'static [&'static str], Size) {
         | (_, "/v1/groups" | "/v1/groups/{group}" | "/v1/groups/{group}/reset")
         | ("POST", "/" | "/v1/records" | "/v1/log/truncate")
         | ("POST", "/v1/logs/{log}/records" | "/v1/logs/{log}/truncate")
+        | ("POST", "/v1/topics/{topic}/records" | "/v1/topics/{topic}/truncate")
         | (_, "/v1/topics/{topic}" | "/v1/logs/{log}" | "/v1/logs/{log}/cursors/{cursor}") => {
             (&[JSON], Size::Small)
         }

@@ -1,34 +1,24 @@
 //! `POST /v1/records`: appends the records of a body as one batch, all or none.
 
 use std::fmt::Write;
-use std::mem::size_of;
 
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::Bytes;
 use hyper::StatusCode;
-use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, TRANSFER_ENCODING};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use utoipa::ToSchema;
 
-use super::super::body::{BodyLimits, RequestBody, UnreadBody};
-use super::super::coding::Coding;
+use super::super::body::UnreadBody;
 use super::super::context::{Context, note_offset};
 use super::super::problem::Problem;
 use super::super::producer;
 use super::super::query::{Query, number};
-use super::super::request_error::RequestError;
-use super::body_type::BodyType;
-use super::labels::Labels;
-use super::split::Split;
-use super::{batch, charset};
+use super::append_body::{BodyFormat, EXPIRED};
 use crate::server::limits::record_check::check_records;
-use crate::service::{self, Batch, Header, NewRecord, Offset, Producer, Receipt};
+use crate::service::{self, Batch, Offset, Producer, Receipt};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
-
-const BODY: &str =
-    "the record's bytes, as `curl -d hello` does; an empty record needs a Content-Type";
 
 /// The response to an append.
 #[derive(ToSchema)]
@@ -42,6 +32,8 @@ pub(in crate::server::http) struct Appended {
     durability: String,
     /// Present and true if an earlier attempt has appended the records, at these offsets.
     duplicate: Option<bool>,
+    /// Present if records are older than the retention, which may remove them at once.
+    warning: Option<String>,
 }
 
 /// Append records
@@ -99,24 +91,15 @@ pub(super) fn append(
                 return Err(app.bodies.reject(body, problem).await);
             }
         };
-        // Clients that use `split` are log shippers, and most of those retry only after status 503.
-        let is_from_shipper = options.split.is_some();
-        let fail = |problem: Problem| {
-            Box::new(if is_from_shipper { problem.retryable() } else { problem })
-        };
-        let expected_offset = options.expected_offset;
-        let producer = options.producer;
-        let mut body = options
-            .coding
-            .read_body(&app.bodies, body)
-            .await
-            .map_err(|error| fail(error.into()))?;
-        let records =
-            options.records(&mut body, &app.bodies).map_err(|error| fail(error.into()))?;
+        let AppendOptions { expected_offset, producer, format } = options;
+        let fail = format.failure();
+        let (records, _memory) =
+            format.read(body, &app.bodies).await.map_err(|error| fail(error.into()))?;
         check_records(&records, log.info().max_record_bytes, app.timestamps)
             .map_err(|invalid| fail(Problem::of_record(invalid, records.len())))?;
+        let n_expired = app.logs.count_expired(context.name(), &log, &records).await;
         let appended = producer::append(&log, Batch { records, expected_offset }, producer).await;
-        Ok(created(&appended.map_err(|error| fail(error.into()))?))
+        Ok(created(&appended.map_err(|error| fail(error.into()))?, n_expired > 0))
     }
 }
 
@@ -128,107 +111,29 @@ fn problem(error: impl Into<Problem>) -> Box<Problem> {
 struct AppendOptions {
     expected_offset: Option<Offset>,
     producer: Option<Producer>,
-    coding: Coding,
-    body_type: BodyType,
-    split: Option<Split>,
-    labels: Labels,
-    /// Whether an empty body is an empty record, rather than a mistake.
-    may_be_empty: bool,
+    format: BodyFormat,
 }
 
 impl AppendOptions {
     fn of(request: &Request, context: &Context) -> Result<AppendOptions, Box<Problem>> {
-        let options = AppendOptions::of_records(request).map_err(problem)?;
-        Ok(AppendOptions { producer: producer::of(request.headers(), &context.caller)?, ..options })
-    }
-
-    fn of_records(request: &Request) -> Result<AppendOptions, RequestError> {
-        let headers = request.headers();
-        let query = Query::of(request, KNOWN)?;
-        let expected_offset = query.get("expect_offset", number)?.map(Offset);
-        let split = query.get("split", Split::parse)?;
-        let body_type = BodyType::of(headers)?;
-        let labels = Labels::of(headers)?;
-        if split.is_some() || matches!(body_type, BodyType::Lines | BodyType::Document) {
-            labels.expect_none()?;
-        }
-        let has_body =
-            headers.contains_key(CONTENT_LENGTH) || headers.contains_key(TRANSFER_ENCODING);
-        let has_type = headers.get(CONTENT_TYPE).is_some_and(|value| !value.is_empty());
-        let is_described = has_type || labels != Labels::default();
-        let may_be_empty = has_body && is_described;
+        let query = Query::of(request, KNOWN).map_err(problem)?;
         Ok(AppendOptions {
-            expected_offset,
-            producer: None,
-            coding: Coding::of(headers)?,
-            body_type,
-            split,
-            labels,
-            may_be_empty,
+            expected_offset: query.get("expect_offset", number).map_err(problem)?.map(Offset),
+            format: BodyFormat::of(request, &query).map_err(problem)?,
+            producer: producer::of(request.headers(), &context.caller)?,
         })
     }
-
-    fn records(
-        self,
-        body: &mut RequestBody,
-        limits: &BodyLimits,
-    ) -> Result<Vec<NewRecord>, RequestError> {
-        if let Some(split) = self.split {
-            let values = split.values(&charset::without_byte_order_mark(&body.bytes)?)?;
-            limits.reserve(body, values.len() * size_of::<NewRecord>())?;
-            return Ok(values.into_iter().map(NewRecord::new).collect());
-        }
-        if self.body_type == BodyType::Raw {
-            return self.raw(body);
-        }
-        let text = charset::without_byte_order_mark(&body.bytes)?;
-        if self.body_type == BodyType::OtherDocument && !batch::has_records(&text)? {
-            return self.raw(body);
-        }
-        self.labels.expect_none()?;
-        let records = in_json(self.body_type, &text, body, limits)?;
-        body.bytes = Bytes::new();
-        Ok(records)
-    }
-
-    /// Makes one record of the whole body.
-    fn raw(self, body: &mut RequestBody) -> Result<Vec<NewRecord>, RequestError> {
-        if body.bytes.is_empty() && !self.may_be_empty {
-            return Err(RequestError::Malformed {
-                reason: "it is missing".to_owned(),
-                expected: BODY,
-            });
-        }
-        let Labels { key, headers } = self.labels;
-        let value = std::mem::take(&mut body.bytes);
-        Ok(vec![NewRecord { value, key, headers, ..NewRecord::default() }])
-    }
 }
 
-/// Parses records in JSON. They are copied, so the caller can drop the body after this. Its memory stays reserved for
-/// their bytes, and this reserves more for the rest of them.
-fn in_json(
-    body_type: BodyType,
-    text: &[u8],
-    body: &mut RequestBody,
-    limits: &BodyLimits,
-) -> Result<Vec<NewRecord>, RequestError> {
-    let is_lines = body_type == BodyType::Lines;
-    let records = if is_lines { batch::of_lines(text) } else { batch::of_document(text) }?;
-    let n_headers: usize = records.iter().map(|record| record.headers.len()).sum();
-    limits
-        .reserve(body, records.len() * size_of::<NewRecord>() + n_headers * size_of::<Header>())?;
-    Ok(records)
-}
-
-fn created(receipt: &Receipt) -> Response {
+fn created(receipt: &Receipt, has_expired: bool) -> Response {
     let service::Appended { first_offset, last_offset, durability } = receipt.appended;
     let duplicate = if receipt.is_duplicate { ",\"duplicate\":true" } else { "" };
+    let warning = if has_expired { format!(",\"warning\":\"{EXPIRED}\"") } else { String::new() };
     let mut document = String::with_capacity(112);
     // Writing to a string never fails.
     let _ = writeln!(
         document,
-        "{{\"first_offset\":{first_offset},\"last_offset\":{last_offset},\"durability\":\"{}\"{duplicate}}}",
+        "{{\"first_offset\":{first_offset},\"last_offset\":{last_offset},\"durability\":\"{}\"{duplicate}{warning}}}",
         durability.as_str()
     );
     let mut response = Response::new(Body::from(document));

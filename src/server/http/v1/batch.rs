@@ -7,7 +7,7 @@ use super::super::request_error::RequestError;
 use super::header_count;
 use crate::server::config::MAX_BATCH_RECORDS;
 use crate::service::NewRecord;
-use crate::text::json_record;
+use crate::text::json_record::{self, FromJson};
 
 const LINES: &str = r#"one record in each line, such as {"text":"hello","key":"k"}; or add ?split=json to the path, to make a raw record of each object"#;
 const DOCUMENT: &str = r#"one JSON object, such as {"records":[{"text":"hello"},{"text":"world"}]}; or add ?split=json to the path, to make a raw record of each object"#;
@@ -17,7 +17,7 @@ const RECORD_SEPARATOR: u8 = 0x1E;
 
 /// Parses one record in each line, or after each separator of a sequence, where records may contain line ends. Blank
 /// ones are skipped. The last line end may be missing.
-pub(super) fn of_lines(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
+pub(super) fn of_lines<R: FromJson>(body: &[u8]) -> Result<Vec<R>, RequestError> {
     let is_sequence = body.starts_with(&[RECORD_SEPARATOR]);
     let separator = if is_sequence { RECORD_SEPARATOR } else { b'\n' };
     let texts = || {
@@ -44,7 +44,7 @@ fn split(body: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
     ends.scan(0, |start, end| Some(&body[std::mem::replace(start, end + 1)..end]))
 }
 
-fn record(text: &[u8], unit: &str, number: usize) -> Result<NewRecord, RequestError> {
+fn record<R: FromJson>(text: &[u8], unit: &str, number: usize) -> Result<R, RequestError> {
     json_record::parse(text, &NewRecord::default()).map_err(|reason| {
         let reason = format!("{unit} {number}: {reason}");
         RequestError::Malformed { reason, expected: LINES }
@@ -52,7 +52,7 @@ fn record(text: &[u8], unit: &str, number: usize) -> Result<NewRecord, RequestEr
 }
 
 /// Parses the records of `{"records":[…]}`, or a single record as a server returns it, with its `offset`.
-pub(super) fn of_document(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
+pub(super) fn of_document<R: FromJson>(body: &[u8]) -> Result<Vec<R>, RequestError> {
     header_count::check(body, std::iter::once(body))?;
     match json_record::parse_document(body) {
         Ok(records) => records.ok_or(TOO_MANY),
@@ -99,6 +99,10 @@ const TOO_MANY: RequestError = RequestError::TooManyRecords { max: MAX_BATCH_REC
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn of_lines(body: &[u8]) -> Result<Vec<NewRecord>, RequestError> {
+        super::of_lines(body)
+    }
 
     fn values(records: Vec<NewRecord>) -> Vec<Vec<u8>> {
         records.into_iter().map(|record| record.value.to_vec()).collect()
@@ -163,6 +167,6 @@ mod tests {
         assert!(of_lines(body.as_bytes()).is_err_and(too_many));
         let list = vec!["{\"text\":\"\"}"; MAX_BATCH_RECORDS + 1].join(",");
         let document = format!("{{\"records\":[{list}]}}");
-        assert!(of_document(document.as_bytes()).is_err_and(too_many));
+        assert!(of_document::<NewRecord>(document.as_bytes()).is_err_and(too_many));
     }
 }

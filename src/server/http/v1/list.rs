@@ -8,17 +8,16 @@ use axum::response::Response;
 use http_body_util::BodyExt;
 use tokio::time::sleep;
 
-use super::super::accept::{self, EVENTS, JSON, NDJSON};
+use super::super::accept::{EVENTS, JSON};
 use super::super::app::App;
 use super::super::context::Context;
 use super::super::problem::Problem;
 use super::list_query::ListQuery;
+use super::list_response::lines_type;
 use super::range_reader::{ReadLimits, SearchClient};
 use super::{events, ndjson, page};
 use crate::server::connection::peer::{self, Peer};
 use crate::service::{LogHandle, ServiceError};
-
-const TEXT: &str = "text/plain; charset=utf-8";
 
 /// Read records
 ///
@@ -102,9 +101,7 @@ async fn respond(
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
         return page::respond(app, log, limits).await;
     }
-    // Browsers would save NDJSON as a file, but they show text.
-    let media_type = if accept::is_browser(request.headers()) { TEXT } else { NDJSON };
-    ndjson::respond(app, log, limits, media_type).await
+    ndjson::respond(app, log, limits, lines_type(request.headers())).await
 }
 
 /// Long polling: waits until there is a record to return. Also returns on a timeout, a shutdown or a disconnect; the

@@ -36,7 +36,7 @@ const MAX_WAIT: Duration = Duration::from_secs(300);
 
 /// How much of the log one request searches. An event stream goes on: it notices a client that has gone, since it sends
 /// an id after each step.
-const MAX_SEARCH_BYTES: usize = 256 << 20;
+pub(super) const MAX_SEARCH_BYTES: usize = 256 << 20;
 
 /// The header in which a client that reconnects names the last event that it received.
 const LAST_EVENT_ID: &str = "last-event-id";
@@ -167,7 +167,7 @@ impl ListQuery {
 }
 
 /// `None` without a condition.
-fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
+pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
     let bad_header = |reason| RequestError::BadParameter { name: "header", reason };
     let filter = RecordFilter {
         key: query.bytes("key").next().map(Vec::from),

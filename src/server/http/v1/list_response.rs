@@ -2,8 +2,9 @@
 
 use axum::body::Body;
 use axum::response::Response;
-use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, VARY};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderValue, VARY};
 
+use super::super::accept::{self, NDJSON};
 use super::super::response_memory::mark_reserved;
 use crate::service::ServiceError;
 
@@ -17,6 +18,11 @@ pub(super) fn response(media_type: &'static str, body: Body) -> Response {
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(VARY, HeaderValue::from_static("Accept"));
     response
+}
+
+/// The media type for NDJSON. Browsers would save that as a file, but they show text.
+pub(super) fn lines_type(headers: &HeaderMap) -> &'static str {
+    if accept::is_browser(headers) { "text/plain; charset=utf-8" } else { NDJSON }
 }
 
 /// Logs an error that aborts a response after its start, and returns it. The client sees only a connection reset.

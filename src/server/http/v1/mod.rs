@@ -4,7 +4,8 @@
 //! - `append`, `single`, `list`, `about`, `servers`, `truncate`: one handler each
 //! - `logs`, `cursors`, `json_body`: named logs and cursors
 //! - `groups`: consumer groups
-//! - `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
+//! - `topics`, `topic_append`, `topic_list`: topics; `topic_range` and `topic_merge` find and merge their records
+//! - `append_body`, `body_type`, `charset`, `batch`, `split`, `labels`, `header_count`: parse an append
 //! - `list_query`, `offset_lookup`, `tag`, `range_reader`: resolve and read a range
 //! - `ndjson`, `page`, `events`, `entity`, `chunk`, `list_response`: write responses
 //!
@@ -17,6 +18,7 @@
 
 mod about;
 mod append;
+mod append_body;
 mod batch;
 mod body_type;
 mod charset;
@@ -41,6 +43,10 @@ mod servers;
 mod single;
 mod split;
 mod tag;
+mod topic_append;
+mod topic_list;
+mod topic_merge;
+mod topic_range;
 mod topics;
 mod truncate;
 
@@ -51,5 +57,8 @@ pub(super) use self::groups::{Groups, ResetGroup};
 pub(super) use self::logs::Logs;
 pub(super) use self::routes::resources;
 pub(super) use self::servers::{LogServer, NodeStatus, Servers};
+pub(super) use self::topic_append::{PartitionAppended, TopicAppended};
 pub(super) use self::topics::Topics;
-pub(super) use self::truncate::{Truncate, Truncated};
+pub(super) use self::truncate::{
+    PartitionTruncated, TopicTruncated, Truncate, TruncateTopic, Truncated,
+};

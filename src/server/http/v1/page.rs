@@ -23,7 +23,7 @@ const MAX_BYTES: u64 = 4 << 20;
 
 /// The most JSON of a page with more than one record. Escapes and headers can make it many times longer than its
 /// records, and another server has to accept it as one batch.
-const MAX_JSON_BYTES: usize = 8 << 20;
+pub(super) const MAX_JSON_BYTES: usize = 8 << 20;
 
 /// When a search ends its page. Few responses are read at a time, so a long search would hold up other readers.
 const MAX_SEARCH_TIME: Duration = Duration::from_secs(1);

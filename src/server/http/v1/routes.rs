@@ -1,6 +1,9 @@
 //! The routes of version 1, and the permission that each one requires.
 
-use super::{about, append, cursors, groups, list, logs, servers, single, topics, truncate};
+use super::{
+    about, append, cursors, groups, list, logs, servers, single, topic_append, topic_list, topics,
+    truncate,
+};
 use crate::server::admission::{Access, Action};
 use crate::server::http::resource::Resource;
 
@@ -44,6 +47,14 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
             .with(topics::__path_create_topic, topics::create_topic, ADMIN)
             .with(topics::__path_configure_topic, topics::configure_topic, ADMIN)
             .with(topics::__path_delete_topic, topics::delete_topic, ADMIN),
+        Resource::at("/v1/topics/{topic}/records")
+            .with(topic_append::__path_append_to_topic, topic_append::append_to_topic, PRODUCE)
+            .with(topic_list::__path_read_topic, topic_list::read_topic, CONSUME),
+        Resource::at("/v1/topics/{topic}/truncate").with(
+            truncate::__path_truncate_topic,
+            truncate::truncate_topic,
+            ADMIN,
+        ),
         Resource::at("/v1/logs/{log}/cursors").with(
             cursors::__path_list_cursors,
             cursors::list_cursors,

@@ -1,16 +1,20 @@
-//! `POST /v1/log/truncate`: removes old records. For administrators.
+//! `POST /v1/log/truncate` and `POST /v1/topics/{topic}/truncate`: remove old records. For administrators.
 
 use axum::extract::Request;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::super::app::App;
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::request_error::RequestError;
 use super::json_body;
-use crate::service::Offset;
+use crate::log::LogEntry;
+use crate::service::{Offset, ServiceError};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time::now_us;
 
 /// Which records to remove.
 #[derive(Deserialize, ToSchema)]
@@ -54,6 +58,93 @@ pub(super) async fn truncate(context: Context, request: Request) -> Result<Respo
 
 fn parse(document: &[u8]) -> Result<Truncate, RequestError> {
     json_body::parse(document, r#"one JSON object, such as {"before":1000}"#)
+}
+
+/// Which records of a topic to remove.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::server::http) struct TruncateTopic {
+    /// `end`, which empties the topic; or `@TIME`, which removes the segments with only older records. A TIME is in
+    /// RFC 3339, or how long ago, such as `-30d`.
+    before: String,
+}
+
+/// The state of a topic after the truncation.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct TopicTruncated {
+    partitions: Vec<PartitionTruncated>,
+}
+
+/// The offsets that a partition still has. Only whole segments are removed, and none that a reader holds.
+#[derive(Serialize, ToSchema)]
+pub(in crate::server::http) struct PartitionTruncated {
+    partition: u32,
+    lowest_offset: u64,
+    next_offset: u64,
+}
+
+/// Remove old records from all partitions
+///
+/// Needs the permission `admin`. The partitions are truncated one after the other. If one fails, the problem lists
+/// those before it in `partitions`, and the request can be repeated.
+#[utoipa::path(
+    post,
+    path = "/v1/topics/{topic}/truncate",
+    tag = "topics",
+    params(("topic" = String, Path, description = "The topic's name")),
+    request_body(content = TruncateTopic, content_type = "application/json"),
+    responses(
+        (status = 200, description = "What is left of the partitions", body = TopicTruncated, content_type = "application/json"),
+        (status = 400, description = "The body is malformed"),
+        (status = 404, description = "There is no such topic"),
+        (status = 415, description = "The body is not application/json"),
+    ),
+)]
+pub(super) async fn truncate_topic(
+    context: Context,
+    request: Request,
+) -> Result<Response, Problem> {
+    let time_us = parse_time(&json_body::read(&context, request, &[]).await?.0)?;
+    let catalog = context.app.logs.set()?.current_catalog().await?;
+    let mut partitions = Vec::new();
+    for log in catalog.topic(context.name())? {
+        let truncated = truncate_partition(&context.app, log, time_us).await;
+        let number = log.name.partition_number();
+        partitions.push(
+            truncated.map_err(|it| Problem::of_partition(it, number, &partitions, Vec::new()))?,
+        );
+    }
+    tracing::info!(topic = context.name().as_str(), "old records were removed");
+    Ok(document(&TopicTruncated { partitions })?)
+}
+
+/// The time before which records are removed; `None` for all of them.
+fn parse_time(document: &[u8]) -> Result<Option<u64>, RequestError> {
+    let expected = r#"one JSON object, such as {"before":"end"} or {"before":"@-30d"}"#;
+    let TruncateTopic { before } = json_body::parse(document, expected)?;
+    let reason = match OffsetSpec::parse(&before) {
+        Ok(OffsetSpec::End) => return Ok(None),
+        Ok(OffsetSpec::Times { from: Some(time), to: None }) => {
+            return Ok(Some(time.to_micros(now_us())));
+        }
+        _ => "`before` is neither end nor @TIME".to_owned(),
+    };
+    Err(RequestError::Malformed { reason, expected })
+}
+
+async fn truncate_partition(
+    app: &App,
+    entry: &LogEntry,
+    time_us: Option<u64>,
+) -> Result<PartitionTruncated, ServiceError> {
+    let log = app.logs.get(&entry.name, Some(entry.id)).await?;
+    let before = match time_us {
+        Some(time_us) => log.offset_at_time(time_us).await?,
+        None => log.latest_info().await?.next,
+    };
+    let lowest = log.truncate_before(before).await?;
+    let partition = entry.name.partition_number();
+    Ok(PartitionTruncated { partition, lowest_offset: lowest.0, next_offset: log.info().next.0 })
 }
 
 #[cfg(test)]
