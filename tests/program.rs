@@ -35,3 +35,5 @@ mod raw;
 mod servers;
 #[path = "support/serving/mod.rs"]
 mod serving;
+#[path = "support/topic_export.rs"]
+mod topic_export;

@@ -161,6 +161,25 @@ impl Command {
         server.target(root).ok()
     }
 
+    /// The value of `--topic`, for the commands that take either that or `--log`.
+    pub(crate) const fn topic_mut(&mut self) -> Option<&mut Option<LogName>> {
+        match self {
+            Command::Append(args) => Some(&mut args.topic),
+            Command::Read(args) => Some(&mut args.topic),
+            Command::Truncate(args) => Some(&mut args.topic),
+            _ => None,
+        }
+    }
+
+    /// What a command that changes one partition would do with `--topic`, as the end of a sentence.
+    pub(crate) const fn use_of_topic(&self) -> Option<&'static str> {
+        match self {
+            Command::Append(_) => Some("each record goes to its own partition"),
+            Command::Truncate(_) => Some("all partitions are truncated"),
+            _ => None,
+        }
+    }
+
     /// Whether the command prints notes about recovery itself, so that the log's warnings would repeat them.
     pub(crate) const fn notes_recovery(&self) -> bool {
         matches!(self, Command::Append(_) | Command::Truncate(_))
@@ -228,7 +247,13 @@ mod tests {
                     && ["key", "header", "grep", "batch-records"].contains(&long);
                 // The offsets that a reset overwrites are always named on the command line.
                 let is_reset = command.get_name() == "reset" && ["topic", "to"].contains(&long);
+                // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that append to a log or truncate one.
+                // The other flags describe one input.
+                let is_of_one_run = ["append", "truncate"].contains(&command.get_name())
+                    && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
+                        .contains(&long);
                 if has_none
+                    || is_of_one_run
                     || is_reset
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {

@@ -108,8 +108,8 @@ fn complete(
     if let Command::Topics(args) = &mut cli.command {
         args.keep_only_given(matches);
     }
-    if let Command::Read(args) = &mut cli.command {
-        log_target::choose_log_or_topic(matches, &mut cli.global.log, &mut args.topic)?;
+    if let Some(topic) = cli.command.topic_mut() {
+        log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
     }
     if let Command::Backup(args) = &mut cli.command {
         // A default for other commands, from the environment or a file, must not leave logs out of a backup.
@@ -208,7 +208,7 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
         && let Some(target) = cli.command.target_of_log(&context.root)
         && target.has_further_partitions(&context.log)
     {
-        note_one_partition(&context);
+        note_one_partition(&context, cli.command.use_of_topic());
     }
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,

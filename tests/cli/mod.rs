@@ -12,6 +12,7 @@
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
+//! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
@@ -53,6 +54,8 @@ mod support;
 mod terminal;
 mod token;
 mod top;
+mod topic_appends;
+mod topic_routes;
 mod topics;
 mod truncate;
 

@@ -141,8 +141,11 @@ fn a_command_for_one_log_says_that_the_topic_has_more() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
         fill(place, to);
-        for command in ["read --key k", "info", "append", "cursors list", "truncate --before 0"] {
+        for command in ["read --key k", "info", "cursors list"] {
             assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t -");
+        }
+        for command in ["append", "truncate --before 0"] {
+            assert_notes(run(&format!("--log t {command}")), "`--topic t` in place of --log");
         }
         run("topics create single").success();
         for words in ["--log t~1 read", "--log single read", "--log t read --quiet"] {

@@ -1,6 +1,8 @@
 """A partition is a plain log: the command line, HTTP, gRPC and backups see what Kafka's clients see."""
 
+import base64
 import json
+import random
 import time
 from pathlib import Path
 
@@ -86,3 +88,31 @@ def check_damage_is_an_error_and_repair_leaves_a_gap() -> None:
     run("proglog -d data --log orders repair --yes --accept-loss")
     with server():
         assert [message.offset() for message in consume("orders", 98, "second")] == [0, 1, *range(3, 99)]
+
+
+def check_keys_go_where_librdkafka_puts_them() -> None:
+    generator = random.Random(1)
+    keys = [generator.randbytes(generator.randint(1, 40)) for _ in range(10_000)]
+    lines = "".join(json.dumps({"key": {"value": base64.b64encode(key).decode()}, "text": ""}) + "\n" for key in keys)
+
+    def partitions(topic: str) -> list[tuple[str, int]]:
+        records = map(json.loads, run(f"proglog read --topic {topic} --format json {TO}").splitlines())
+        return sorted((json.dumps(record["key"]), record["partition"]) for record in records)
+
+    with server():
+        for ours, theirs in ("murmur2", "murmur2_random"), ("crc32", "consistent_random"):
+            run(f"for t in {ours} {theirs}; do proglog topics create $t --partitions 13 {TO}; done")
+            produce(theirs, [{"key": key, "value": b""} for key in keys], partitioner=theirs)
+            run(f"proglog append --topic {ours} --partitioner {ours} --format json {TO}", lines)
+            assert len(partitions(ours)) == len(keys) and partitions(ours) == partitions(theirs), ours
+        run(f"proglog append --topic murmur2_random -K : {TO}", "a:b\n")
+        said = run(f"! proglog append --topic consistent_random -K : {TO} 2>&1", "a:b\n")
+        assert "--partitioner crc32" in said, said
+
+
+def check_the_server_warns_of_a_producer_whose_times_are_beyond_the_retention() -> None:
+    with server("--retain-age 7d"):
+        produce("fresh", [{"value": b"a"}])
+        produce("stale", [{"value": b"a", "timestamp": 1_600_000_000_000}])
+    (warning,) = [line for line in Path("served").read_text().splitlines() if "older than the retention" in line]
+    assert "stale" in warning, warning

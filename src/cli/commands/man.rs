@@ -132,7 +132,7 @@ fn configuration() -> Roff {
     let mut roff = Roff::new();
     roff.control("SH", ["CONFIGURATION"]);
     roff.text([roman(
-        "Each flag that takes a value can also be set by an environment variable: PROGLOG_ and the \
+        "Most flags that take a value can also be set by an environment variable: PROGLOG_ and the \
          flag's name in capitals, so --max-record-bytes is PROGLOG_MAX_RECORD_BYTES. --config names \
          a TOML file: global flags by their long names at the top, those of a subcommand in a table \
          with its name. The command line wins over the environment, the environment over the file, \

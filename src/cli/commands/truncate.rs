@@ -1,5 +1,7 @@
 //! `proglog truncate`: removes the oldest segments.
 
+mod topic;
+
 use std::io::{self, Write};
 
 use clap::Args;
@@ -11,15 +13,14 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{OutputFormat, binary_bytes, counted, print_result};
-use crate::cli::target::{Removal, RemovedSegments, Truncation};
-use crate::log::Offset;
-use crate::text::offset_spec::OffsetSpec;
-use crate::text::time_point::TimePoint;
+use crate::cli::target::{Removal, RemovedSegments, TruncatePoint, Truncation};
+use crate::log::{LogName, Offset};
+use crate::text::time::now_us;
 use crate::text::values::parse_bytes;
 
 const DETAILS: &str = "\
 Only whole segments are removed: one that holds a record at OFFSET or later stays as it is, so some
-older records may stay, too. The next offset empties the log, and offsets continue. Records that a
+older records may stay, too. `end` empties the log, and offsets continue. Records that a
 holding cursor hasn't read stay.
 
 With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
@@ -30,15 +31,20 @@ Examples:
   proglog truncate --before @-30d
   proglog truncate --before @2026-11-01            local time
   proglog truncate --before @2026-11-01T00:00:00Z
-  proglog --log orders truncate --before @-7d --server localhost:8400";
+  proglog --log orders truncate --before @-7d --server localhost:8400
+  proglog truncate --topic orders --before end     empties all partitions";
 
 /// Remove the oldest segments
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct TruncateArgs {
-    /// Remove segments whose records are all before this offset or @TIME
-    #[arg(long, env = "PROGLOG_BEFORE", value_name = "OFFSET|@TIME", value_parser = TruncatePoint::parse)]
+    /// Remove segments whose records are all before this offset or @TIME; `end` removes all
+    #[arg(long, env = "PROGLOG_BEFORE", value_name = "OFFSET|end|@TIME", value_parser = parse_point)]
     before: TruncatePoint,
+
+    /// Truncate all partitions of this topic, before `end` or a time
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
 
     /// Let holding cursors keep at most this much
     #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
@@ -53,23 +59,15 @@ pub(crate) struct TruncateArgs {
     pub(crate) server: ServerArgs,
 }
 
-/// The value of `--before`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TruncatePoint {
-    Offset(u64),
-    Time(TimePoint),
-}
-
-impl TruncatePoint {
-    fn parse(text: &str) -> Result<TruncatePoint, String> {
-        match text.strip_prefix('@') {
-            Some(time) => local_time::time_point(time).map(TruncatePoint::Time),
-            None => text.parse().map(TruncatePoint::Offset).map_err(|_| {
-                let is_time = local_time::time_point(text).is_ok();
-                let example = if is_time { text } else { "-30d" };
-                format!("`{text}` is neither an offset nor a time such as @{example}")
-            }),
-        }
+fn parse_point(text: &str) -> Result<TruncatePoint, String> {
+    match text.strip_prefix('@') {
+        Some(time) => local_time::time_point(time).map(TruncatePoint::Time),
+        None if text == "end" => Ok(TruncatePoint::End),
+        None => text.parse().map(TruncatePoint::Offset).map_err(|_| {
+            let is_time = local_time::time_point(text).is_ok();
+            let example = if is_time { text } else { "-30d" };
+            format!("`{text}` is neither an offset, nor `end`, nor a time such as @{example}")
+        }),
     }
 }
 
@@ -83,19 +81,14 @@ pub(crate) fn run(
         local_time::note(context, [time]);
     }
     let target = args.server.target(&context.root)?;
+    let request =
+        |before| Truncation { before, hold_bytes: args.hold_bytes, is_dry_run: args.dry_run };
+    if let Some(topic) = &args.topic {
+        return topic::truncate(topic, args.before, request(Offset(0)), &target, context, out);
+    }
     let (log, mut offsets) = target.describe(&context.log)?;
-    let before = match args.before {
-        TruncatePoint::Offset(offset) => Offset(offset),
-        TruncatePoint::Time(time) => {
-            let before =
-                target.resolve(&log, OffsetSpec::Times { from: Some(time), to: None })?.from;
-            // The log may have grown meanwhile.
-            offsets.end = offsets.end.max(before);
-            before
-        }
-    };
-    let request = Truncation { before, hold_bytes: args.hold_bytes, is_dry_run: args.dry_run };
-    let removal = target.truncate(&log, &offsets, &request, context)?;
+    let before = target.resolve_point(&log, &mut offsets, args.before, now_us())?;
+    let removal = target.truncate(&log, &offsets, &request(before), context)?;
     print(&removal, args.dry_run, context.output, out)?;
     Ok(Exit::Done)
 }
@@ -107,7 +100,7 @@ fn print(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let Removal { records, lowest: Offset(lowest), .. } = *removal;
-    let amount = counted(records, "record");
+    let amount = counted(records, removal.unit());
     match removal.segments {
         Some(RemovedSegments { count: segments, bytes }) => {
             let amount =
@@ -150,11 +143,12 @@ struct TruncateDocument {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::time_point::TimePoint;
 
     #[test]
     fn sentences_say_how_much() {
         let segments = Some(RemovedSegments { count: 2, bytes: 224 });
-        let removal = Removal { records: 20, lowest: Offset(30), segments };
+        let removal = Removal { records: 20, lowest: Offset(30), segments, is_compacted: false };
         for (dry_run, sentence) in [
             (
                 true,
@@ -170,16 +164,14 @@ mod tests {
 
     #[test]
     fn before_is_an_offset_or_a_time() {
-        assert_eq!(TruncatePoint::parse("5"), Ok(TruncatePoint::Offset(5)));
-        assert!(matches!(TruncatePoint::parse("@-30d"), Ok(TruncatePoint::Time(_))));
+        assert_eq!(parse_point("5"), Ok(TruncatePoint::Offset(5)));
+        assert!(matches!(parse_point("@-30d"), Ok(TruncatePoint::Time(_))));
         assert!(matches!(
-            TruncatePoint::parse("@2026-12-19"),
+            parse_point("@2026-12-19"),
             Ok(TruncatePoint::Time(TimePoint::InZone(_)))
         ));
-        assert!(TruncatePoint::parse("-5").is_err());
-        assert!(
-            TruncatePoint::parse("2026-12-19").expect_err("no @").ends_with("such as @2026-12-19")
-        );
-        assert!(TruncatePoint::parse("@soon").is_err());
+        assert!(parse_point("-5").is_err());
+        assert!(parse_point("2026-12-19").expect_err("no @").ends_with("such as @2026-12-19"));
+        assert!(parse_point("@soon").is_err());
     }
 }

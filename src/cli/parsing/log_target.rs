@@ -69,18 +69,21 @@ pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     }
 }
 
-/// Leaves `read` either its log or its topic. The command line wins over environment and configuration file.
+/// Leaves a command either its log or its topic. The command line wins over environment and configuration file.
 pub(crate) fn choose_log_or_topic(
     matches: &ArgMatches,
     log: &mut Option<LogName>,
     topic: &mut Option<LogName>,
 ) -> Result<(), Failure> {
-    let Some((_, read)) = matches.subcommand().filter(|_| log.is_some() && topic.is_some()) else {
+    let Some((name, command)) = matches.subcommand().filter(|_| log.is_some() && topic.is_some())
+    else {
         return Ok(());
     };
-    let is_said = |id| read.value_source(id) == Some(ValueSource::CommandLine);
+    let is_said = |id| command.value_source(id) == Some(ValueSource::CommandLine);
     if is_said("log") == is_said("topic") {
-        return Err(Failure::usage("--log and --topic both say what to read").hint("leave one out"));
+        let what = if name == "append" { "where" } else { "what" };
+        let message = format!("--log and --topic both say {what} to {name}");
+        return Err(Failure::usage(message).hint("leave one out"));
     }
     if is_said("log") {
         *topic = None

@@ -55,6 +55,8 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "log_exists"
         | "too_many_logs"
         | "no_such_topic"
+        | "no_such_partition"
+        | "partitioner_mismatch"
         | "topic_exists"
         | "topic_has_hole"
         | "too_many_partitions"

@@ -100,6 +100,20 @@ pub(crate) fn counted(number: u64, noun: &str) -> String {
     format!("{number} {noun}{plural}")
 }
 
+/// `partition 3`, `partitions 0, 2 and 5`. A long list ends with `and 990 more`.
+pub(crate) fn listed(noun: &str, numbers: &[u32]) -> String {
+    const MAX_LISTED: usize = 20;
+    let mut words = Vec::from_iter(numbers.iter().take(MAX_LISTED).map(u32::to_string));
+    words.extend(
+        (numbers.len() > MAX_LISTED).then(|| format!("{} more", numbers.len() - MAX_LISTED)),
+    );
+    let last = words.pop().unwrap_or_default();
+    if words.is_empty() {
+        return format!("{noun} {last}");
+    }
+    format!("{noun}s {} and {last}", words.join(", "))
+}
+
 /// A byte count in binary units: `1.2 GiB`.
 pub(crate) fn binary_bytes(bytes: u64) -> String {
     bytesize::ByteSize(bytes).display().iec().to_string()
@@ -140,6 +154,13 @@ mod tests {
         assert_eq!(counted(1, "record"), "1 record");
         assert_eq!(counted(2000, "record"), "2000 records");
         assert_eq!(counted(0, "record"), "0 records");
+    }
+
+    #[test]
+    fn a_long_list_is_cut() {
+        assert_eq!(listed("partition", &[3]), "partition 3");
+        assert_eq!(listed("partition", &[0, 2, 5]), "partitions 0, 2 and 5");
+        assert!(listed("partition", &Vec::from_iter(0..1000)).ends_with("18, 19 and 980 more"));
     }
 
     #[test]

@@ -23,14 +23,16 @@ pub(crate) fn place_flags(words: &[OsString]) -> String {
     flags
 }
 
-/// Says that a command works on partition 0 alone.
-pub(crate) fn note_one_partition(context: &Context) {
+/// Says that a command works on partition 0 alone, and what it would do with `--topic` if it changes the log.
+pub(crate) fn note_one_partition(context: &Context, use_of_topic: Option<&str>) {
     let topic = &context.log;
-    let flags = &context.place_flags;
+    let advice = match use_of_topic {
+        Some(effect) => format!("with `--topic {topic}` in place of --log, {effect}"),
+        None => format!("`proglog read --topic {topic}{}` reads all", context.place_flags),
+    };
     // With the log in the context, the suggested command would get a `--log`.
-    Context { log: LogName::default(), ..context.clone() }.note(&format!(
-        "this is only partition 0 of topic {topic}; `proglog read --topic {topic}{flags}` reads all"
-    ));
+    Context { log: LogName::default(), ..context.clone() }
+        .note(&format!("this is only partition 0 of topic {topic}; {advice}"));
 }
 
 /// Reports the holes in the topics of these logs, with the commands that fill them.

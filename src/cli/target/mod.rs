@@ -21,7 +21,7 @@ use self::directory::Directory;
 pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;
 pub(super) use self::scans::{Gap, ScanRequest};
-pub(super) use self::truncation::{Removal, RemovedSegments, Truncation};
+pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 #[cfg(feature = "program")]
 use super::system::blocking_client::BlockingClient;
 use super::system::file_limit;

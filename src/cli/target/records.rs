@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::Target;
+use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::cli::{reporting::exit::Exit, system::blocking_client::ServerBounds};
-use crate::log::{Frames, LogEntry, LogError, Offset};
+use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve};
 use crate::text::time::now_us;
@@ -44,6 +45,14 @@ impl Target {
                 resolve(spec, &ServerBounds { times, status }, true, now_us)?
             }
         })
+    }
+
+    /// The offsets of a listed log. A summary only says that a log can't be read, so the log is asked for the failure.
+    pub(crate) fn offsets(&self, log: &LogSummary) -> Result<Range<Offset>, Failure> {
+        if log.n_segments == 0 {
+            return Ok(self.bounds(&entry_of(log), Offset(0))?.offsets);
+        }
+        Ok(log.lowest..log.next)
     }
 
     /// The offsets of a log, of which the records before `seen` were read earlier.

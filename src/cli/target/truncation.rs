@@ -9,8 +9,19 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::named_log;
 use crate::log::{LogConfig, LogEntry, LogError, LogName, Offset, SegmentInfo, held_before};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::time_point::TimePoint;
+
+/// The value of `--before`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TruncatePoint {
+    Offset(u64),
+    End,
+    Time(TimePoint),
+}
 
 /// A request to remove the segments whose records are all before an offset.
+#[derive(Clone, Copy)]
 pub(crate) struct Truncation {
     pub(crate) before: Offset,
     /// How much holding cursors may keep in a directory. A server has its own limit.
@@ -24,6 +35,8 @@ pub(crate) struct Removal {
     pub(crate) lowest: Offset,
     /// `None` for a server, which doesn't tell where its segments begin. Its dry run therefore gives upper limits.
     pub(crate) segments: Option<RemovedSegments>,
+    /// Whether the log is compacted. `records` then counts offsets, of which some have no record any more.
+    pub(crate) is_compacted: bool,
 }
 
 pub(crate) struct RemovedSegments {
@@ -48,8 +61,39 @@ impl Target {
         }
     }
 
+    /// The offset of a point in a log whose `offsets` are known. They are extended if the log has grown meanwhile.
+    pub(crate) fn resolve_point(
+        &self,
+        log: &LogEntry,
+        offsets: &mut Range<Offset>,
+        point: TruncatePoint,
+        now_us: u64,
+    ) -> Result<Offset, Failure> {
+        match point {
+            TruncatePoint::Offset(offset) => Ok(Offset(offset)),
+            TruncatePoint::End => Ok(offsets.end),
+            TruncatePoint::Time(time) => {
+                let spec = OffsetSpec::Times { from: Some(time), to: None };
+                let before = self.resolve_at(log, spec, now_us)?.from;
+                offsets.end = offsets.end.max(before);
+                Ok(before)
+            }
+        }
+    }
+
     /// Truncates a log whose `offsets` are known.
     pub(crate) fn truncate(
+        &self,
+        log: &LogEntry,
+        offsets: &Range<Offset>,
+        request: &Truncation,
+        context: &Context,
+    ) -> Result<Removal, Failure> {
+        let removal = self.remove_segments(log, offsets, request, context)?;
+        Ok(Removal { is_compacted: log.settings.compact, ..removal })
+    }
+
+    fn remove_segments(
         &self,
         log: &LogEntry,
         offsets: &Range<Offset>,
@@ -78,7 +122,7 @@ impl Target {
                     context.note("only whole segments are removed, and none that a cursor holds");
                 }
                 let records = lowest.0.saturating_sub(offsets.start.0);
-                Ok(Removal { records, lowest, segments: None })
+                Ok(Removal { records, lowest, segments: None, is_compacted: false })
             }
         }
     }
@@ -150,6 +194,11 @@ impl Truncation {
 }
 
 impl Removal {
+    /// The noun for what `records` counts.
+    pub(crate) const fn unit(&self) -> &'static str {
+        if self.is_compacted { "offset" } else { "record" }
+    }
+
     /// The removal that truncating before `before` would make.
     fn predict(segments: &[SegmentInfo], before: Offset) -> Removal {
         let gone = segments.iter().take_while(|segment| segment.next_offset <= before);
@@ -164,7 +213,7 @@ impl Removal {
         let records = gone().map(|segment| segment.next_offset.since(segment.base_offset)).sum();
         let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
         let segments = RemovedSegments { count: gone().count() as u64, bytes };
-        Removal { records, lowest, segments: Some(segments) }
+        Removal { records, lowest, segments: Some(segments), is_compacted: false }
     }
 }
 

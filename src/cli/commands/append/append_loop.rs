@@ -7,33 +7,26 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use indicatif::ProgressBar;
 
-use super::batch::{BatchError, Batcher, InputLine, Sink};
+use super::batch::Batcher;
+use super::batch_error::{BatchError, InputLine};
+use super::decoding::DecodeOptions;
 use super::inputs::{Event, Input};
 use super::record_fault::RecordFault;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
 use crate::log::Offset;
-use crate::text::NewRecord;
 use crate::text::decode::InputFormat;
-use crate::text::pieces::{Delimiter, PieceError, pieces};
+use crate::text::pieces::{PieceError, pieces};
 use crate::text::time::display_time;
 
 /// How long to wait for a last block from the reading thread after a signal.
 const LAST_BLOCK: Duration = Duration::from_millis(50);
 
-/// How input is decoded into records.
-pub(crate) struct DecodeOptions {
-    pub(crate) format: InputFormat,
-    pub(crate) delimiter: Delimiter,
-    /// The key and the headers of records that have none of their own.
-    pub(crate) defaults: NewRecord,
-}
-
 /// Appends the input that arrives as events.
-pub(crate) struct AppendLoop<'a, S: Sink> {
+pub(crate) struct AppendLoop<'a> {
     pub(crate) events: &'a Receiver<Event>,
-    pub(crate) batcher: Batcher<'a, S>,
+    pub(crate) batcher: Batcher<'a>,
     pub(crate) decoding: DecodeOptions,
     /// How long a batch that isn't full waits for more.
     pub(crate) linger: Duration,
@@ -47,10 +40,10 @@ pub(crate) struct AppendLoop<'a, S: Sink> {
     batch_started: Option<Instant>,
 }
 
-impl<'a, S: Sink> AppendLoop<'a, S> {
+impl<'a> AppendLoop<'a> {
     pub(crate) fn new(
         events: &'a Receiver<Event>,
-        batcher: Batcher<'a, S>,
+        batcher: Batcher<'a>,
         decoding: DecodeOptions,
     ) -> Self {
         AppendLoop {
@@ -125,15 +118,11 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
     fn take(&mut self, block: &Bytes) -> anyhow::Result<()> {
         for piece in pieces(block, self.decoding.delimiter) {
             self.n_lines += 1;
-            if self.decoding.format.skips(&piece) {
-                continue;
-            }
             let place =
                 InputLine { input: self.inputs.len().saturating_sub(1), line: self.n_lines };
-            let format = self.decoding.format;
-            let defaults = &self.decoding.defaults;
-            match format.decode(piece, self.n_lines == 1, defaults) {
-                Ok(record) => {
+            match self.decoding.decode(piece, self.n_lines == 1) {
+                Ok(None) => {}
+                Ok(Some(record)) => {
                     if self.batcher.is_empty() {
                         self.batch_started = (!self.linger.is_zero()).then(Instant::now);
                     }
@@ -196,12 +185,31 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
             }
             BatchError::NoKey { first, keyless } => {
                 let reason = "the record has no key, which a compacted log requires";
-                let remedy = "give it one, with --key or --format json";
+                let remedy = "give it one, with --key, -K or --format json";
                 let failure = self.bad_input(keyless, "key_required", reason, None);
                 self.with_rest(first, failure, Some(remedy)).into()
             }
+            BatchError::NotPlaced { first, at, failure } => {
+                let mut failure = *failure;
+                let remedy = failure.hint.take();
+                let Failure { message, fields, .. } =
+                    self.bad_input(at, "", &failure.message, None);
+                failure.fields.extend(fields);
+                self.with_rest(first, Failure { message, ..failure }, remedy.as_deref()).into()
+            }
+            BatchError::Partial(batch) => {
+                let first = batch.first;
+                let stored = batch.describe(&self.describe(first), &self.describe(batch.last));
+                self.with_resume_hint(
+                    first,
+                    batch.into_failure(),
+                    stored.or_else(|| self.rest(first)),
+                )
+                .into()
+            }
             BatchError::Rejected(place, failure) => {
                 let resume_hint = match &*failure.code {
+                    _ if self.batcher.tally().is_of_topic => self.rest(place),
                     // Another writer got in between, so no offset is safe to name.
                     "offset_mismatch" => self.rest(place),
                     // A batch whose sync failed may be in the log.
@@ -245,7 +253,7 @@ impl<'a, S: Sink> AppendLoop<'a, S> {
     /// How to append the rest without having records twice, if it is unknown whether those from `place` on are in the
     /// log. The command can't find out by itself: others may append the same records meanwhile.
     fn resume_hint(&self, place: InputLine) -> Option<String> {
-        let last = self.batcher.tally().last_offset;
+        let last = self.batcher.tally().last_offset();
         let next = last.map(Offset::next).or(self.next_offset)?;
         let from = self.describe(place);
         Some(format!(

@@ -4,14 +4,16 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::ServerArgs;
-use crate::log::Header;
+use crate::cli::reporting::failure::Failure;
+use crate::log::{Header, LogName};
 use crate::text::decode::InputFormat;
+use crate::text::partitioner::{PartitionChoice, Partitioner};
 use crate::text::time::parse_duration;
-use crate::text::values::{parse_bytes, parse_delimiter, parse_header, parse_positive};
+use crate::text::values::{parse_bytes, parse_delimiter, parse_header, parse_hex, parse_positive};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -20,12 +22,28 @@ Examples:
   proglog append --format raw photo.jpg           the file is one record
   proglog append -k user-7 -H source:web < lines
   proglog read --format json | proglog --dir copy append --format json
+  echo order-7:tea | proglog append --topic orders -K :
+  echo order-7: | proglog append --topic orders -K : -Z      deletes the key
   tail -f app.log | proglog append --fsync interval:1s
   tail -f app.log | proglog append --server localhost:8400
 
 A line ends with its delimiter alone: a carriage return before it belongs to the record. The last line
 needs no delimiter. With --format json, blank lines are skipped. If a record is invalid, the ones before
-it are appended, and the message names its line.";
+it are appended, and the message names its line.
+
+With --topic, a record goes to the partition of --partition, or else to the `partition` of its JSON, or
+else to that of its key. Records without a key go to another partition with each batch. Each partition
+keeps the order of the input. A batch isn't atomic across partitions, so an error says what each one has
+stored.";
+
+/// The value of `--timestamp`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum TimestampSource {
+    /// The time in the record's JSON, if it has one.
+    Input,
+    /// The time of the append, as a replay needs.
+    Now,
+}
 
 /// Append records: each line of the files, or of standard input
 #[derive(Args, Clone, Debug)]
@@ -39,6 +57,18 @@ pub(crate) struct AppendArgs {
     #[arg(skip)]
     pub(crate) meant_record: Option<String>,
 
+    /// Append to the partitions of this topic
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
+
+    /// With --topic: the partition of all records; or `key`, to ignore the partitions that records name
+    #[arg(long, value_name = "N|key", value_parser = PartitionChoice::parse, requires = "topic")]
+    pub(super) partition: Option<PartitionChoice>,
+
+    /// With --topic: how a key chooses its partition [default: murmur2, unless the topic's keys contradict it]
+    #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
+    pub(super) partitioner: Option<Partitioner>,
+
     /// The format of the input
     #[arg(long, env = "PROGLOG_FORMAT", value_enum, default_value = "line")]
     pub(super) format: InputFormat,
@@ -50,6 +80,22 @@ pub(crate) struct AppendArgs {
     /// Key of each record (with --format json: of those without one)
     #[arg(short, long, env = "PROGLOG_KEY")]
     pub(super) key: Option<OsString>,
+
+    /// The same for a binary key, in hex digits
+    #[arg(long, value_name = "HEX", value_parser = parse_hex, overrides_with = "key")]
+    pub(super) key_hex: Option<Box<[u8]>>,
+
+    /// Take each line's key from before the first SEPARATOR, such as : or \t; blank lines are skipped
+    #[arg(short = 'K', long, value_name = "SEPARATOR", value_parser = parse_separator)]
+    pub(super) key_separator: Option<Box<[u8]>>,
+
+    /// Store an empty value as null, which deletes its key in a compacted topic
+    #[arg(short = 'Z', long)]
+    pub(super) empty_as_null: bool,
+
+    /// Which time the records get
+    #[arg(long, value_enum, value_name = "SOURCE", default_value = "input")]
+    pub(super) timestamp: TimestampSource,
 
     /// Header of each record (with --format json: of those without any), also as NAME=VALUE; repeatable
     #[arg(short = 'H', long, env = "PROGLOG_HEADER", value_name = "NAME:VALUE")]
@@ -72,7 +118,7 @@ pub(crate) struct AppendArgs {
     #[command(flatten)]
     pub(super) log: LogArgs,
 
-    /// Maximum number of records in one write
+    /// Maximum number of records in one write to a log or a partition
     #[arg(long, env = "PROGLOG_BATCH_RECORDS", value_name = "N", default_value = "10000")]
     #[arg(value_parser = parse_positive)]
     pub(super) batch_records: u64,
@@ -87,11 +133,66 @@ pub(crate) struct AppendArgs {
     #[arg(value_parser = parse_duration)]
     pub(super) linger: Duration,
 
-    /// Print the offset of each record, one per line, once it is acknowledged
+    /// Print the offset of each record, one per line, once it is acknowledged; with --topic, after its partition
     #[arg(long)]
     pub(super) print_offsets: bool,
 
     /// Flags about the records that the environment sets, to be named in a note.
     #[arg(skip)]
     pub(super) from_environment: Vec<&'static str>,
+}
+
+impl AppendArgs {
+    /// Rejects flags that don't go together. clap can't, since some of them may come from the environment.
+    pub(super) fn check(&self, log: &LogName) -> Result<(), Failure> {
+        let has_lines = self.format == InputFormat::Line;
+        if self.delimiter.is_some() && !has_lines {
+            let message = "--delimiter is for --format line: the other formats have their own";
+            return Err(
+                Failure::usage(message).hint("leave out --delimiter (also PROGLOG_DELIMITER)")
+            );
+        }
+        if self.key_separator.is_some() && !has_lines {
+            let hint = "leave out -K; records in JSON have a field `key`";
+            return Err(Failure::usage("-K is for --format line").hint(hint));
+        }
+        if self.empty_as_null && self.format == InputFormat::Json {
+            let hint = r#"leave out -Z, and write a null value as "value":null"#;
+            return Err(Failure::usage("-Z is not for --format json").hint(hint));
+        }
+        if let Some(topic) =
+            self.topic.as_ref().filter(|_| self.expect_offset.or(self.first_offset).is_some())
+        {
+            let message = "--expect-offset and --first-offset are for one log: each partition has its own offsets";
+            return Err(
+                Failure::usage(message).hint(format!("name one partition, as with --log {topic}"))
+            );
+        }
+        if self.topic.as_ref().is_some_and(LogName::is_default) {
+            return Err(
+                Failure::usage("the default log has no partitions").hint("leave out --topic")
+            );
+        }
+        match self.first_offset {
+            Some(_) if self.server.server.is_some() => {
+                Err(Failure::usage("--first-offset is for a directory, not for a server"))
+            }
+            Some(_) if !log.is_default() => {
+                Err(Failure::usage("--first-offset is for a default log: a named one begins at 0"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Parses the separator of `-K`: any text, or one byte in the spellings of `--delimiter`.
+fn parse_separator(text: &str) -> Result<Box<[u8]>, String> {
+    match parse_delimiter(text) {
+        _ if text.is_empty() => Err("it can't be empty".to_owned()),
+        Ok(byte) => Ok([byte].into()),
+        Err(_) if text.contains('\\') => {
+            Err(format!("`{text}` has an unknown escape: use \\t, \\0 or 0x1F alone"))
+        }
+        Err(_) => Ok(text.as_bytes().into()),
+    }
 }

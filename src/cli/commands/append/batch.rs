@@ -1,115 +1,93 @@
 //! Gathers records into batches, appends them, and counts what was appended.
+//!
+//! A batch has one part for each partition, and so only one for a log. It is full as soon as one part is.
 
 use std::io::{self, Write};
 use std::mem::take;
 
+use super::batch_error::{BatchError, InputLine, PartialBatch};
+use super::placement::Placement;
 use super::record_fault::{RecordFault, may_be_of_one_record};
+use super::sink::{Part, Sink, Stored};
 use super::tally::Tally;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{Append, Appended, Log, Offset};
-use crate::text::NewRecord;
+use crate::log::Offset;
 use crate::text::time::now_us;
+use crate::text::{NewRecord, TopicRecord};
 
-/// The error code if an append was sent, but no response arrived.
-const OUTCOME_UNKNOWN: &str = "outcome_unknown";
+/// A batch for a topic holds at most this many times the limits of one part. Each part costs a sync, so a batch for
+/// many partitions should be large; but all of it is in memory.
+const MAX_FULL_PARTS: u64 = 12;
 
-/// A log that takes batches, in a directory or behind a server.
-pub(crate) trait Sink {
-    /// Appends all records, or none of them.
-    fn append(
-        &self,
-        records: &[NewRecord],
-        expected_offset: Option<Offset>,
-    ) -> Result<Appended, Failure>;
-}
+/// The default of `serve --max-timestamp-ahead`, which is one hour.
+const USUAL_AHEAD_US: u64 = 3_600_000_000;
 
-/// A log in a directory.
-pub(crate) struct LogSink<'a> {
-    pub(crate) log: &'a Log,
-    /// Whether it is compacted.
-    pub(crate) requires_keys: bool,
-}
-
-impl Sink for LogSink<'_> {
-    fn append(
-        &self,
-        records: &[NewRecord],
-        expected_offset: Option<Offset>,
-    ) -> Result<Appended, Failure> {
-        if self.requires_keys {
-            NewRecord::check_keys(records)?;
-        }
-        let records: Vec<_> = records.iter().map(NewRecord::borrowed).collect();
-        let appended = self.log.append(&Append { records: &records, expected_offset, term: 0 });
-        appended.map_err(|error| Failure::from(&error))
-    }
-}
-
-/// A place in the inputs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct InputLine {
-    /// The number of the input, from 0.
-    pub(crate) input: usize,
-    /// The number of the line in that input, from 1.
-    pub(crate) line: u64,
-}
-
-/// The size at which a batch is full.
+/// The size at which a part is full, and the limit of one record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchLimits {
     pub(crate) records: u64,
     pub(crate) bytes: u64,
+    pub(crate) record_bytes: u64,
 }
 
-/// Why a batch wasn't appended.
-#[derive(Debug)]
-pub(crate) enum BatchError {
-    /// This record was rejected. The ones before it were appended.
-    Record(InputLine, RecordFault),
-    /// The batch that begins at `first` was rejected, because the record at `keyless` has no key.
-    NoKey { first: InputLine, keyless: InputLine },
-    /// The log rejects all records from this line on, or can't be reached.
-    Rejected(InputLine, Failure),
-    /// The outcome is unknown: the records from this line on may have been appended.
-    Unknown(InputLine, Failure),
-    /// The offsets can't be written to standard output.
-    Output(io::Error),
+/// The records of the current batch that belong to one partition.
+#[derive(Default)]
+struct Pending {
+    records: Vec<NewRecord>,
+    /// The line of each record.
+    lines: Vec<InputLine>,
+    n_bytes: u64,
+}
+
+/// Consecutive records of a [`Pending`] that are appended together.
+#[derive(Clone, Copy)]
+struct Slice<'a> {
+    partition: u32,
+    records: &'a [NewRecord],
+    lines: &'a [InputLine],
 }
 
 /// Collects records, and appends them in batches.
-pub(crate) struct Batcher<'a, S: Sink> {
-    sink: &'a S,
+pub(crate) struct Batcher<'a> {
+    sink: &'a dyn Sink,
     limits: BatchLimits,
+    /// `None` for a log.
+    placement: Option<Placement<'a>>,
     expected: Option<Offset>,
     /// Gets the offset of each record once it is acknowledged.
     offsets: Option<&'a mut dyn Write>,
-    pending: Vec<NewRecord>,
-    /// The line of each pending record.
-    lines: Vec<InputLine>,
+    /// Is called once, when the first records are appended that retention may remove at once.
+    on_expired: Option<&'a dyn Fn()>,
+    /// By partition.
+    pending: Vec<Pending>,
+    n_pending: u64,
     pending_bytes: u64,
     tally: Tally,
-    /// The timestamp of the newest record, as far as it is known.
-    newest_us: u64,
+    /// By partition, the timestamp of the newest record, once it is needed.
+    newest_us: Vec<Option<u64>>,
 }
 
-impl<'a, S: Sink> Batcher<'a, S> {
-    pub(crate) fn new(sink: &'a S, limits: BatchLimits) -> Self {
+impl<'a> Batcher<'a> {
+    pub(crate) fn new(sink: &'a dyn Sink, limits: BatchLimits) -> Self {
         Batcher {
             sink,
             limits,
+            placement: None,
             expected: None,
             offsets: None,
+            on_expired: None,
             pending: Vec::new(),
-            lines: Vec::new(),
+            n_pending: 0,
             pending_bytes: 0,
             tally: Tally::default(),
-            newest_us: 0,
+            newest_us: Vec::new(),
         }
     }
 
-    /// Sets the timestamp of the newest record that is in the log.
-    pub(crate) fn newest_time(mut self, timestamp_us: Option<u64>) -> Self {
-        self.newest_us = timestamp_us.unwrap_or_default();
+    /// Spreads the records over the partitions of a topic, if there is a placement.
+    pub(crate) fn placed_by(mut self, placement: Option<Placement<'a>>) -> Self {
+        self.tally.is_of_topic = placement.is_some();
+        self.placement = placement;
         self
     }
 
@@ -124,84 +102,190 @@ impl<'a, S: Sink> Batcher<'a, S> {
         self
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.pending.is_empty()
+    pub(crate) fn on_expired(mut self, warn: &'a dyn Fn()) -> Self {
+        self.on_expired = Some(warn);
+        self
     }
 
-    pub(crate) fn tally(&self) -> Tally {
-        self.tally
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.n_pending == 0
+    }
+
+    pub(crate) const fn tally(&self) -> &Tally {
+        &self.tally
     }
 
     /// Adds a record, and appends the batch when it is full.
-    pub(crate) fn push(&mut self, record: NewRecord, line: InputLine) -> Result<(), BatchError> {
-        let bytes = record.encoded_bytes();
-        if self.pending_bytes.saturating_add(bytes) > self.limits.bytes {
+    pub(crate) fn push(
+        &mut self,
+        mut record: TopicRecord,
+        line: InputLine,
+    ) -> Result<(), BatchError> {
+        let BatchLimits { records: max_records, bytes: max_bytes, .. } = self.limits;
+        let n_bytes = record.record.encoded_bytes();
+        let mut partition = self.place(&mut record, line)?;
+        let own_bytes = self.pending.get(partition).map_or(0, |part| part.n_bytes);
+        let fits = own_bytes.saturating_add(n_bytes) <= max_bytes
+            && self.pending_bytes.saturating_add(n_bytes)
+                <= max_bytes.saturating_mul(MAX_FULL_PARTS);
+        let goes_alone = self.placement.is_some() && is_far_ahead(&record.record);
+        if (!fits || goes_alone) && !self.is_empty() {
             self.flush()?;
+            partition = self.place(&mut record, line)?;
         }
-        self.pending_bytes = self.pending_bytes.saturating_add(bytes);
-        self.pending.push(record);
-        self.lines.push(line);
-        if self.pending.len() as u64 >= self.limits.records { self.flush() } else { Ok(()) }
+        if partition >= self.pending.len() {
+            self.pending.resize_with(partition + 1, Pending::default);
+            self.newest_us.resize(partition + 1, None);
+        }
+        let part = &mut self.pending[partition];
+        part.records.push(record.record);
+        part.lines.push(line);
+        part.n_bytes += n_bytes;
+        self.n_pending += 1;
+        self.pending_bytes += n_bytes;
+        let is_full = part.records.len() as u64 >= max_records
+            || self.n_pending >= max_records.saturating_mul(MAX_FULL_PARTS);
+        if is_full || goes_alone { self.flush() } else { Ok(()) }
+    }
+
+    /// Finds the partition of a record. For a topic it also checks the record, because a rejection by one partition
+    /// would come after the others have stored their parts.
+    fn place(&mut self, record: &mut TopicRecord, line: InputLine) -> Result<usize, BatchError> {
+        let is_first = self.is_empty();
+        let Some(placement) = &mut self.placement else { return Ok(0) };
+        if is_first {
+            placement.start_batch().map_err(|failure| BatchError::Rejected(line, failure))?;
+        }
+        if placement.requires_keys && record.record.key.is_none() {
+            return Err(BatchError::NoKey {
+                first: self.first_line().unwrap_or(line),
+                keyless: line,
+            });
+        }
+        let partition =
+            placement.partition_of(record).map_err(|failure| BatchError::NotPlaced {
+                first: self.first_line().unwrap_or(line),
+                at: line,
+                failure: Box::new(failure),
+            })?;
+        let bytes = record.record.content_bytes();
+        if bytes > self.limits.record_bytes {
+            self.flush()?;
+            let fault = RecordFault::TooLarge { bytes, max: self.limits.record_bytes };
+            return Err(BatchError::Record(line, fault));
+        }
+        Ok(partition as usize)
+    }
+
+    /// The line at which the current batch begins.
+    fn first_line(&self) -> Option<InputLine> {
+        self.pending.iter().filter_map(|part| part.lines.first().copied()).min()
     }
 
     /// Appends the records that were collected.
     pub(crate) fn flush(&mut self) -> Result<(), BatchError> {
-        let mut batch = take(&mut self.pending);
-        let mut lines = take(&mut self.lines);
+        let mut pending = take(&mut self.pending);
+        // The buffers are reused, but each partition keeps only its share of them.
+        let share = 2 * take(&mut self.n_pending) as usize / pending.len().max(1);
         self.pending_bytes = 0;
-        self.append(&batch, &lines)?;
-        batch.clear();
-        lines.clear();
-        self.pending = batch;
-        self.lines = lines;
+        let filled = (0..).zip(&pending).filter(|(_, part)| !part.records.is_empty());
+        let slices = Vec::from_iter(filled.map(|(partition, Pending { records, lines, .. })| {
+            Slice { partition, records, lines }
+        }));
+        self.append(&slices)?;
+        for part in &mut pending {
+            part.records.clear();
+            part.records.shrink_to(share);
+            part.lines.clear();
+            part.lines.shrink_to(share);
+            part.n_bytes = 0;
+        }
+        self.pending = pending;
         Ok(())
     }
 
-    /// Appends a batch atomically. If a single record may
-    /// have caused a rejection, bisects the batch to find that record, and appends everything before it.
-    fn append(&mut self, batch: &[NewRecord], lines: &[InputLine]) -> Result<(), BatchError> {
-        let Some(first) = lines.first() else { return Ok(()) };
+    /// Appends each slice atomically. If there is only one, and a single record may have caused its rejection, this
+    /// bisects the slice to find that record, and appends everything before it.
+    fn append(&mut self, slices: &[Slice<'_>]) -> Result<(), BatchError> {
+        if slices.is_empty() {
+            return Ok(());
+        }
+        slices.iter().for_each(|slice| self.look_up_newest_time(slice));
         let now_us = now_us();
-        match self.sink.append(batch, self.expected) {
-            Ok(appended) => {
-                self.count_older(batch, now_us);
-                self.acknowledge(&appended)
+        let parts: Vec<Part<'_>> = slices.iter().map(|it| (it.partition, it.records)).collect();
+        let outcomes = self.sink.append(&parts, self.expected);
+        if let ([slice], [Err(rejection)]) = (slices, &outcomes[..])
+            && may_be_of_one_record(rejection)
+            && slice.records.len() > 1
+        {
+            return slice.halves().iter().try_for_each(|half| self.append(&[*half]));
+        }
+        let mut stored = Vec::new();
+        let mut failed = Vec::new();
+        for (slice, outcome) in slices.iter().zip(outcomes) {
+            match outcome {
+                Ok(outcome) => stored.push((*slice, outcome)),
+                Err(failure) => failed.push((*slice, failure)),
             }
-            Err(rejection) if may_be_of_one_record(&rejection) && batch.len() > 1 => {
-                let half = batch.len() / 2;
-                self.append(&batch[..half], &lines[..half])?;
-                self.append(&batch[half..], &lines[half..])
-            }
-            Err(rejection) if rejection.code == "key_required" => {
-                let keyless = batch.iter().position(|record| record.key.is_none());
-                Err(BatchError::NoKey { first: *first, keyless: lines[keyless.unwrap_or(0)] })
-            }
-            Err(rejection) => Err(match RecordFault::of(&rejection) {
-                Some(fault) => BatchError::Record(*first, fault),
-                None if rejection.code == OUTCOME_UNKNOWN => BatchError::Unknown(*first, rejection),
-                None => BatchError::Rejected(*first, rejection),
-            }),
+        }
+        stored.iter().for_each(|(slice, outcome)| self.count(slice, *outcome, now_us));
+        let printed = self.print(&stored);
+        if failed.is_empty() { printed } else { Err(self.explain(slices, failed)) }
+    }
+
+    /// The error for a batch of which some slices have failed.
+    fn explain(&self, slices: &[Slice<'_>], mut failed: Vec<(Slice<'_>, Failure)>) -> BatchError {
+        let fault = RecordFault::of(&failed[0].1).filter(|_| slices.len() == 1);
+        if self.placement.is_none() || fault.is_some() {
+            let (slice, failure) = failed.remove(0);
+            return BatchError::of_one_log(slice.records, slice.lines, failure);
+        }
+        let lines = slices.iter().flat_map(|slice| slice.lines.iter().copied());
+        let partitions = slices.iter().map(|slice| slice.partition);
+        let failed = failed.into_iter().map(|(slice, failure)| (slice.partition, failure));
+        BatchError::Partial(PartialBatch::new(lines, partitions, failed.collect()))
+    }
+
+    /// Asks for the time of a partition's newest record, before the first record with a time of its own is appended.
+    fn look_up_newest_time(&mut self, slice: &Slice<'_>) {
+        let newest_us = &mut self.newest_us[slice.partition as usize];
+        if newest_us.is_none() && slice.records.iter().any(|record| record.timestamp_us.is_some()) {
+            *newest_us = self.sink.newest_time(slice.partition);
         }
     }
 
-    /// Counts the records whose timestamps are older than that of a record before them. The log gives them the newer
-    /// one.
-    fn count_older(&mut self, batch: &[NewRecord], now_us: u64) {
-        for record in batch {
-            let timestamp_us = record.timestamp_us.unwrap_or(now_us);
-            self.tally.older +=
-                u64::from(record.timestamp_us.is_some_and(|time| time < self.newest_us));
-            self.newest_us = self.newest_us.max(timestamp_us);
+    fn count(&mut self, slice: &Slice<'_>, (appended, n_expired): Stored, now_us: u64) {
+        self.tally.add(slice.partition, &appended);
+        self.tally.expired += n_expired;
+        if let Some(warn) = self.on_expired.take_if(|_| n_expired > 0) {
+            warn();
         }
-    }
-
-    fn acknowledge(&mut self, appended: &Appended) -> Result<(), BatchError> {
-        self.tally.add(appended);
         if self.expected.is_some() {
             self.expected = Some(appended.last_offset.next());
         }
+        // A record that is older than one before it gets that record's time.
+        let newest_us = self.newest_us[slice.partition as usize].get_or_insert(0);
+        for record in slice.records {
+            self.tally.older +=
+                u64::from(record.timestamp_us.is_some_and(|time| time < *newest_us));
+            *newest_us = record.timestamp_us.unwrap_or(now_us).max(*newest_us);
+        }
+    }
+
+    /// Prints the offsets of the stored records in the order of the input, each after its partition for a topic.
+    fn print(&mut self, stored: &[(Slice<'_>, Stored)]) -> Result<(), BatchError> {
         let Some(out) = self.offsets.as_deref_mut() else { return Ok(()) };
-        match print_offsets(out, appended) {
+        let mut places = Vec::new();
+        for (slice, (appended, _)) in stored {
+            let offsets = slice.lines.iter().zip(appended.first_offset.0..);
+            places.extend(offsets.map(|(line, offset)| (*line, slice.partition, offset)));
+        }
+        places.sort_unstable();
+        let printed = places.iter().try_for_each(|(_, partition, offset)| match self.placement {
+            Some(_) => writeln!(out, "{partition} {offset}"),
+            None => writeln!(out, "{offset}"),
+        });
+        match printed.and_then(|()| out.flush()) {
             // Nobody reads the offsets any more, but the records still have to be appended.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 self.offsets = None;
@@ -212,9 +296,19 @@ impl<'a, S: Sink> Batcher<'a, S> {
     }
 }
 
-fn print_offsets(out: &mut dyn Write, appended: &Appended) -> io::Result<()> {
-    for offset in appended.first_offset.0..=appended.last_offset.0 {
-        writeln!(out, "{offset}")?;
+/// Whether a server is likely to reject a record for its time. Such a record gets a batch of its own, so that the
+/// rejection names its line, and all input before it is stored in every partition.
+fn is_far_ahead(record: &NewRecord) -> bool {
+    record.timestamp_us.is_some_and(|time_us| time_us > now_us().saturating_add(USUAL_AHEAD_US))
+}
+
+impl<'a> Slice<'a> {
+    fn halves(&self) -> [Slice<'a>; 2] {
+        let half = self.records.len() / 2;
+        [0..half, half..self.records.len()].map(|range| Slice {
+            partition: self.partition,
+            records: &self.records[range.clone()],
+            lines: &self.lines[range],
+        })
     }
-    out.flush()
 }

@@ -7,10 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 
-use super::append_loop::{AppendLoop, DecodeOptions};
-use super::args::AppendArgs;
-use super::batch::{BatchLimits, Batcher, Sink};
+use super::append_loop::AppendLoop;
+use super::args::{AppendArgs, TimestampSource};
+use super::batch::{BatchLimits, Batcher};
+use super::decoding::DecodeOptions;
 use super::inputs::{self, Event, Input, InputReader};
+use super::placement::Placement;
+use super::sink::Sink;
 use super::tally::Tally;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::progress;
@@ -21,12 +24,15 @@ use crate::text::NewRecord;
 /// The tally of appended records, and the signal that stopped the command, if any.
 pub(super) type AppendOutcome = (Tally, Option<i32>);
 
-/// The log that records go to, and its limits.
-pub(super) struct Target<'a, S> {
-    pub(super) sink: &'a S,
-    /// The time of the newest record, if it is known.
-    pub(super) last_timestamp_us: Option<u64>,
-    /// The offset of the next record, if it is known.
+const EXPIRED: &str = "some records are older than the retention, which may remove them at once; \
+                       `--timestamp now` gives records the present time";
+
+/// The log or the topic that records go to, and its limits.
+pub(super) struct Target<'a> {
+    pub(super) sink: &'a dyn Sink,
+    /// `None` for a log.
+    pub(super) placement: Option<Placement<'a>>,
+    /// The offset of a log's next record, if it is known.
     pub(super) next_offset: Option<Offset>,
     pub(super) max_record_bytes: u64,
     pub(super) max_batch_bytes: u64,
@@ -34,10 +40,10 @@ pub(super) struct Target<'a, S> {
     pub(super) raise_limit: &'static str,
 }
 
-pub(super) fn append_all<S: Sink>(
+pub(super) fn append_all(
     args: AppendArgs,
     inputs: Vec<Input>,
-    target: &Target<'_, S>,
+    target: Target<'_>,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<AppendOutcome> {
@@ -45,13 +51,15 @@ pub(super) fn append_all<S: Sink>(
         context.note("reading records from the terminal, one per line; Ctrl-D ends the input");
     }
     let total = inputs::total_bytes(&inputs);
-    let delimiter = args.format.delimiter(args.delimiter);
-    let limit = args.format.max_piece_bytes(target.max_record_bytes);
+    let decoding = decode_options(&args);
+    let separator_bytes = decoding.key_separator.as_ref().map_or(0, Vec::len);
+    let limit =
+        args.format.max_piece_bytes(target.max_record_bytes).saturating_add(separator_bytes);
     let (sender, events) = inputs::channel();
     let stopping = Arc::new(AtomicBool::new(false));
     let reader = InputReader {
         inputs,
-        delimiter,
+        delimiter: decoding.delimiter,
         limit,
         events: sender.clone(),
         stopping: Arc::clone(&stopping),
@@ -62,19 +70,18 @@ pub(super) fn append_all<S: Sink>(
         stopping.store(true, Ordering::SeqCst);
     })?;
     reader.start();
-    let bytes = args.batch_bytes.min(target.max_batch_bytes);
-    let limits = BatchLimits { records: args.batch_records, bytes };
+    let limits = BatchLimits {
+        records: args.batch_records,
+        bytes: args.batch_bytes.min(target.max_batch_bytes),
+        record_bytes: target.max_record_bytes,
+    };
+    let warn_of_expiry = || context.note(EXPIRED);
     let batcher = Batcher::new(target.sink, limits)
-        .newest_time(target.last_timestamp_us)
+        .placed_by(target.placement)
         .expect_offset(args.expect_offset.map(Offset))
-        .print_offsets(args.print_offsets.then_some(out as &mut dyn Write));
-    let key = args.key.map(|key| Bytes::from(key.into_vec()));
-    let defaults = NewRecord { key, headers: args.header, ..NewRecord::default() };
-    let mut append_loop = AppendLoop::new(
-        &events,
-        batcher,
-        DecodeOptions { format: args.format, delimiter, defaults },
-    );
+        .print_offsets(args.print_offsets.then_some(out as &mut dyn Write))
+        .on_expired(&warn_of_expiry);
+    let mut append_loop = AppendLoop::new(&events, batcher, decoding);
     append_loop.linger = args.linger;
     append_loop.raise_limit = target.raise_limit;
     append_loop.next_offset = target.next_offset;
@@ -83,5 +90,19 @@ pub(super) fn append_all<S: Sink>(
     }
     let ended = append_loop.run();
     append_loop.progress.finish_and_clear();
-    Ok((append_loop.batcher.tally(), ended?))
+    Ok((append_loop.batcher.tally().clone(), ended?))
+}
+
+fn decode_options(args: &AppendArgs) -> DecodeOptions {
+    let key =
+        args.key_hex.clone().map(Vec::from).or_else(|| args.key.clone().map(OsStringExt::into_vec));
+    let headers = args.header.clone();
+    DecodeOptions {
+        defaults: NewRecord { key: key.map(Bytes::from), headers, ..NewRecord::default() },
+        is_for_topic: args.topic.is_some(),
+        key_separator: args.key_separator.clone().map(Vec::from),
+        is_empty_null: args.empty_as_null,
+        forgets_times: args.timestamp == TimestampSource::Now,
+        ..DecodeOptions::of(args.format, args.delimiter)
+    }
 }

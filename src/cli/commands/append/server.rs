@@ -1,18 +1,21 @@
-//! `append --server`: appends to the log of a server.
+//! `append --server`: appends to a log or a topic of a server.
 
+use std::cell::RefCell;
 use std::io::Write;
 
 use super::args::AppendArgs;
-use super::batch::Sink;
 use super::inputs::Input;
 use super::pipeline::{AppendOutcome, Target, append_all};
+use super::placement::Placement;
+use super::sink::{Part, Sink, Stored, TopicSink};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::client::LogStatus;
-use crate::log::{Appended, DEFAULT_MAX_RECORD_BYTES, LogError, Offset};
-use crate::service::{Batch, NewRecord};
+use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
+use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset};
+use crate::service::Batch;
+use crate::text::partitioner::KeyCheck;
 
 /// The size limit of a batch. A server takes messages of 4 MiB or more, whatever its records may have; half of that
 /// leaves space for the encoding.
@@ -26,7 +29,7 @@ const RAISE_LIMIT: &str = "if it is meant to fit, raise --max-record-bytes of th
 const ASSUMED_LIMIT: &str =
     "this is the default limit: only clients that may read can see the server's own";
 
-/// Appends all inputs to the log of the server.
+/// Appends all inputs to a log or a topic of the server.
 pub(super) fn append(
     address: &str,
     args: AppendArgs,
@@ -34,28 +37,36 @@ pub(super) fn append(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<AppendOutcome> {
-    let (server, status) = args.server.connect(address, &context.log, false, &[])?;
-    let next_offset = status.as_ref().ok().map(|status| status.next);
-    let (max_record_bytes, raise_limit, last_timestamp_us) = match status {
-        Ok(status) => {
-            check_ready(&status, args.expect_offset)?;
-            (status.max_record_bytes, RAISE_LIMIT, status.ends.last_timestamp_us)
-        }
+    let name = args.topic.clone().unwrap_or_else(|| context.log.clone());
+    let (server, status) = args.server.connect(address, &name, false, &[])?;
+    // For a topic that doesn't exist, this has the better message.
+    let topic = args.topic.is_some().then(|| ServerTopic::new(&server, &name)).transpose()?;
+    let status = match status {
+        Ok(status) => Some(status),
         // A client that may append but not read can't ask for the server's limit, so the default is assumed.
-        Err(error) if error.code() == PERMISSION_DENIED => {
-            (DEFAULT_MAX_RECORD_BYTES, ASSUMED_LIMIT, None)
-        }
+        Err(error) if error.code() == PERMISSION_DENIED => None,
         Err(error) => return Err(Failure::from(&error).into()),
     };
-    let target = Target {
-        sink: &server,
-        last_timestamp_us,
-        next_offset,
-        max_record_bytes,
+    let newest_us = status.as_ref().and_then(|status| status.ends.last_timestamp_us);
+    let mut target = Target {
+        sink: &ServerLog { server: &server, newest_us },
+        placement: None,
+        next_offset: None,
+        max_record_bytes: status
+            .as_ref()
+            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes),
         max_batch_bytes: MAX_BATCH_BYTES,
-        raise_limit,
+        raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
     };
-    append_all(args, inputs, &target, context, out)
+    if let Some(topic) = &topic {
+        let requires_keys = topic.producer.borrow().partition(0).1.settings.compact;
+        target.sink = topic;
+        target.placement = Some(Placement::new(&name, topic, requires_keys, &args, context)?);
+    } else if let Some(status) = &status {
+        check_ready(status, args.expect_offset)?;
+        target.next_offset = Some(status.next);
+    }
+    append_all(args, inputs, target, context, out)
 }
 
 /// Fails before any input is read if the server would reject every record.
@@ -73,14 +84,65 @@ fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure>
     }
 }
 
-impl Sink for BlockingClient {
+/// The log of a client.
+struct ServerLog<'a> {
+    server: &'a BlockingClient,
+    newest_us: Option<u64>,
+}
+
+impl Sink for ServerLog<'_> {
     fn append(
         &self,
-        records: &[NewRecord],
+        parts: &[Part<'_>],
         expected_offset: Option<Offset>,
-    ) -> Result<Appended, Failure> {
-        let batch = Batch { records: records.to_vec(), expected_offset };
-        self.block_on(self.client.append(batch)).map_err(|error| Failure::from(&error))
+    ) -> Vec<Result<Stored, Failure>> {
+        let append = |(_, records): &Part<'_>| {
+            let batch = Batch { records: records.to_vec(), expected_offset };
+            self.server.call(self.server.client.append_counting_expired(batch))
+        };
+        parts.iter().map(append).collect()
+    }
+
+    fn newest_time(&self, _: u32) -> Option<u64> {
+        self.newest_us
+    }
+}
+
+/// A topic of the server.
+struct ServerTopic<'a> {
+    server: &'a BlockingClient,
+    producer: RefCell<TopicProducer>,
+}
+
+impl<'a> ServerTopic<'a> {
+    fn new(server: &'a BlockingClient, topic: &LogName) -> Result<ServerTopic<'a>, Failure> {
+        let producer =
+            server.call(server.client.topic_producer(topic, TopicProducerConfig::default()))?;
+        Ok(ServerTopic { server, producer: RefCell::new(producer) })
+    }
+}
+
+impl Sink for ServerTopic<'_> {
+    fn append(&self, parts: &[Part<'_>], _: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+        let outcomes = self.server.block_on(self.producer.borrow().append_parts(parts));
+        outcomes.into_iter().map(|outcome| outcome.map_err(|error| Failure::from(&error))).collect()
+    }
+
+    fn newest_time(&self, partition: u32) -> Option<u64> {
+        let producer = self.producer.borrow();
+        let (client, log) = producer.partition(partition);
+        let newest = || self.server.call(client.info(&[])).ok()?.ends.last_timestamp_us;
+        (log.lowest < log.next).then(newest).flatten()
+    }
+}
+
+impl TopicSink for ServerTopic<'_> {
+    fn n_partitions(&self) -> Result<u32, Failure> {
+        self.server.call(self.producer.borrow_mut().refresh())
+    }
+
+    fn read_newest_keys(&self, check: &mut KeyCheck<'_>) -> Result<(), Failure> {
+        self.server.call(self.producer.borrow().read_newest_keys(check))
     }
 }
 

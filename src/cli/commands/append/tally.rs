@@ -1,45 +1,86 @@
 //! Counts what was appended, and describes it in messages.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use serde::Serialize;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::counted;
+use crate::cli::reporting::output::{counted, is_zero};
 use crate::log::{Appended, Durability, Offset};
 
+/// A message names the records of this many partitions. JSON has all of them.
+const MAX_DESCRIBED: usize = 20;
+
 /// The count, offsets and durability of the records appended so far.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
+    pub(crate) is_of_topic: bool,
     pub(crate) records: u64,
-    pub(crate) first_offset: Option<Offset>,
-    pub(crate) last_offset: Option<Offset>,
-    pub(crate) durability: Option<Durability>,
+    /// The partitions that have got records. A log has only partition 0.
+    partitions: BTreeMap<u32, PartitionTally>,
+    durability: Option<Durability>,
     /// The number of records whose timestamps were older than that of a record before them. They got the newer one.
     pub(crate) older: u64,
+    /// The number of records that retention may remove at once.
+    pub(crate) expired: u64,
+}
+
+/// The records that were appended to one partition. Other writers may have appended between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+struct PartitionTally {
+    partition: u32,
+    records: u64,
+    first_offset: u64,
+    last_offset: u64,
 }
 
 impl Tally {
-    pub(crate) fn add(&mut self, appended: &Appended) {
-        self.records += appended.last_offset.next().since(appended.first_offset);
-        self.first_offset.get_or_insert(appended.first_offset);
-        self.last_offset = Some(appended.last_offset);
+    pub(crate) fn add(&mut self, partition: u32, appended: &Appended) {
+        let Appended {
+            first_offset: Offset(first_offset), last_offset: Offset(last_offset), ..
+        } = *appended;
+        let new = PartitionTally { partition, records: 0, first_offset, last_offset };
+        let tally = self.partitions.entry(partition).or_insert(new);
+        tally.records += last_offset + 1 - first_offset;
+        tally.last_offset = last_offset;
+        self.records += last_offset + 1 - first_offset;
         self.durability = Some(appended.durability);
+    }
+
+    /// The offset of the last record that was appended to a log. `None` for a topic.
+    pub(crate) fn last_offset(&self) -> Option<Offset> {
+        self.partitions.get(&0).filter(|_| !self.is_of_topic).map(|log| Offset(log.last_offset))
     }
 
     /// The end of an error message: what was appended before the failure.
     pub(crate) fn describe(&self) -> String {
-        match self.last_offset {
-            None => "nothing was appended".into(),
-            Some(last) if self.records == 1 => {
-                format!("1 record was appended before, at offset {}", last.0)
+        let records = self.records;
+        match self.last_offset() {
+            _ if records == 0 => "nothing was appended".into(),
+            Some(last) if records == 1 => format!("1 record was appended before, at offset {last}"),
+            Some(last) => {
+                format!("{records} records were appended before, the last at offset {last}")
             }
-            Some(last) => format!(
-                "{} records were appended before, the last at offset {}",
-                self.records, last.0
-            ),
+            None if records == 1 => {
+                format!("in all, 1 record was appended: {}", self.describe_partitions())
+            }
+            None => {
+                format!("in all, {records} records were appended: {}", self.describe_partitions())
+            }
         }
+    }
+
+    fn describe_partitions(&self) -> String {
+        let describe = |&PartitionTally { partition, records, last_offset, .. }| {
+            format!("{records} to partition {partition} (up to offset {last_offset})")
+        };
+        let mut parts = Vec::from_iter(self.partitions.values().take(MAX_DESCRIBED).map(describe));
+        if self.partitions.len() > MAX_DESCRIBED {
+            parts.push("and the rest to further partitions, which --output json lists".to_owned());
+        }
+        parts.join(", ")
     }
 
     /// The failure if standard output can't be written to. It says what was appended, so that nobody appends it again.
@@ -50,27 +91,34 @@ impl Tally {
 
     /// Adds the counts to a failure, for programs.
     pub(crate) fn add_to(&self, failure: Failure) -> Failure {
+        let mut failure = failure.field("appended", self.records);
+        if let Ok(serde_json::Value::Object(places)) = serde_json::to_value(self.places()) {
+            failure.fields.extend(places);
+        }
         failure
-            .field("appended", self.records)
-            .field("first_offset", self.first_offset.map(|offset| offset.0))
-            .field("last_offset", self.last_offset.map(|offset| offset.0))
     }
 
     /// The summary, as one line.
     pub(crate) fn sentence(&self) -> String {
         let records = counted(self.records, "record");
-        let (Some(first), Some(last), Some(durability)) =
-            (self.first_offset, self.last_offset, self.durability)
+        let (Some(only), Some(durability)) = (self.partitions.values().next(), self.durability)
         else {
             return format!("appended {records}");
         };
-        let first = first.0;
-        let last = last.0;
         let durability = durability.as_str();
+        if self.partitions.len() > 1 {
+            return format!(
+                "appended {records} to {} partitions ({durability})",
+                self.partitions.len()
+            );
+        }
+        let PartitionTally { partition, first_offset: first, last_offset: last, .. } = only;
+        let place =
+            if self.is_of_topic { format!(" to partition {partition}") } else { String::new() };
         if self.records == 1 {
-            format!("appended {records} at offset {first} ({durability})")
+            format!("appended {records}{place} at offset {first} ({durability})")
         } else {
-            format!("appended {records} at offsets {first} to {last} ({durability})")
+            format!("appended {records}{place} at offsets {first} to {last} ({durability})")
         }
     }
 
@@ -93,10 +141,21 @@ impl Tally {
     pub(crate) fn document(&self) -> AppendDocument {
         AppendDocument {
             records: self.records,
-            first_offset: self.first_offset.map(|offset| offset.0),
-            last_offset: self.last_offset.map(|offset| offset.0),
+            places: self.places(),
             durability: self.durability.map(Durability::as_str),
-            older_timestamps: (self.older > 0).then_some(self.older),
+            older_timestamps: self.older,
+            expired: self.expired,
+        }
+    }
+
+    fn places(&self) -> Places {
+        if self.is_of_topic {
+            return Places::Topic { partitions: self.partitions.values().copied().collect() };
+        }
+        let log = self.partitions.get(&0);
+        Places::Log {
+            first_offset: log.map(|log| log.first_offset),
+            last_offset: log.map(|log| log.last_offset),
         }
     }
 }
@@ -105,11 +164,21 @@ impl Tally {
 #[derive(Serialize)]
 pub(crate) struct AppendDocument {
     records: u64,
-    first_offset: Option<u64>,
-    last_offset: Option<u64>,
+    #[serde(flatten)]
+    places: Places,
     durability: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    older_timestamps: Option<u64>,
+    #[serde(skip_serializing_if = "is_zero")]
+    older_timestamps: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    expired: u64,
+}
+
+/// The fields that say where the records are.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Places {
+    Log { first_offset: Option<u64>, last_offset: Option<u64> },
+    Topic { partitions: Vec<PartitionTally> },
 }
 
 #[cfg(test)]
@@ -121,7 +190,7 @@ mod tests {
         for &(first, last) in parts {
             let first_offset = Offset(first);
             let last_offset = Offset(last);
-            tally.add(&Appended { first_offset, last_offset, durability: Durability::Fsync });
+            tally.add(0, &Appended { first_offset, last_offset, durability: Durability::Fsync });
         }
         tally
     }

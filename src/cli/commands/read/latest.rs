@@ -9,6 +9,7 @@ use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
 use crate::cli::target::{Gap, ScanRequest, Target};
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
@@ -26,6 +27,10 @@ pub(super) struct Latest<'a> {
     filter: RecordFilter,
     by_key: HashMap<Vec<u8>, Newest>,
     keyless: Newest,
+    /// The number of keys that have records in several partitions.
+    n_split: u64,
+    /// The first of those keys, and two of its partitions.
+    first_split: Option<(Vec<u8>, u32, u32)>,
     /// Whether a damaged record was skipped.
     pub(super) has_skipped: bool,
 }
@@ -37,6 +42,9 @@ struct Newest {
     /// False for a delete marker, and for a record that the filter rejects.
     is_shown: bool,
     text: Vec<u8>,
+    /// The first partition in which the key was found, and whether it was found in another one, too.
+    first_partition: Option<u32>,
+    is_split: bool,
 }
 
 impl<'a> Latest<'a> {
@@ -52,6 +60,8 @@ impl<'a> Latest<'a> {
             filter: args.filter.to_filter().unwrap_or_default(),
             by_key: HashMap::new(),
             keyless: Newest::default(),
+            n_split: 0,
+            first_split: None,
             has_skipped: false,
         }
     }
@@ -127,6 +137,12 @@ impl<'a> Latest<'a> {
             },
             None => &mut self.keyless,
         };
+        let first = *newest.first_partition.get_or_insert(partition);
+        if let Some(key) = record.key.filter(|_| first != partition && !newest.is_split) {
+            newest.is_split = true;
+            self.n_split += 1;
+            self.first_split.get_or_insert_with(|| (key.to_vec(), first, partition));
+        }
         let order = (record.timestamp_us, partition, record.offset);
         if newest.order.1 != partition && order < newest.order {
             return;
@@ -150,8 +166,26 @@ impl<'a> Latest<'a> {
         }
     }
 
+    /// Warns of keys in several partitions, for which the result may differ from what consumers see.
+    fn note_split_keys(&self) {
+        let Some((key, first, second)) = &self.first_split else { return };
+        let key = match str::from_utf8(key) {
+            Ok(text) if !text.contains(char::is_control) => format!("`{text}`"),
+            _ => format!(
+                "{} (in hex)",
+                String::from_iter(key.iter().map(|byte| format!("{byte:02x}")))
+            ),
+        };
+        self.context.note(&format!(
+            "records of one key are in several partitions, for {} such as {key} in {first} and {second}; the newest \
+             record counts here, but compaction and delete markers work only within a partition",
+            counted(self.n_split, "key")
+        ));
+    }
+
     /// Prints the records, the oldest first, up to `--count`. Returns their number.
     pub(super) fn print(self, out: &mut impl Write) -> std::io::Result<u64> {
+        self.note_split_keys();
         let all = self.by_key.into_values().chain([self.keyless]);
         let mut shown = Vec::from_iter(all.filter(|newest| newest.is_shown));
         shown.sort_unstable_by_key(|newest| newest.order);

@@ -15,7 +15,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Target, entry_of};
-use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef, TopicSummary};
+use crate::log::{LogEntry, LogName, Offset, RecordRef, TopicSummary};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::now_us;
@@ -111,14 +111,6 @@ fn print_merged(
     Ok(())
 }
 
-/// The offsets that a log keeps. A summary only says that a log can't be read, so the target is asked for the failure.
-fn offsets(log: &LogSummary, target: &Target) -> Result<Range<Offset>, Failure> {
-    if log.n_segments == 0 {
-        return Ok(target.bounds(&entry_of(log), Offset(0))?.offsets);
-    }
-    Ok(log.lowest..log.next)
-}
-
 /// Resolves `--offset` in each partition.
 fn select(
     topic: &TopicSummary,
@@ -129,7 +121,7 @@ fn select(
     let mut partitions = Vec::new();
     for log in &topic.logs {
         let entry = entry_of(log);
-        let Range { start, end } = offsets(log, merge.target)?;
+        let Range { start, end } = merge.target.offsets(log)?;
         let unread = match spec {
             OffsetSpec::End => end..end,
             OffsetSpec::Newest(n_records) => {
@@ -181,7 +173,7 @@ fn extend(
     let mut known = BTreeMap::from_iter(partitions.into_iter().map(|it| (it.log.id, it)));
     let mut extended = Vec::new();
     for log in &topic.logs {
-        let offsets = offsets(log, target)?;
+        let offsets = target.offsets(log)?;
         let new = || Partition::new(entry_of(log), offsets.start..offsets.start);
         let mut partition = known.remove(&log.id).unwrap_or_else(new);
         advance(&mut partition, offsets.end, target)?;

@@ -5,8 +5,10 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 
 use super::*;
 use crate::cli::commands::append::batch::BatchLimits;
+use crate::cli::commands::append::sink::{Part, Sink, Stored};
 use crate::cli::commands::append::tally::Tally;
 use crate::log::{Appended, Durability, LogError, Offset};
+use crate::text::NewRecord;
 
 /// Keeps each batch it was given; rejects records of more than 9 bytes, can't sync `unsynced`, and loses the
 /// response to `lost`.
@@ -18,7 +20,17 @@ struct Memory {
 }
 
 impl Sink for Memory {
-    fn append(
+    fn append(&self, parts: &[Part<'_>], expected: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+        parts.iter().map(|(_, records)| Ok((self.append_one(records, expected)?, 0))).collect()
+    }
+
+    fn newest_time(&self, _: u32) -> Option<u64> {
+        None
+    }
+}
+
+impl Memory {
+    fn append_one(
         &self,
         records: &[NewRecord],
         expected_offset: Option<Offset>,
@@ -62,16 +74,15 @@ fn run(format: InputFormat, limits: (u64, u64), expect: Option<u64>, events: Vec
     feed(&sender, events);
     let memory = Memory::default();
     let mut offsets = Vec::new();
-    let limits = BatchLimits { records: limits.0, bytes: limits.1 };
+    let limits = BatchLimits { records: limits.0, bytes: limits.1, record_bytes: 9 };
     let batcher = Batcher::new(&memory, limits)
         .expect_offset(expect.map(Offset))
         .print_offsets(Some(&mut offsets));
-    let decoding =
-        DecodeOptions { format, delimiter: format.delimiter(None), defaults: NewRecord::default() };
+    let decoding = DecodeOptions::of(format, None);
     let mut append_loop = AppendLoop::new(&receiver, batcher, decoding);
     append_loop.next_offset = Some(Offset(0));
     let result = append_loop.run();
-    let tally = append_loop.batcher.tally();
+    let tally = append_loop.batcher.tally().clone();
     let offsets = String::from_utf8(offsets).expect("digits");
     Run { batches: memory.batches.take(), asked: memory.asked.take(), result, offsets, tally }
 }
@@ -99,7 +110,7 @@ fn what_is_there_at_once_is_one_batch() {
     assert_eq!(run.batches, [["a", "b", "c"]]);
     assert_eq!(run.offsets, "0\n1\n2\n");
     assert!(matches!(run.result, Ok(None)));
-    assert_eq!((run.tally.first_offset, run.tally.last_offset), (Some(Offset(0)), Some(Offset(2))));
+    assert_eq!((run.tally.records, run.tally.last_offset()), (3, Some(Offset(2))));
 }
 
 #[test]
@@ -220,12 +231,8 @@ fn a_raw_input_is_one_record_even_if_empty() {
 fn a_batch_lingers_for_what_comes_late() {
     let (sender, receiver) = sync_channel(1);
     let memory = Memory::default();
-    let limits = BatchLimits { records: 2, bytes: 100 };
-    let decoding = DecodeOptions {
-        format: InputFormat::Line,
-        delimiter: Delimiter::Byte(b'\n'),
-        defaults: NewRecord::default(),
-    };
+    let limits = BatchLimits { records: 2, bytes: 100, record_bytes: 9 };
+    let decoding = DecodeOptions::of(InputFormat::Line, None);
     let mut append_loop = AppendLoop::new(&receiver, Batcher::new(&memory, limits), decoding);
     append_loop.linger = Duration::from_secs(3600);
     std::thread::spawn(move || feed(&sender, stdin(&["a\n", "b\n"], Event::End)));

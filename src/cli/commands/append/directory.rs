@@ -1,0 +1,297 @@
+//! `append` without a server: appends to a log or a topic in a directory.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::time::{Duration, Instant};
+
+use super::args::AppendArgs;
+use super::inputs::Input;
+use super::pipeline::{AppendOutcome, Target, append_all};
+use super::placement::Placement;
+use super::sink::{Part, Sink, Stored, TopicSink};
+use super::tally::Tally;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::log_failure::RAISE_RECORD_LIMIT;
+use crate::cli::reporting::recovery_notes;
+use crate::cli::system::{log_files, named_log};
+use crate::cli::target::{self, ScanRequest, entry_of};
+use crate::log::{
+    Append, Log, LogConfig, LogError, LogName, LogSet, LogSettings, LogSummary,
+    MAX_RECORD_BYTES_LIMIT, Offset,
+};
+use crate::text::NewRecord;
+use crate::text::partitioner::KeyCheck;
+use crate::text::time::micros_ago;
+
+const MANY_WRITERS: &str =
+    "a server takes records from many at once: `proglog serve` and `proglog append --server`";
+
+/// How long to wait for another writer to end.
+const WRITER_WAIT: Duration = Duration::from_secs(2);
+
+/// The hint for a record that is larger than any log accepts.
+const SPLIT_RECORD: &str = "no log accepts larger records: split it";
+
+const RAISE_NAMED_LIMIT: &str =
+    "if it is meant to fit, raise the limit with `proglog logs set NAME --max-record-bytes SIZE`";
+
+const RAISE_TOPIC_LIMIT: &str =
+    "if it is meant to fit, raise the limit with `proglog topics set NAME --max-record-bytes SIZE`";
+
+/// The most partitions that are open at a time. Each has open files, and a buffer as large as its last batch.
+const MAX_OPEN_PARTITIONS: usize = 32;
+
+/// Appends all inputs to the log or the topic.
+pub(super) fn append(
+    args: AppendArgs,
+    inputs: Vec<Input>,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<AppendOutcome> {
+    let (appended, closed) = match args.topic.clone() {
+        Some(topic) => {
+            let sink = TopicLogs::open(&topic, &args.log.to_config(), context)?;
+            sink.check_files(&inputs)?;
+            let settings = sink.partitions.first().map(|log| log.settings).unwrap_or_default();
+            let placement = Placement::new(&topic, &sink, settings.compact, &args, context)?;
+            let config = settings.apply_to(&args.log.to_config());
+            let target =
+                Target { placement: Some(placement), ..target(&sink, &config, RAISE_TOPIC_LIMIT) };
+            (append_all(args, inputs, target, context, out), sink.close())
+        }
+        None => {
+            let (sink, _lock) = OpenLog::of_command(&args, context)?;
+            let raise_limit =
+                if context.log.is_default() { RAISE_RECORD_LIMIT } else { RAISE_NAMED_LIMIT };
+            let next_offset = Some(sink.log.next_offset());
+            let target = Target { next_offset, ..target(&sink, sink.log.config(), raise_limit) };
+            (append_all(args, inputs, target, context, out), sink.log.close())
+        }
+    };
+    let (tally, signal) = appended?;
+    closed.map_err(|error| not_closed(&error, &tally))?;
+    Ok((tally, signal))
+}
+
+fn target<'a>(sink: &'a dyn Sink, config: &LogConfig, raise_limit: &'static str) -> Target<'a> {
+    let max_record_bytes = config.max_record_bytes;
+    Target {
+        sink,
+        placement: None,
+        next_offset: None,
+        max_record_bytes,
+        // A batch is never split between segments, so a larger one would exceed the size that was asked for.
+        max_batch_bytes: config.segment_bytes,
+        raise_limit: if max_record_bytes == MAX_RECORD_BYTES_LIMIT {
+            SPLIT_RECORD
+        } else {
+            raise_limit
+        },
+    }
+}
+
+/// A log that is open for writing.
+struct OpenLog {
+    log: Log,
+    settings: LogSettings,
+}
+
+impl OpenLog {
+    /// Opens the log that the command line names. The set keeps a server out meanwhile.
+    fn of_command(
+        args: &AppendArgs,
+        context: &Context,
+    ) -> Result<(OpenLog, Option<LogSet>), Failure> {
+        let initial_offset = Offset(args.first_offset.unwrap_or_default());
+        let config = LogConfig { initial_offset, ..args.log.to_config() };
+        let (log, logs) = open_soon(|| named_log::open(&context.root, &context.log, &config))?;
+        recovery_notes::print(context, log.recovery());
+        check_ready(&log, args.first_offset.or(args.expect_offset)).map_err(
+            |error| match error {
+                LogError::OffsetMismatch { expected, next } if args.first_offset.is_some() => {
+                    Failure::from(&error).hint(continue_copy(expected, next))
+                }
+                _ => Failure::from(&error),
+            },
+        )?;
+        let settings = match &logs {
+            Some(logs) => logs.list()?.get(&context.log).map_err(LogError::from)?.settings,
+            None => LogSettings::default(),
+        };
+        Ok((OpenLog { log, settings }, logs))
+    }
+
+    fn append_part(
+        &self,
+        records: &[NewRecord],
+        expected_offset: Option<Offset>,
+    ) -> Result<Stored, Failure> {
+        if self.settings.compact {
+            NewRecord::check_keys(records)?;
+        }
+        // The retention of a server that may be started later is unknown, so only the log's own setting counts.
+        let oldest_us = self.settings.retain_age.map_or(0, micros_ago);
+        let has_newer = self.log.last_timestamp_us() >= Some(oldest_us);
+        let n_expired = if has_newer { 0 } else { NewRecord::count_before(records, oldest_us) };
+        let records: Vec<_> = records.iter().map(NewRecord::borrowed).collect();
+        Ok((self.log.append(&Append { records: &records, expected_offset, term: 0 })?, n_expired))
+    }
+}
+
+impl Sink for OpenLog {
+    fn append(&self, parts: &[Part<'_>], expected: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+        parts.iter().map(|(_, records)| self.append_part(records, expected)).collect()
+    }
+
+    fn newest_time(&self, _: u32) -> Option<u64> {
+        self.log.last_timestamp_us()
+    }
+}
+
+/// The partitions of a topic, which are opened when they first get records.
+struct TopicLogs<'a> {
+    context: &'a Context,
+    logs: LogSet,
+    reader: target::Target,
+    partitions: Vec<LogSummary>,
+    open: RefCell<BTreeMap<u32, OpenLog>>,
+}
+
+impl<'a> TopicLogs<'a> {
+    fn open(topic: &LogName, config: &LogConfig, context: &'a Context) -> Result<Self, Failure> {
+        let reader = target::Target::directory(&context.root);
+        // This comes first, because locking would create a directory that doesn't exist.
+        let partitions = reader.topic(topic)?.partitions().to_vec();
+        let logs = open_soon(|| LogSet::open(&context.root, config.clone()))?;
+        let topic = TopicLogs { context, logs, reader, partitions, open: RefCell::default() };
+        // Partition 0 stays open, so that a second command for this topic waits here, before it has stored anything.
+        if !topic.partitions.is_empty() {
+            topic.with_log(0, |_| Ok(()))?;
+        }
+        Ok(topic)
+    }
+
+    /// Fails if an input or the standard output is a file of a partition.
+    fn check_files(&self, inputs: &[Input]) -> Result<(), Failure> {
+        self.partitions.iter().try_for_each(|log| {
+            let dir = self.logs.catalog().path_of(&entry_of(log));
+            log_files::check_output(&dir)?;
+            inputs.iter().try_for_each(|input| input.check_is_no_output(Some(&dir), false))
+        })
+    }
+
+    fn with_log<T>(
+        &self,
+        partition: u32,
+        work: impl FnOnce(&OpenLog) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let mut open = self.open.borrow_mut();
+        if let Some(log) = open.get(&partition) {
+            return work(log);
+        }
+        if open.len() >= MAX_OPEN_PARTITIONS {
+            open.pop_last().map_or(Ok(()), |(_, other)| other.log.close())?;
+        }
+        let LogSummary { name, id, settings, .. } = &self.partitions[partition as usize];
+        let log = open_soon(|| self.logs.get(name))?;
+        // Another process may have deleted the topic and created it again.
+        self.logs.list()?.find(name, Some(*id)).map_err(LogError::from)?;
+        recovery_notes::print(self.context, log.recovery());
+        work(open.entry(partition).or_insert(OpenLog { log, settings: *settings }))
+    }
+
+    /// Closes all logs, and returns the first failure.
+    fn close(&self) -> Result<(), LogError> {
+        self.open.take().into_values().map(|open| open.log.close()).fold(Ok(()), Result::and)
+    }
+}
+
+impl Sink for TopicLogs<'_> {
+    fn append(&self, parts: &[Part<'_>], _: Option<Offset>) -> Vec<Result<Stored, Failure>> {
+        let append = |&(partition, records): &Part<'_>| {
+            self.with_log(partition, |log| log.append_part(records, None))
+        };
+        parts.iter().map(append).collect()
+    }
+
+    fn newest_time(&self, partition: u32) -> Option<u64> {
+        let log = &self.partitions[partition as usize];
+        let newest = || self.with_log(partition, |open| Ok(open.log.last_timestamp_us())).ok()?;
+        (log.lowest < log.next).then(newest).flatten()
+    }
+}
+
+impl TopicSink for TopicLogs<'_> {
+    fn n_partitions(&self) -> Result<u32, Failure> {
+        Ok(self.partitions.len() as u32)
+    }
+
+    fn read_newest_keys(&self, check: &mut KeyCheck<'_>) -> Result<(), Failure> {
+        for (partition, log) in (0..).zip(&self.partitions) {
+            if check.is_done() {
+                break;
+            }
+            let Some(offsets) = check.offsets_to_read(log.lowest..log.next) else { continue };
+            let request = ScanRequest { offsets, filter: None, skips_corrupt: true, max_bytes: 0 };
+            // A partition that can't be read is no reason to reject records for the others.
+            let _ = self.reader.scan(&entry_of(log), &request, &mut |record| {
+                check.note(partition, record.key);
+                true
+            });
+        }
+        Ok(())
+    }
+}
+
+/// The hint for a `--first-offset` that isn't where the log ends. That offset alone would append the same records
+/// again.
+fn continue_copy(first: Offset, next: Offset) -> String {
+    if first > next {
+        return "the log exists and ends before that offset, and a log has no gaps: copy into a new directory".into();
+    }
+    format!(
+        "the log has records already: copy into a new directory; or, if this copy has left none of its source's records \
+         out, continue it with only the newer ones, which `proglog read --offset {next} --format json` prints, and \
+         that offset as the first"
+    )
+}
+
+/// Opens a log, or the set of them. Short appends from scripts may come at the same time, so another writer may soon be
+/// done.
+fn open_soon<T>(open: impl Fn() -> Result<T, LogError>) -> Result<T, Failure> {
+    let deadline = Instant::now() + WRITER_WAIT;
+    loop {
+        // This waits a little by itself.
+        match open() {
+            Err(LogError::InUse { .. }) if Instant::now() < deadline => {}
+            Err(error @ LogError::InUse { .. }) => {
+                return Err(Failure::from(error).hint(MANY_WRITERS));
+            }
+            opened => return Ok(opened?),
+        }
+    }
+}
+
+/// Fails before any input is read if the log would reject every record.
+fn check_ready(log: &Log, expected: Option<u64>) -> Result<(), LogError> {
+    if let Some(refusal) = log.refusal() {
+        return Err(refusal);
+    }
+    let next = log.next_offset();
+    match expected.map(Offset) {
+        Some(expected) if expected != next => Err(LogError::OffsetMismatch { expected, next }),
+        _ => Ok(()),
+    }
+}
+
+fn not_closed(error: &LogError, tally: &Tally) -> Failure {
+    let mut failure = Failure::from(error);
+    failure.message = format!("{}; {}", failure.message, tally.describe());
+    if tally.records > 0 {
+        failure = failure
+            .hint("see with `proglog info` what the log holds before you append any of them again");
+    }
+    failure
+}
