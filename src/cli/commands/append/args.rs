@@ -65,7 +65,7 @@ pub(crate) struct AppendArgs {
     #[arg(long, value_name = "N|key", value_parser = PartitionChoice::parse, requires = "topic")]
     pub(super) partition: Option<PartitionChoice>,
 
-    /// With --topic: how a key chooses its partition [default: murmur2, unless the topic's keys contradict it]
+    /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only crc32]
     #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
     pub(super) partitioner: Option<Partitioner>,
 
@@ -82,7 +82,7 @@ pub(crate) struct AppendArgs {
     pub(super) key: Option<OsString>,
 
     /// The same for a binary key, in hex digits
-    #[arg(long, value_name = "HEX", value_parser = parse_hex, overrides_with = "key")]
+    #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
     pub(super) key_hex: Option<Box<[u8]>>,
 
     /// Take each line's key from before the first SEPARATOR, such as : or \t; blank lines are skipped

@@ -74,7 +74,7 @@ pub(in crate::server::http) struct PartitionAppended {
     params(
         ("topic" = String, Path, description = "The topic's name"),
         ("partition" = Option<String>, Query, description = "The partition of all records; or `key`, to ignore their field `partition`"),
-        ("partitioner" = Option<String>, Query, description = "`murmur2` as in Java's client, or `crc32` as in librdkafka; without it, murmur2 is used unless the topic's newest keys contradict it"),
+        ("partitioner" = Option<String>, Query, description = "`murmur2` as in Java's client, or `crc32` as in librdkafka; without it, murmur2 is used, and the request fails if the topic's newest keys fit only crc32"),
         ("timestamp" = Option<String>, Query, description = "`now`: the records get the time of the append, whatever their own times are"),
         ("split" = Option<String>, Query, description = "`json`: each JSON object of the body becomes a raw record; `lines`: each line does"),
         ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 bytes; a retry with the same key appends only what is missing"),
