@@ -244,7 +244,7 @@ mod tests {
                 // The variables for `append --key` and `--header` mustn't hide records from `read`, and that for
                 // its batches mustn't split the input of a command.
                 let has_none = command.get_name() == "read"
-                    && ["key", "header", "grep", "batch-records"].contains(&long);
+                    && ["key", "key-hex", "header", "grep", "batch-records"].contains(&long);
                 // The offsets that a reset overwrites are always named on the command line.
                 let is_reset = command.get_name() == "reset" && ["topic", "to"].contains(&long);
                 // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that append to a log or truncate one.

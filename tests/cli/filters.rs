@@ -269,6 +269,28 @@ fn usual_patterns_match_also_as_plain_text_and_in_any_case() {
 }
 
 #[test]
+fn a_binary_key_is_named_in_hex_or_with_percent_escapes() {
+    // The bytes 00 ff, and text that looks like them.
+    let input = br#"{"key":{"value":"AP8="},"text":"binary"}
+{"key":"00ff","text":"text"}"#;
+    in_both_modes(|place, to| {
+        place.run_with(&format!("append --format json{to}"), input).success();
+        assert_eq!(place.run(&format!("read --key-hex 00ff{to}")).success(), "binary\n");
+        assert_eq!(place.run(&format!("read --key 00ff{to}")).success(), "text\n");
+        assert_fails(place.run(&format!("read --key-hex 0ff{to}")), 2, "two hex digits");
+        assert_fails(place.run(&format!("read --key-hex 00 --key a{to}")), 2, "cannot be used");
+    });
+    let place = Place::new();
+    place.run_with("append --format json", input).success();
+    let serving = place.serve();
+    let page = call(serving.http, "GET /v1/records?key=%00%FF", &[], "", 200);
+    assert_eq!(
+        Vec::from_iter(page["records"].as_array().expect("records").iter().map(offset_of)),
+        [0]
+    );
+}
+
+#[test]
 fn append_and_read_accept_both_spellings_of_a_header() {
     in_both_modes(|place, to| {
         let kafka = br#"{"text":"","headers":[{"name":"ns:id","text":"7"}]}"#;

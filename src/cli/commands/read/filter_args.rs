@@ -10,13 +10,17 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use crate::cli::reporting::failure::Failure;
 use crate::log::Header;
 use crate::text::filter::{RecordFilter, parse_header};
-use crate::text::values::split_header;
+use crate::text::values::{parse_hex, split_header};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct FilterArgs {
     /// Only records with exactly this key
     #[arg(short, long, allow_hyphen_values = true)]
     key: Option<OsString>,
+
+    /// Only records with exactly this binary key, such as 0000002a
+    #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
+    key_hex: Option<Box<[u8]>>,
 
     /// Only records with this header, also as NAME:VALUE; repeatable
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
@@ -48,7 +52,8 @@ fn parse_either(text: &[u8]) -> Result<Header, &'static str> {
 impl FilterArgs {
     /// Builds the filter. `-i` and `-F` become part of the pattern, so that any server understands them.
     pub(super) fn compile(&mut self) -> Result<(), Failure> {
-        self.filter.key = self.key.take().map(OsString::into_vec);
+        let binary_key = self.key_hex.take().map(Vec::from);
+        self.filter.key = self.key.take().map(OsString::into_vec).or(binary_key);
         self.filter.headers = mem::take(&mut self.header);
         let Some(text) = self.grep.take() else {
             return match self.ignore_case || self.fixed_strings {

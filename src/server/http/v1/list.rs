@@ -35,7 +35,7 @@ use crate::service::{LogHandle, ServiceError};
         ("offset" = Option<String>, Query, description = "start (the default), end, N, -N (the newest N), A:B (without B), A:, :B, @TIME, @TIME:TIME; a TIME is in RFC 3339, or how long ago, such as -1h"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records, counted from `offset` if an event stream is resumed; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, though a first record that is larger is still returned; a page of JSON has 1 MiB by default and 4 MiB at most"),
-        ("key" = Option<String>, Query, description = "Only records with exactly this key"),
+        ("key" = Option<String>, Query, description = "Only records with exactly this key; a binary key is percent-encoded, such as %00%2A"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
         ("wait" = Option<String>, Query, description = "How long to wait if there is no record yet, such as 30s; at most 5m"),
