@@ -1,5 +1,6 @@
 """A page of the console in Chromium, and the steps that checks share."""
 
+import base64
 import contextlib
 import functools
 import json
@@ -20,6 +21,14 @@ expect.set_options(timeout=30_000)
 
 def append(log: str, *records: dict[str, object]) -> None:
     run(f"proglog --log {log} append --format json {TO}", "\n".join(map(json.dumps, records)))
+
+
+def binary(data: bytes) -> dict[str, str]:
+    return {"value": base64.b64encode(data).decode()}
+
+
+def exported(topic: str, flags: str = "") -> list[dict]:
+    return [json.loads(line) for line in run(f"proglog read --topic {topic} --format json {flags} {TO}").splitlines()]
 
 
 def call(method: str, path: str, body: object = None) -> dict:
@@ -67,7 +76,15 @@ def visit(url: str, **options: object) -> Iterator[Page]:
 
 
 def values(page: Page) -> Locator:
-    return page.locator(".record pre")
+    return page.locator(".record > .value")
+
+
+def opened(page: Page, index: int) -> Locator:
+    """Opens a record of the list, and returns its details once they are there."""
+    record = page.locator(".record").nth(index)
+    record.get_by_role("button", name="Record").click()
+    expect(record.locator("dl")).to_be_visible()
+    return record.locator(".details")
 
 
 def offsets(page: Page) -> Locator:

@@ -5,7 +5,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from browser import CONSOLE, PHONE, TO, append, create_topic, look, press, produce, search, values, visit
+from browser import CONSOLE, PHONE, TO, append, create_topic, look, opened, press, produce, search, values, visit
 from nodes import Nodes, cluster, wait_until
 from playwright.sync_api import expect
 from programs import HTTP, background, listens, run, server
@@ -31,8 +31,8 @@ def check_search_and_shared_links() -> None:
         orders()
         page.get_by_role("link", name="orders").click()
         expect(values(page)).to_have_count(50)
-        expect(values(page).nth(1)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
-        expect(values(page).first).to_contain_text("000000  89 50 4e 47")
+        expect(opened(page, 1)).to_contain_text('"order": 9007199254740993,\n  "status": "paid",\n  "total": 1.50')
+        expect(opened(page, 0)).to_contain_text("000000  89 50 4e 47")
         page.get_by_label("Regex").check()
         page.get_by_role("heading").click()
         page.keyboard.press("/")
@@ -80,13 +80,14 @@ def check_markup_stays_text() -> None:
         run(f"proglog cursors set '{MARKUP}' 1 --note '{MARKUP}' {TO}")
         with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
             expect(values(page)).to_have_text([MARKUP, re.compile(r"bold</b>\": \"\\u202e")])
-            expect(page.locator(".chip")).to_have_text([f"key {MARKUP}", f"{MARKUP}={MARKUP}"])
+            expect(opened(page, 0).locator(".chip")).to_have_text([MARKUP, MARKUP.replace("=", r"\=") + f"={MARKUP}"])
+            expect(opened(page, 1).locator("pre")).to_contain_text(r'bold</b>": "\u202e')
             expect(page.locator("main img, main b")).to_have_count(0)
             page.get_by_role("link", name="Cursors").click()
             expect(page.get_by_role("cell")).to_have_text([MARKUP, "1", "1", re.compile(r" [+-]\d\d:\d\d"), MARKUP])
             expect(page.locator("main img, main b")).to_have_count(0)
             look(page, "cursors")
-            page.goto(f"{CONSOLE}#/logs/<img src=x>?appended=<b>")
+            page.goto(f"{CONSOLE}#/logs/<img src=x>")
             expect(page.get_by_role("heading")).to_have_text("Topics / <img src=x> / partition 0")
             assert "TrustedHTML" in page.evaluate("try { document.body.innerHTML = '<b>' } catch (e) { e.message }")
 
@@ -115,7 +116,7 @@ def check_changes_behind_a_prefix() -> None:
             expect(page.get_by_label("Key (optional)")).to_be_visible()
             page.get_by_label("Value", exact=True).fill("héllo")
             page.get_by_label("Headers").fill("a=b=c\n")
-            page.get_by_role("dialog").get_by_label("Partition").select_option("1")
+            page.get_by_role("dialog").locator("[name=partition]").select_option("1")
             press(page, "Append")
             expect(values(page)).to_have_text(["héllo"])
             assert run(f"proglog --log jobs~1 read --header a=b=c {TO}") == "héllo\n"
@@ -165,7 +166,7 @@ def check_login_by_token() -> None:
             press(page, "Append")
             page.get_by_label("Value", exact=True).fill("hi")
             press(page, "Append")
-            expect(page.get_by_text(f"Appended at offset {offset}.")).to_be_visible()
+            expect(page.get_by_text(f"Appended to partition 0 of inbox at offset {offset}.")).to_be_visible()
         press(page, "Sign out")
         expect(page.get_by_label("Token")).to_be_visible()
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from urllib.parse import quote
 
-from browser import CONSOLE, PHONE, call, create_topic, look, press, produce, values, visit
+from browser import CONSOLE, PHONE, call, create_topic, look, opened, press, produce, values, visit
 from confluent_kafka import Consumer, TopicPartition
 from nodes import cluster, wait_until
 from playwright.sync_api import Locator, Page, expect
@@ -56,6 +56,7 @@ def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
         look(page, "group-lags")
         page.get_by_role("link", name="orders").last.click()
         expect(values(page).first).to_contain_text('"order": 3599')
+        expect(opened(page, 2)).to_contain_text("source=shop")
         look(page, "topic")
         page.get_by_role("main").get_by_role("link", name="Groups").click()
         page.get_by_role("link", name="billing").click()
@@ -63,7 +64,7 @@ def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
         expect(page.get_by_role("row").last.get_by_role("cell")).to_contain_text(["11", "190", "300", "110"])
         look(page, "group")
         press(page, "Reset offsets")
-        expect(page.get_by_text("will have 3,600 records to read")).to_be_visible()
+        expect(page.get_by_text("will have a lag of 3,600.")).to_be_visible()
         look(page, "reset")
         press(page, "Reset")
         expect(page.get_by_role("alert")).to_have_count(2)
@@ -75,7 +76,7 @@ def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
         page.get_by_label("Continue at").select_option("time")
         third_newest = call("GET", "logs/orders~9/records/299")["timestamp"]
         page.get_by_label("Time", exact=True).fill(third_newest)
-        expect(page.get_by_text("will have 3 records to read")).to_be_visible()
+        expect(page.get_by_text("will have a lag of 3.")).to_be_visible()
         press(page, "Reset")
         expect(page.get_by_text("Empty · 0 members · lag 3", exact=True)).to_be_visible()
         press(page, "Delete group")
@@ -113,7 +114,7 @@ def check_groups_that_retention_has_passed_come_first() -> None:
             page.keyboard.press("Enter")
             expect(page.locator("td:first-child a")).to_have_text([odd])
             page.get_by_role("link", name=odd).click()
-            expect(page.get_by_text("7 unread records removed")).to_be_visible()
+            expect(page.get_by_text("7 unread offsets removed")).to_be_visible()
             press(page, "Delete group")
             page.get_by_label("Type its name").fill(odd)
             press(page, "Delete")
@@ -152,7 +153,7 @@ def check_a_follower_shows_and_changes_what_the_acl_allows() -> None:
             page.goto(f"{console}#/groups/mine")
             press(page, "Reset offsets")
             page.get_by_label("Continue at").select_option("end")
-            expect(page.get_by_text("will have 0 records to read")).to_be_visible()
+            expect(page.get_by_text("will have a lag of 0.")).to_be_visible()
             press(page, "Reset")
             expect(page.get_by_text("0 members · lag 0")).to_be_visible()
             run(f"proglog logs delete orders~1 --yes {to}")

@@ -1,11 +1,72 @@
 """Records that are large or unusual, and what people type to find them."""
 
-import base64
 import json
 
-from browser import CONSOLE, TO, append, offsets, press, search, values, visit
-from playwright.sync_api import expect
+from browser import CONSOLE, PHONE, TO, append, binary, look, offsets, opened, press, search, values, visit
+from playwright.sync_api import Page, expect
 from programs import run, server
+
+
+def search_anew(page: Page, **fields: str) -> None:
+    """Removes the previous result, which could pass for that of this search."""
+    page.locator(".records").evaluate("list => list.remove()")
+    search(page, **fields)
+
+
+def check_a_record_takes_one_line_until_it_is_opened() -> None:
+    value = json.dumps({"order": 7, "items": [{"name": "tea", "note": "x" * 300}]}, indent=2)
+    headers = [
+        {"name": "source", "text": "shop"},
+        {"name": "trace", **binary(b"\0\xff")},
+        {"name": "to", "value": None},
+    ]
+    long = {"key": "k" * 300, "headers": headers, "text": value, "created_ms": 1_750_000_000_000}
+    with server():
+        append("@default", {"text": "short"}, {"key": "gone", "value": None}, binary(bytes(range(256))), long)
+        for name, options in ("opened", {}), ("opened-dark", {"color_scheme": "dark"}), ("opened-phone", PHONE):
+            with visit(f"{CONSOLE}#/logs/@default", **options) as page:
+                expect(values(page).nth(2)).to_have_text("null (delete marker)")
+                heights = {round(record.bounding_box()["height"]) for record in page.locator(".record").all()}
+                assert len(heights) == 1 and heights.pop() < 40, heights
+                values(page).first.click()
+                expect(page.locator("pre")).to_have_text(value)
+                expect(page.locator(".details .chip")).to_have_text(["k" * 300, "source=shop", "trace=hex:00ff", "to="])
+                opened(page, 1)
+                look(page, name)
+                page.locator(".opener").first.press("Enter")
+                expect(page.locator(".details")).to_have_count(1)
+
+
+def check_a_key_or_header_is_found_as_it_is_shown() -> None:
+    shown = {
+        (42).to_bytes(4): "hex:0000002a",
+        b"\xff+ &": "hex:ff2b2026",
+        b"0000002a": "0000002a",
+        b"00 00 00 2a": "00 00 00 2a",
+        b"0x0000002a": "0x0000002a",
+        b"hex:0000002a": '"hex:0000002a"',
+        b'"hex:0000002a"': r'"\"hex:0000002a\""',
+        b"a": "a",
+        b'"a"': '"a"',
+        b" a": '" a"',
+        "a\n\u00a0é".encode(): r'"a\n\u00a0é"',
+        b"": '""',
+    }
+    with server():
+        records = [{"key": binary(key), "headers": [{"name": "n:\t", **binary(key)}], "text": ""} for key in shown]
+        append("@default", *records)
+        with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
+            expect(offsets(page)).to_have_count(len(shown))
+            assert page.locator(".key").all_inner_texts() == list(shown.values())
+            for offset, key in enumerate(shown.values()):
+                search_anew(page, key=key)
+                expect(offsets(page)).to_have_text([str(offset)])
+                search_anew(page, header=opened(page, 0).locator(".chip").last.inner_text())
+                expect(offsets(page)).to_have_text([str(offset)])
+            search(page, key="ff2b2026")
+            expect(page.get_by_text("write it as hex:ff2b2026")).to_be_visible()
+            search(page, header=r"a\=b=c")
+            expect(page.get_by_role("alert")).to_contain_text("can't search")
 
 
 def check_paging_passes_over_no_large_record() -> None:
@@ -22,17 +83,17 @@ def check_show_all_keeps_the_tab_responsive() -> None:
     text = json.dumps(numbers, ensure_ascii=False, separators=(",", ":"))
     line = "a" + "😀 é" * 500_000
     with server():
-        append("@default", {"text": text}, {"text": line}, {"value": base64.b64encode(b"\xff" * (1 << 20)).decode()})
+        append("@default", {"text": text}, {"text": line}, binary(b"\xff" * (1 << 20)))
         with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
             expect(values(page)).to_have_count(3)
             # The processor's time, which doesn't depend on the machine's load.
             profiler = page.context.new_cdp_session(page)
             profiler.send("Performance.enable", {"timeDomain": "threadTicks"})
             for index, end in enumerate(["}\n]", "😀 é", "0ffff0  ff"]):
-                page.locator(".record").nth(index).locator("button", has_text="Show all").click()
-                expect(values(page).nth(index).locator("span:last-child")).to_contain_text(end)
-            assert values(page).nth(0).text_content() == json.dumps(numbers, ensure_ascii=False, indent=2)
-            assert values(page).nth(1).text_content() == line
+                opened(page, index).locator("button", has_text="Show all").click()
+                expect(page.locator("pre").nth(index).locator("span:last-child")).to_contain_text(end)
+            assert page.locator("pre").nth(0).text_content() == json.dumps(numbers, ensure_ascii=False, indent=2)
+            assert page.locator("pre").nth(1).text_content() == line
             took = {each["name"]: each["value"] for each in profiler.send("Performance.getMetrics")["metrics"]}
             assert took["LayoutDuration"] < 2, took
 
@@ -41,13 +102,16 @@ def check_copied_text_is_found() -> None:
     texts = ['{"status":"paid","items":[{"a":"x + (y)?"},[]],"note":"a, b: $1.50"}', '{ "spaced" : 1 ,\n"b":2 }']
     texts += ["one\ntwo\x1b\\u001b\\n^|", '{"status":"open"}']
     with server():
-        append("@default", *({"text": text} for text in texts), {"value": "iVBORw=="})
+        blobs = [b"\x89PNG" + bytes(range(65, 100)), (42).to_bytes(8), b"\xfe"]
+        append("@default", *({"text": text} for text in texts), *map(binary, blobs))
         with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
-            expect(values(page)).to_have_count(5)
-            copies = list(enumerate(values(page).all_inner_texts()[:4]))
+            expect(values(page)).to_have_count(7)
+            expect(values(page).nth(5)).to_have_text("hex:00 00 00 00 00 00 00 2a")
+            copies = list(enumerate(values(page).all_inner_texts()))
+            copies += [(offset, opened(page, offset).locator("pre").inner_text()) for offset in range(7)]
             for offset, copied in [*copies, (0, '  "status": "paid",\n'), (4, "89 50 4e")]:
                 # A browser pastes a line break as a space.
-                search(page, value=copied.replace("\n", " "))
+                search_anew(page, value=copied.replace("\n", " "))
                 expect(offsets(page)).to_have_text([str(offset)])
             search(page, value="a, " * 300)
             expect(page.get_by_role("alert")).to_contain_text("search for a part")
@@ -102,7 +166,7 @@ def check_large_offsets_are_exact() -> None:
         expect(page.get_by_role("link", name=str(first + 100))).to_have_count(1)
         press(page, "Append")
         press(page, "Append")
-        expect(page.get_by_text(f"Appended at offset {first + 101}.")).to_be_visible()
+        expect(page.get_by_text(f"Appended to @default at offset {first + 101}.")).to_be_visible()
         page.get_by_role("link", name="Cursors").click()
         page.get_by_role("link", name=str(first + 2)).click()
         expect(values(page).first).to_have_text("3")

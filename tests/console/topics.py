@@ -4,7 +4,7 @@ import base64
 import re
 from pathlib import Path
 
-from browser import CONSOLE, TO, call, create_topic, look, press, produce, search, values, visit
+from browser import CONSOLE, TO, call, create_topic, look, opened, press, produce, search, values, visit
 from nodes import wait_until
 from playwright.sync_api import Page, expect
 from programs import run, server
@@ -102,11 +102,13 @@ def check_a_value_is_copied_and_downloaded_as_stored() -> None:
         produce("orders", 1, [{"text": text, "created_ms": NOON * 1000}])
         options = {"permissions": ["clipboard-read", "clipboard-write"], "timezone_id": "UTC"}
         with visit(f"{CONSOLE}#/topics/orders", **options) as page:
+            opened(page, 0)
+            opened(page, 1)
             expect(page.locator(".created")).to_have_text(re.compile(r"Producer.*2025-06-15 15:06:40.000 \+00:00"))
             files = {"orders~1-0.txt": text.encode(), "orders-0.bin": bytes(range(256))}
             for index, (name, content) in enumerate(files.items()):
                 with page.expect_download() as started:
-                    page.get_by_role("button", name="Download").nth(index).click()
+                    page.get_by_role("button", name="Download", exact=True).nth(index).click()
                 assert started.value.suggested_filename.replace("_", "~") == name
                 assert Path(started.value.path()).read_bytes() == content
             page.evaluate("window.clipboard = navigator.clipboard")
@@ -136,13 +138,19 @@ def check_a_compacted_topic_is_paged_across_its_gaps() -> None:
             wait_until("both partitions are compacted", lambda: all("removed" in call("GET", log) for log in logs))
             page.get_by_role("link", name="Records").click()
             expect(page.get_by_text("2 partitions · 8,000 offsets")).to_be_visible()
+            expect(page.get_by_role("status")).to_have_text("50 records shown, newest first")
             walk(page, "Older", in_pages(oldest_first[::-1]))
             walk(page, "Newer", in_pages(oldest_first[::-1])[::-1])
             page.get_by_role("link", name="Partitions").click()
+            expect(page.get_by_role("columnheader").nth(2)).to_have_text("Offsets")
             page.get_by_role("link", name="prices~1").click()
-            expect(page.get_by_text(re.compile("has removed 3,952.*packing saves"))).to_be_visible()
+            expect(
+                page.get_by_text(re.compile("4,000 offsets .*has removed 3,952 records.*packing saves"))
+            ).to_be_visible()
             search(page, offset="3001")
             expect(values(page)).to_have_text(["3500", "3999"])
             look(page, "compacted")
             press(page, "Append")
             expect(page.get_by_role("dialog").get_by_label("Key", exact=True)).to_be_visible()
+            page.goto(CONSOLE)
+            expect(page.get_by_role("row", name="prices")).to_contain_text("8,000 offsets")

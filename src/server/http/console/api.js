@@ -1,29 +1,36 @@
 // The public HTTP API. Paths are relative, so they work behind a proxy's prefix.
 
 import { problem } from "./dom.js";
+import { hex } from "./format.js";
 
 /** @typedef {Record<string, string | number | boolean | null>} Settings */
 /** @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, bytes: number, segments: number}} Extent */
-/** @typedef {Extent & {log_id: string, partition?: number}} Partition */
-/** @typedef {Partition & {settings: Settings, problem: string | null}} ListedLog */
-/** @typedef {{name: string, partitions: number, records: number | bigint, bytes: number, problem: string | null}} ListedTopic */
-/** @typedef {ListedTopic & {settings: Settings, permissions: string[], logs: ListedLog[]}} Topic */
+/** @typedef {{settings: Settings, permissions: string[]}} Access */
+/** @typedef {Extent & Access & {log_id: string, partition?: number, removed?: number}} Partition */
+/** @typedef {Partition & {problem: string | null}} ListedLog */
+/**
+ * @typedef {Access & {name: string, partitions: number, records: number | bigint, bytes: number,
+ *   problem: string | null}} ListedTopic
+ */
+/** @typedef {ListedTopic & {logs: ListedLog[]}} Topic */
 /** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
 /** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**
- * @typedef {Partition & {settings: Settings, damaged: number, saved_bytes?: number, removed?: number,
- *   permissions: string[], refusal: {detail: string, hint: string} | null}} Log
+ * @typedef {Partition & {damaged: number, saved_bytes?: number,
+ *   refusal: {detail: string, hint: string} | null}} Log
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */
 /**
- * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, tag: string,
+ * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, type?: number, tag: string,
  *   key?: string | Bytes, headers?: (Bytes & {name: string})[]}} LogRecord
  */
 /** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**
  * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: bigint, more?: boolean, end_offset?: bigint}} Page
  */
-/** @typedef {Record<string, string | number | bigint | boolean | null | undefined>} Query */
+/** @typedef {Record<string, string | number | bigint | boolean | Uint8Array | null | undefined>} Query */
+
+export const DEFAULT_LOG = "@default";
 
 const TOKEN = "proglog-token";
 const POLL_MS = 2000;
@@ -38,14 +45,15 @@ const TIMEOUT_MS = 40_000;
 export class ApiError extends Error {
   /**
    * @param {number} status
-   * @param {{detail: string, hint?: string, code?: string, lowest?: bigint}} document
+   * @param {{detail: string, hint?: string, code?: string, lowest?: bigint, partitioner?: string}} document
    */
-  constructor(status, { detail, hint, code, lowest }) {
+  constructor(status, { detail, hint, code, lowest, partitioner }) {
     super(detail);
     this.status = status;
     this.hint = hint;
     this.code = code;
     this.lowest = lowest;
+    this.partitioner = partitioner;
   }
 }
 
@@ -93,7 +101,9 @@ export function setToken(token) {
  */
 export function queryText(query) {
   const pairs = Object.entries(query).filter(([, value]) => value || value === 0 || value === 0n);
-  return pairs.map(([name, value], index) => `${index ? "&" : "?"}${name}=${encodeURIComponent(`${value}`)}`).join("");
+  const encoded = (/** @type {Query[string]} */ value) =>
+    value instanceof Uint8Array ? hex(value, "").replace(/../g, "%$&") : encodeURIComponent(`${value}`);
+  return pairs.map(([name, value], index) => `${index ? "&" : "?"}${name}=${encoded(value)}`).join("");
 }
 
 /** @param {string} name */
@@ -109,7 +119,7 @@ export const groupPath = (name) => `groups/${encodeURIComponent(name)}`;
  * Offsets and lags have 64 bits, which a number would round, so they become bigints.
  * @param {string} json
  */
-function parse(json) {
+export function parse(json) {
   /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
   const revive = (name, value, context) =>
     typeof value === "number" && /offset$|^(lag|lowest)$/.test(name) ? BigInt(context?.source ?? value) : value;
@@ -119,11 +129,12 @@ function parse(json) {
 /**
  * Returns the JSON or the text of the response. A 401 also fires the event `unauthenticated`.
  * @param {string} path
- * @param {{method?: string, query?: Query, body?: object, signal?: AbortSignal}} options
+ * @param {{method?: string, query?: Query, body?: object, more?: Record<string, string>, signal?: AbortSignal}} options
+ *   `more` has further headers
  * @returns {Promise<any>}
  */
-export async function request(path, { method = "GET", query = {}, body, signal } = {}) {
-  const headers = new Headers({ Accept: "application/json" });
+export async function request(path, { method = "GET", query = {}, body, more, signal } = {}) {
+  const headers = new Headers({ Accept: "application/json", ...more });
   if (hasToken()) headers.set("Authorization", `Bearer ${sessionStorage.getItem(TOKEN)}`);
   if (body) headers.set("Content-Type", "application/json");
   const limit = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(signal ? [signal] : [])]);
@@ -131,7 +142,7 @@ export async function request(path, { method = "GET", query = {}, body, signal }
   try {
     response = await fetch(path + queryText(query), { method, headers, body: JSON.stringify(body), signal: limit });
     content = await response.text();
-    if (response.headers.get("Content-Type")?.includes("json")) content = parse(content);
+    if (/[/+]json/.test(response.headers.get("Content-Type") ?? "")) content = parse(content);
   } catch {
     signal?.throwIfAborted();
     const hint = method === "GET" ? "" : "the change may have been made: look before you repeat it";
@@ -146,18 +157,43 @@ export async function request(path, { method = "GET", query = {}, body, signal }
 }
 
 /**
- * Yields the groups by name, and fetches a page of them at a time.
- * @param {AbortSignal} signal
+ * Yields all items of a list by name, and fetches a page of them at a time.
+ * @param {"topics" | "groups"} list
  * @param {Query} query
- * @returns {AsyncGenerator<ListedGroup>}
+ * @param {AbortSignal} [signal]
  */
-export async function* eachGroup(signal, { after, limit } = {}) {
+async function* eachOf(list, query, signal) {
+  let after;
   do {
-    const page = await request("v1/groups", { query: { after, limit }, signal });
-    yield* page.groups;
+    const page = await request(`v1/${list}`, { query: { ...query, after }, signal });
+    yield* page[list];
     after = page.next_after;
   } while (after);
 }
+
+/** @type {(signal: AbortSignal) => AsyncGenerator<ListedGroup>} */
+export const eachGroup = (signal) => eachOf("groups", {}, signal);
+
+/**
+ * Yields the topics that have a text in their name. The default log comes first, as if it were one.
+ * @param {string} contains
+ * @param {AbortSignal} [signal]
+ * @returns {AsyncGenerator<ListedTopic>}
+ */
+export async function* eachTopic(contains, signal) {
+  if (DEFAULT_LOG.includes(contains.toLowerCase())) {
+    /** @type {{logs: ListedLog[]}} */
+    const { logs } = await request("v1/logs", { query: { contains: DEFAULT_LOG }, signal });
+    yield* logs.map((log) => ({ ...log, partitions: 1, records: log.next_offset - log.lowest_offset }));
+  }
+  yield* eachOf("topics", { contains }, signal);
+}
+
+/**
+ * What the difference of two offsets counts. Compaction removes records, but leaves their offsets.
+ * @param {{settings: Settings, removed?: number}} log or topic
+ */
+export const unitOf = ({ settings, removed }) => (settings.compact || removed ? "offset" : "record");
 
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,10 +1,10 @@
 // Every change is made in a dialog, which asks for confirmation.
 
-import { errorView, logPath, request, topicPath } from "./api.js";
-import { button, choice, element, field, show, valuesOf } from "./dom.js";
-import { counted } from "./format.js";
-import { headerOf } from "./input.js";
+import { errorView, request, topicPath } from "./api.js";
+import { button, choice, element, field, problem, show, success, valuesOf } from "./dom.js";
+import { counted, numberRanges } from "./format.js";
 import { go, overviewLink, topicLink } from "./links.js";
+import { announce } from "./parts.js";
 
 /** @typedef {import("./api.js").Topic} Topic */
 
@@ -42,7 +42,7 @@ const SWITCHES = {
  * @param {string} title
  * @param {HTMLElement[]} content
  * @param {[text: string, style: string]} action
- * @param {(values: Record<string, string>) => Promise<string>} submit returns the link to go to
+ * @param {(values: Record<string, string>) => Promise<string | void>} submit returns the link to go to, if any
  */
 export function ask(title, content, [text, style], submit) {
   const outcome = element("div", { class: "stack" });
@@ -61,7 +61,8 @@ export function ask(title, content, [text, style], submit) {
     event.preventDefault();
     confirm.disabled = true;
     try {
-      go(await submit(valuesOf(form)));
+      const next = await submit(valuesOf(form));
+      if (next) go(next);
       dialog.close();
     } catch (error) {
       show(outcome, errorView(error));
@@ -149,26 +150,16 @@ export function deleteTopic({ name, logs }) {
   });
 }
 
-/**
- * @param {string} name of the topic or the log
- * @param {{name: string, log_id?: string, partition?: number, settings?: import("./api.js").Settings}[]} logs
- * @param {(query: import("./api.js").Query) => string} linkTo
- */
-export function appendRecord(name, logs, linkTo) {
-  const numbers = logs.map(({ partition }, index) => [`${index}`, `${partition}`]);
-  // A producer that may not read the log has no settings.
-  const [{ settings }] = logs;
-  const content = [
-    field("Value", { name: "text", rows: "6" }, "textarea"),
-    field(settings && !settings.compact ? "Key (optional)" : "Key", { name: "key" }),
-    field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
-    ...(logs.length > 1 ? [choice("Partition (the key doesn't choose it)", { name: "index" }, numbers)] : []),
-  ];
-  ask(`Append to ${name}`, content, ["Append", "primary"], async ({ text, key, headers, index = "0" }) => {
-    const { name, log_id } = logs[Number(index)];
-    const lines = headers.split("\n").filter((line) => line.trim());
-    const body = { records: [{ text, key: key || undefined, headers: lines.map(headerOf) }] };
-    const appended = await request(`v1/${logPath(name)}/records`, { method: "POST", query: { log_id }, body });
-    return linkTo({ appended: appended.first_offset });
+/** @param {Topic} topic */
+export function emptyTopic({ name, logs }) {
+  const warning = `The records of its ${counted(logs.length, "partition")} can't be restored. Its settings and groups stay.`;
+  ask(`Empty ${name}`, [element("p", {}, warning), nameCheck(name)], ["Empty", "danger"], async () => {
+    /** @type {{partitions: {partition: number, lowest_offset: bigint, next_offset: bigint}[]}} */
+    const { partitions } = await request(`v1/${topicPath(name)}/truncate`, { method: "POST", body: { before: "end" } });
+    const left = partitions.filter((each) => each.lowest_offset < each.next_offset).map((each) => each.partition);
+    const which = `${left.length > 1 ? "partitions" : "partition"} ${numberRanges(left)}`;
+    const reason = "A cursor holds them, or they were appended meanwhile. A partition's page lists its cursors";
+    announce([left.length ? problem(`Records are left in ${which}`, reason) : success("The topic was emptied.")]);
+    return topicLink(name);
   });
 }

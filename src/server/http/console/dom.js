@@ -3,6 +3,9 @@
 /** @typedef {Node | string | false | null | undefined} Child */
 /** @typedef {Record<string, string | boolean | undefined | ((event: Event) => unknown)>} Attributes */
 
+/** A browser reads a download's address some time after the click. */
+const DOWNLOAD_MS = 60_000;
+
 /**
  * A function among the attributes listens for the event of that name.
  * @template {keyof HTMLElementTagNameMap} Tag
@@ -43,6 +46,9 @@ export function show(node, ...children) {
 
 /** @param {string} text */
 export const muted = (text) => element("span", { class: "muted" }, text);
+
+/** @param {Child[]} children */
+export const success = (...children) => element("p", { class: "good", role: "status" }, ...children);
 
 /** @param {Child[]} children */
 export const row = (...children) => element("div", { class: "row" }, ...children);
@@ -109,11 +115,24 @@ export function problem(what, hint) {
 }
 
 /**
- * @param {[title: string, style?: string][]} columns
+ * Lets the browser save a file.
+ * @param {string} name
+ * @param {BlobPart[]} parts
+ */
+export function save(name, parts) {
+  const href = URL.createObjectURL(new Blob(parts));
+  element("a", { href, download: name }).click();
+  setTimeout(URL.revokeObjectURL, DOWNLOAD_MS, href);
+}
+
+/**
+ * @param {[title: Child, style?: string, order?: string][]} columns `order` is that of a sorted column
  * @param {Child[][]} rows
  */
 export function table(columns, rows) {
-  const titles = columns.map(([title, style]) => element("th", { class: style, scope: "col" }, title));
+  const titles = columns.map(([title, style, order]) =>
+    element("th", { class: style, scope: "col", "aria-sort": order }, title),
+  );
   const cells = (/** @type {Child[]} */ values) =>
     values.map((value, index) => element("td", { class: columns[index][1] }, value));
   const body = element("tbody", {}, ...rows.map((values) => element("tr", {}, ...cells(values))));

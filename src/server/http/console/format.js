@@ -52,14 +52,14 @@ export function time(when) {
   return `${local.toISOString().slice(0, 23).replace("T", " ")} ${zone}`;
 }
 
+/** @param {string} character */
+export const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
 /**
  * Escapes control characters, and those that reorder text.
  * @param {string} text
  */
-export function visible(text) {
-  const escape = (/** @type {string} */ character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return text.replace(/(?![\n\t]|\r\n|\r$)[\p{Cc}\p{Bidi_Control}]/gu, escape);
-}
+export const visible = (text) => text.replace(/(?![\n\t]|\r\n|\r$)[\p{Cc}\p{Bidi_Control}]/gu, escaped);
 
 /**
  * Indents a JSON object or list, and leaves other text as it is. Its tokens stay: parsing would round long numbers.
@@ -101,20 +101,24 @@ export function* textBlocks(text) {
 }
 
 /**
- * @param {string} bytes one character for each byte
+ * @param {Uint8Array} bytes
+ * @param {string} separator
  */
-export const hex = (bytes) => Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(" ");
+export const hex = (bytes, separator) =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(separator);
 
 /**
  * Sixteen bytes a line, after their position and before their ASCII, in blocks that are quick to lay out.
- * @param {string} bytes one character for each byte
+ * @param {Uint8Array} bytes
  */
 export function* hexBlocks(bytes) {
   for (let start = 0; start < bytes.length; start += BLOCK_BYTES) {
-    const lines = (bytes.slice(start, start + BLOCK_BYTES).match(/.{1,16}/gs) ?? []).map((line, index) => {
-      const position = (start + index * 16).toString(16).padStart(6, "0");
-      return `${position}  ${hex(line).padEnd(47)}  ${line.replace(/[^ -~]/g, ".")}`;
-    });
+    const lines = [];
+    for (let at = start; at < Math.min(start + BLOCK_BYTES, bytes.length); at += 16) {
+      const line = bytes.subarray(at, at + 16);
+      const ascii = String.fromCharCode(...line).replace(/[^ -~]/g, ".");
+      lines.push(`${at.toString(16).padStart(6, "0")}  ${hex(line, " ").padEnd(47)}  ${ascii}`);
+    }
     yield lines.join("\n");
   }
 }

@@ -107,7 +107,7 @@ function positionsTable(positions, members) {
   const rows = positions.map((position) => {
     const { topic, partition, offset, lowest_offset, next_offset, lag, member, updated } = position;
     const href = logLink(partition ? `${topic}~${partition}` : topic, { offset: max(offset ?? 0n, lowest_offset) });
-    const lost = position.behind_retention && `${counted(lowest_offset - (offset ?? 0n), "unread record")} removed`;
+    const lost = position.behind_retention && `${counted(lowest_offset - (offset ?? 0n), "unread offset")} removed`;
     const trouble = position.problem ?? lost;
     return [
       element("div", {}, `${partition}`, trouble && element("p", { class: "bad" }, trouble)),
@@ -193,7 +193,7 @@ function movesView({ partitions }) {
     return [`${partition}`, `${previous_offset ?? "none"}`, `${offset}`, count(lag)];
   });
   return [
-    element("p", { role: "status" }, `The group will have ${counted(total, "record")} to read.`),
+    element("p", { role: "status" }, `The group will have a lag of ${count(total)}.`),
     table([["Partition"], ["Offset now", "number"], ["New offset", "number"], ["Lag", "number"]], rows),
   ];
 }

@@ -4,7 +4,8 @@ import { eachGroup } from "./api.js";
 import { element, empty, muted, row, table } from "./dom.js";
 import { count, counted, visible } from "./format.js";
 import { groupLink, groupsLink, topicLink } from "./links.js";
-import { link, PAGE_ROWS, pagedList } from "./parts.js";
+import { listView } from "./list.js";
+import { link } from "./parts.js";
 
 /** @typedef {import("./api.js").ListedGroup} ListedGroup */
 
@@ -12,26 +13,41 @@ const MAX_TOPICS = 3;
 
 export const BEHIND_RETENTION = "retention has removed unread records";
 
+/** @type {import("./list.js").Column<ListedGroup>[]} */
+const COLUMNS = [
+  { title: "Group", cell: nameCell },
+  { title: "Topics", style: "wide", cell: topicsCell },
+  {
+    title: "State",
+    style: "short wide",
+    cell: ({ state }) => element("span", { class: state === "stable" ? "good" : "muted" }, state),
+  },
+  { title: "Members", style: "number", cell: ({ members }) => count(members), figure: ({ members }) => members },
+  {
+    title: "Lag",
+    style: "number",
+    cell: ({ topics, lag }) => (topics.length ? count(lag) : muted("–")),
+    figure: ({ lag }) => lag,
+  },
+];
+
 /**
  * @param {import("./links.js").Parameters} parameters
  * @param {AbortSignal} signal
  */
 export function groupsPage(parameters, signal) {
-  const { contains = "", after } = parameters;
+  const { contains = "" } = parameters;
+  const none = contains
+    ? "No group has such a name."
+    : "There is no group that you may see. Kafka's consumers form them.";
   const read = async () => {
-    const groups = [];
-    // One more than a page tells whether there is another.
-    for await (const group of eachGroup(signal, { after, limit: !contains && PAGE_ROWS + 1 })) {
-      if (group.name.toLowerCase().includes(contains.toLowerCase())) groups.push(group);
-      if (groups.length > PAGE_ROWS) break;
+    const items = [];
+    for await (const group of eachGroup(signal)) {
+      if (group.name.toLowerCase().includes(contains.toLowerCase())) items.push(group);
     }
-    const none = contains
-      ? "No group has such a name."
-      : "There is no group that you may see. Kafka's consumers form them.";
-    const content = [groups.length ? groupsTable(groups.slice(0, PAGE_ROWS)) : empty(none)];
-    return { content, next_after: groups.length > PAGE_ROWS ? groups[PAGE_ROWS - 1].name : null };
+    return { items, note: !items.length && empty(none) };
   };
-  return [pagedList({ title: "Groups", noun: "group", linkTo: groupsLink }, parameters, signal, read)];
+  return [listView({ title: "Groups", noun: "group", columns: COLUMNS, read, linkTo: groupsLink }, parameters, signal)];
 }
 
 /**
@@ -49,37 +65,30 @@ export async function mostLagging(groups, limit) {
     worst.sort((one, other) => +other.behind_retention - +one.behind_retention || Number(other.lag - one.lag));
     worst.splice(limit);
   }
-  const more = nGroups > limit && row(link(groupsLink(), `and ${counted(nGroups - limit, "other group")}`));
-  return nGroups ? [groupsTable(worst), more] : undefined;
+  if (!nGroups) return undefined;
+  const rows = worst.map((group) => COLUMNS.map(({ cell }) => cell(group)));
+  const total = `${nGroups > limit ? `${limit} of ` : ""}${counted(nGroups, "group")}`;
+  return [
+    table(
+      COLUMNS.map(({ title, style }) => [title, style]),
+      rows,
+    ),
+    row(element("p", {}, muted(total)), nGroups > limit && link(groupsLink({ sort: "lag" }), "All groups by lag")),
+  ];
 }
 
-/** @param {ListedGroup[]} groups */
-function groupsTable(groups) {
-  const rows = groups.map(({ name, state, members, lag, behind_retention, problem, topics }) => {
-    const troubles = [behind_retention && BEHIND_RETENTION, problem];
-    const links = topics
-      .slice(0, MAX_TOPICS)
-      .flatMap(({ name }, index) => [index > 0 && ", ", link(topicLink(name), name)]);
-    return [
-      element(
-        "div",
-        {},
-        link(groupLink(name), visible(name)),
-        ...troubles.map((text) => text && element("p", { class: "bad" }, text)),
-      ),
-      element(
-        "span",
-        {},
-        ...links,
-        topics.length > MAX_TOPICS && muted(` and ${count(topics.length - MAX_TOPICS)} more`),
-      ),
-      element("span", { class: state === "stable" ? "good" : "muted" }, state),
-      count(members),
-      topics.length ? count(lag) : muted("–"),
-    ];
-  });
-  return table(
-    [["Group"], ["Topics", "wide"], ["State", "short wide"], ["Members", "number"], ["Lag", "number"]],
-    rows,
-  );
+/** @param {ListedGroup} group */
+function nameCell({ name, behind_retention, problem }) {
+  const troubles = [behind_retention && BEHIND_RETENTION, problem];
+  const notes = troubles.map((text) => text && element("p", { class: "bad" }, text));
+  return element("div", {}, link(groupLink(name), visible(name)), ...notes);
+}
+
+/** @param {ListedGroup} group */
+function topicsCell({ topics }) {
+  const links = topics
+    .slice(0, MAX_TOPICS)
+    .flatMap(({ name }, index) => [index > 0 && ", ", link(topicLink(name), name)]);
+  const more = topics.length > MAX_TOPICS && muted(` and ${count(topics.length - MAX_TOPICS)} more`);
+  return element("span", {}, ...links, more);
 }

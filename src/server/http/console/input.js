@@ -1,13 +1,29 @@
 // Turns what people type or paste into what the API takes.
 
 import { ApiError } from "./api.js";
+import { bytesOf, nameOf, rawOf } from "./bytes.js";
 import { time, visible } from "./format.js";
 
 /** The server's limit. */
 const MAX_PATTERN_BYTES = 1024;
 
+/** A longer key or header is shown only in part. Searching for that part would find nothing. */
+export const MAX_CHIP_CHARACTERS = 4096;
+
 /** @param {string} detail */
 const badInput = (detail) => new ApiError(400, { detail });
+
+/**
+ * The hex digits in a text that was copied from a binary value: from its line in the list, or from its dump.
+ * @param {string} text
+ */
+function hexIn(text) {
+  // A browser pastes a line break as a space.
+  const withoutColumns = text.replace(/^(hex: ?|[0-9a-f]{6} {2})/, "").replace(/ {2}.{16} [0-9a-f]{6} {2}/g, " ");
+  // Without a prefix or a position, only pairs with spaces look like bytes, whereas `10` or `cafe` is text.
+  const pairs = withoutColumns === text ? /^[0-9a-f]{2}( [0-9a-f]{2})+$/ : /^[0-9a-f]{2}( ?[0-9a-f]{2})*(?=$| {2})/i;
+  return withoutColumns.match(pairs)?.[0];
+}
 
 /**
  * The regular expression that finds a text, also one that was copied from a value as it is shown: with other spaces
@@ -23,7 +39,8 @@ function patternOf(typed) {
     const isEscape = code && visible(String.fromCharCode(parseInt(code, 16))) === token;
     return isEscape ? `(?:${token}|\\${token})` : `\\${token}`;
   });
-  const bytes = /^[0-9a-f]{2}( [0-9a-f]{2})+$/.test(text) ? `|(?-u:${text.replace(/^| /g, "\\x")})` : "";
+  const digits = hexIn(text);
+  const bytes = digits ? `|(?-u:${digits.replace(/ ?(\w\w)/g, "\\x$1")})` : "";
   const pattern = literal.replaceAll("\\s*\\s*", "\\s*") + bytes;
   if (new Blob([pattern]).size > MAX_PATTERN_BYTES) throw badInput("the text is too long: search for a part of it");
   return pattern;
@@ -34,9 +51,9 @@ function patternOf(typed) {
  * @param {string} typed
  */
 export function headerOf(typed) {
-  const parts = typed.match(/^\s*((?:\\:|[^=:])+)(?:=|: *)(.*)$/s);
+  const parts = typed.match(/^\s*((?:\\.|[^=:\\])*)(?:=|: *)(.*)$/s);
   if (!parts) throw badInput(`\`${typed}\` is not a header: use NAME=VALUE or NAME:VALUE`);
-  return { name: parts[1].replaceAll("\\:", ":"), text: parts[2] };
+  return { name: nameOf(parts[1]), ...bytesOf(parts[2]) };
 }
 
 /**
@@ -61,8 +78,20 @@ export function withZone(typed) {
  */
 export function filterOf({ text, grep, key, header }) {
   if (!(text || grep || key || header)) return undefined;
-  const wanted = header && headerOf(header);
-  return { grep: grep || (text && patternOf(text)), key, header: wanted && `${wanted.name}=${wanted.text}` };
+  if ([key, header].some((typed) => typed?.length > MAX_CHIP_CHARACTERS))
+    throw badInput("the key or header is too long to search for");
+  return {
+    grep: grep || (text && patternOf(text)),
+    key: key && rawOf(bytesOf(key)),
+    header: header && headerFilter(header),
+  };
+}
+
+/** @param {string} typed */
+function headerFilter(typed) {
+  const { name, ...bytes } = headerOf(typed);
+  if (name.includes("=")) throw badInput("the server can't search for a header with `=` in its name");
+  return Uint8Array.of(...rawOf({ text: `${name}=` }), ...rawOf(bytes));
 }
 
 /**

@@ -1,11 +1,9 @@
 // The whole state of a view is in the fragment of its address, so every link can be shared.
 
-import { groupPath, logPath, queryText, topicPath } from "./api.js";
+import { DEFAULT_LOG, groupPath, logPath, queryText, topicPath } from "./api.js";
 
 /** @typedef {Record<string, string>} Parameters */
 /** @typedef {(name: string, query?: import("./api.js").Query) => string} NamedLink */
-
-export const DEFAULT_LOG = "@default";
 
 /** @param {import("./api.js").Query} query */
 export const overviewLink = (query = {}) => `#/${queryText(query)}`;
@@ -22,6 +20,24 @@ export const logLink = (name, query = {}) => `#/${logPath(name)}${queryText(quer
  */
 export const topicLink = (name, query = {}) =>
   name === DEFAULT_LOG ? logLink(name, query) : `#/${topicPath(name)}${queryText(query)}`;
+
+/**
+ * The topic and the partition that the name of a log stands for.
+ * @param {string} log
+ */
+export function placeOf(log) {
+  const [topic, partition = "0"] = log.split("~");
+  return { topic, partition };
+}
+
+/**
+ * What a sentence calls a log.
+ * @param {string} log
+ */
+export function titleOf(log) {
+  const { topic, partition } = placeOf(log);
+  return log === DEFAULT_LOG ? log : `partition ${partition} of ${topic}`;
+}
 
 /** @param {string} name */
 export const groupLink = (name) => `#/${groupPath(name)}`;

@@ -1,11 +1,12 @@
 // The view of one log, which is a partition of a topic or the default log: its records, cursors and settings.
 
-import { errorView, logPath, request, statusOf } from "./api.js";
-import { appendRecord, SETTINGS } from "./dialogs.js";
+import { DEFAULT_LOG, errorView, logPath, request, statusOf, unitOf } from "./api.js";
+import { appendToLog } from "./append.js";
+import { SETTINGS } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
 import { count, counted, size, time, visible } from "./format.js";
-import { DEFAULT_LOG, groupLink, logLink, overviewLink, topicLink } from "./links.js";
-import { link, polled, tabs, trail } from "./parts.js";
+import { groupLink, logLink, overviewLink, placeOf, topicLink } from "./links.js";
+import { link, polled, tabs, takeAnnounced, trail } from "./parts.js";
 import { RecordsView } from "./records.js";
 
 /** @typedef {import("./api.js").Log} Log */
@@ -22,19 +23,20 @@ export async function logView(name, parameters, signal) {
   /** @returns {Promise<Log>} */
   const read = () => request(`v1/${logPath(name)}`, { query: { allow_unconfirmed: true }, signal });
   const linkTo = (/** @type {import("./api.js").Query} */ query) => logLink(name, query);
-  const [topic, partition = "0"] = visible(name).split("~");
+  const { topic, partition } = placeOf(visible(name));
   const steps = name === DEFAULT_LOG ? [name] : [link(topicLink(topic), topic), `partition ${partition}`];
   const title = trail(link(overviewLink(), "Topics"), ...steps);
+  const announced = takeAnnounced();
   let log;
   try {
     log = await read();
   } catch (error) {
     // A producer may append to a log that it can't read.
     const mayAppend = statusOf(error) === 403 && (await permissionsOn(name, signal)).includes("produce");
-    const append = mayAppend && button("Append", () => appendRecord(name, [{ name }], linkTo), "primary");
-    return [row(title, append), appendedView(parameters), errorView(error)];
+    const append = mayAppend && button("Append", () => appendToLog({ name }), "primary");
+    return [row(title, append), ...announced, errorView(error)];
   }
-  const source = { partitions: [log], refresh: async () => [await read()], link: linkTo };
+  const source = { name, partitions: [log], refresh: async () => [await read()], link: linkTo };
   const settings = () =>
     name === DEFAULT_LOG
       ? card(empty("The default log has the settings of the server's flags."))
@@ -47,19 +49,14 @@ export async function logView(name, parameters, signal) {
     Cursors: () => cursorsView(log, signal),
     Settings: settings,
   };
-  const append =
-    log.permissions.includes("produce") && button("Append", () => appendRecord(name, [log], linkTo), "primary");
+  const append = log.permissions.includes("produce") && button("Append", () => appendToLog(log), "primary");
   return [
     row(title, append),
     polled(element("div", { class: "stack" }, ...summaryOf(log)), signal, async () => summaryOf(await read())),
-    appendedView(parameters),
+    ...announced,
     ...tabs(views, parameters.tab, linkTo),
   ];
 }
-
-/** @param {import("./links.js").Parameters} parameters */
-export const appendedView = ({ appended }) =>
-  /^\d+$/.test(appended) && element("p", { class: "good", role: "status" }, `Appended at offset ${appended}.`);
 
 /**
  * @param {string} name
@@ -74,8 +71,8 @@ async function permissionsOn(name, signal) {
 /** @param {Log} log */
 function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged, ...log }) {
   const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
-  const removed = log.removed ? ` (compaction or repair has removed ${count(log.removed)})` : "";
-  const records = counted(next - lowest, "record") + removed;
+  const removed = log.removed ? ` (compaction or repair has removed ${counted(log.removed, "record")})` : "";
+  const records = counted(next - lowest, unitOf(log)) + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
   const facts = [records, offsets, size(bytes) + saved, counted(segments, "segment")];
   const damage =

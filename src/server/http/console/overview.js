@@ -1,13 +1,14 @@
 // The first view: what is wrong, charts, the nodes, the groups that lag, and the topics.
 
-import { eachGroup, errorView, poll, request } from "./api.js";
+import { DEFAULT_LOG, eachGroup, eachTopic, errorView, poll, request, unitOf } from "./api.js";
 import { chartsView } from "./charts.js";
 import { createTopic } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, show, table } from "./dom.js";
-import { count, rate, size } from "./format.js";
+import { count, counted, rate, size } from "./format.js";
 import { mostLagging } from "./groups.js";
-import { DEFAULT_LOG, overviewLink, topicLink } from "./links.js";
-import { link, PAGE_ROWS, pagedList } from "./parts.js";
+import { overviewLink, topicLink } from "./links.js";
+import { listView } from "./list.js";
+import { link } from "./parts.js";
 
 /** @typedef {import("./api.js").ListedTopic} ListedTopic */
 /**
@@ -16,6 +17,29 @@ import { link, PAGE_ROWS, pagedList } from "./parts.js";
  */
 
 const MAX_LAGGING = 5;
+
+/** @type {import("./list.js").Column<ListedTopic & {perSecond: number}>[]} */
+const COLUMNS = [
+  {
+    title: "Name",
+    cell: ({ name, problem }) =>
+      element("div", {}, link(topicLink(name), name), problem && element("p", { class: "bad" }, problem)),
+  },
+  {
+    title: "Partitions",
+    style: "number wide",
+    cell: (topic) => count(topic.partitions),
+    figure: (topic) => topic.partitions,
+  },
+  {
+    title: "Records",
+    style: "number",
+    cell: (topic) => (unitOf(topic) === "record" ? count(topic.records) : counted(topic.records, "offset")),
+    figure: (topic) => topic.records,
+  },
+  { title: "Size", style: "number", cell: (topic) => size(topic.bytes), figure: (topic) => topic.bytes },
+  { title: "Growth", style: "number wide", cell: ({ perSecond }) => (perSecond > 0 ? rate(perSecond) : muted("–")) },
+];
 
 /**
  * @param {import("./links.js").Parameters} parameters
@@ -76,62 +100,34 @@ function laggingView(signal) {
 }
 
 /**
- * The default log as a topic, if the caller may see it.
- * @param {AbortSignal} signal
- * @returns {Promise<ListedTopic[]>}
- */
-async function defaultTopic(signal) {
-  /** @type {{logs: import("./api.js").ListedLog[]}} */
-  const { logs } = await request("v1/logs", { query: { contains: DEFAULT_LOG }, signal });
-  return logs.map((log) => ({ ...log, partitions: 1, records: log.next_offset - log.lowest_offset }));
-}
-
-/**
  * @param {import("./links.js").Parameters} parameters
  * @param {AbortSignal} signal
  */
 function topicsView(parameters, signal) {
-  const { contains = "", after } = parameters;
-  const hasDefault = !after && DEFAULT_LOG.includes(contains.toLowerCase());
+  const { contains = "" } = parameters;
   /** @type {{at: number, records: Map<string, number>}} */
   let last = { at: 0, records: new Map() };
   const read = async () => {
-    const page = await request("v1/topics", { query: { contains, after, limit: PAGE_ROWS }, signal });
-    /** @type {ListedTopic[]} */
-    const topics = [...(hasDefault ? await defaultTopic(signal) : []), ...page.topics];
+    const topics = [];
+    for await (const topic of eachTopic(contains, signal)) topics.push(topic);
     const at = performance.now() / 1000;
-    const rows = topics.map((topic) => {
-      return cellsOf(topic, (Number(topic.records) - (last.records.get(topic.name) ?? NaN)) / (at - last.at));
+    const items = topics.map((topic) => {
+      return { ...topic, perSecond: (Number(topic.records) - (last.records.get(topic.name) ?? NaN)) / (at - last.at) };
     });
     last = { at, records: new Map(topics.map((topic) => [topic.name, Number(topic.records)])) };
-    const none = empty(contains ? "No topic has such a name." : "There is no topic that you may see.");
-    const isNew = !contains && !page.topics.length && topics.length === 1 && !topics[0].records;
-    const content = [
-      topics.length
-        ? table(
-            [
-              ["Name"],
-              ["Partitions", "number wide"],
-              ["Records", "number"],
-              ["Size", "number"],
-              ["Growth", "number wide"],
-            ],
-            rows,
-          )
-        : none,
-      isNew && empty("Nothing is stored yet. Create a topic, or open @default and append a record."),
-    ];
-    return { content, next_after: page.next_after };
+    const hasDefault = topics[0]?.name === DEFAULT_LOG;
+    const total = hasDefault ? `${counted(topics.length - 1, "topic")} and the default log` : undefined;
+    const isNew = !contains && hasDefault && topics.length === 1 && !topics[0].records;
+    const none = contains ? "No topic has such a name." : "There is no topic that you may see.";
+    const note = isNew
+      ? "Nothing is stored yet. Create a topic, or open @default and append a record."
+      : !topics.length && none;
+    return { items, total, note: note && empty(note) };
   };
-  const list = { title: "Topics", noun: "topic", action: button("Create topic", createTopic), linkTo: overviewLink };
-  return pagedList(list, parameters, signal, read);
-}
-
-/**
- * @param {ListedTopic} topic
- * @param {number} perSecond
- */
-function cellsOf({ name, partitions, records, bytes, problem }, perSecond) {
-  const title = element("div", {}, link(topicLink(name), name), problem && element("p", { class: "bad" }, problem));
-  return [title, count(partitions), count(records), size(bytes), perSecond > 0 ? rate(perSecond) : muted("–")];
+  const action = button("Create topic", createTopic);
+  return listView(
+    { title: "Topics", noun: "topic", columns: COLUMNS, read, action, linkTo: overviewLink },
+    parameters,
+    signal,
+  );
 }

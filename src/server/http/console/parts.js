@@ -1,14 +1,12 @@
-// Parts that several views share: titles, tabs, and lists that are polled or have pages.
+// Parts that several views share: titles, tabs, polled content, keys and headers, and the outcome of a change.
 
 import { errorView, poll } from "./api.js";
-import { card, element, empty, muted, show } from "./dom.js";
-import { go } from "./links.js";
+import { HEX_PREFIX, isBinary, written } from "./bytes.js";
+import { element, muted, show } from "./dom.js";
+import { MAX_CHIP_CHARACTERS } from "./input.js";
 
 /** @typedef {import("./api.js").Query} Query */
 /** @typedef {import("./dom.js").Child} Child */
-
-/** The rows of a page of topics or groups. */
-export const PAGE_ROWS = 50;
 
 /**
  * @param {string} href
@@ -55,28 +53,28 @@ export function polled(node, signal, content) {
 }
 
 /**
- * A card with a list that can be searched by name, and has pages.
- * @param {{title: string, noun: string, action?: HTMLElement, linkTo: (query: Query) => string}} list
- * @param {import("./links.js").Parameters} parameters
- * @param {AbortSignal} signal
- * @param {() => Promise<{content: Child[], next_after: string | null}>} read
+ * A key, or a header after its name.
+ * @param {import("./api.js").Bytes} bytes
+ * @param {string} [name]
  */
-export function pagedList({ title, noun, action, linkTo }, { contains = "", after }, signal, read) {
-  const label = `Find a ${noun}`;
-  const name = element("input", {
-    id: "search",
-    type: "search",
-    value: contains,
-    placeholder: label,
-    "aria-label": label,
-  });
-  const submit = (/** @type {Event} */ event) => (event.preventDefault(), go(linkTo({ contains: name.value.trim() })));
-  const pageLink = (/** @type {string} */ text, /** @type {string} */ after) =>
-    element("a", { class: "button", href: linkTo({ contains, after }) }, text);
-  const list = polled(element("div", { class: "parts" }, empty("Loading…")), signal, async () => {
-    const { content, next_after } = await read();
-    const links = [after && pageLink("First page", ""), next_after && pageLink("Next page", next_after)];
-    return [...content, links.some(Boolean) && element("div", { class: "row end" }, ...links)];
-  });
-  return card(element("form", { class: "row", role: "search", submit }, element("h1", {}, title), name, action), list);
+export function chip(bytes, name = "") {
+  const text = bytes.value === null ? "" : written(bytes);
+  const all = name + text;
+  const shown = all.length > MAX_CHIP_CHARACTERS ? `${all.slice(0, MAX_CHIP_CHARACTERS)}…` : all;
+  const nMuted = name.length + (isBinary(bytes) ? HEX_PREFIX.length : 0);
+  const style = bytes.value === null ? "chip null" : "chip";
+  return element("code", { class: style }, muted(shown.slice(0, nMuted)), shown.slice(nMuted));
 }
+
+/** @type {HTMLElement[]} */
+let announced = [];
+
+/**
+ * Keeps the outcome of a change for the view that follows. It isn't part of the link, which could be shared or forged.
+ * @param {HTMLElement[]} notices
+ */
+export function announce(notices) {
+  announced = notices;
+}
+
+export const takeAnnounced = () => announced.splice(0);

@@ -1,61 +1,67 @@
-// A record in a list: where and when it was stored, its key, its headers and its value.
+// A record in a list. It takes one line until it is opened. Only that line is kept in memory, so opening fetches the
+// record again.
 
-import { element, muted, row } from "./dom.js";
-import { count, hex, time, visible } from "./format.js";
+import { errorView } from "./api.js";
+import { keyBytes } from "./bytes.js";
+import { detailsView } from "./details.js";
+import { element, muted } from "./dom.js";
+import { time } from "./format.js";
 import { logLink } from "./links.js";
-import { addValue } from "./value.js";
+import { chip } from "./parts.js";
+import { valueLine } from "./value.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 
-const CHIP_CHARACTERS = 200;
-const MAX_CHIPS = 50;
-
-/** Kafka's value for a record without a producer's timestamp. */
-const NO_TIMESTAMP = -1;
-
 /**
- * @param {Partition} log
+ * @param {string} name of the log
  * @param {import("./scan.js").Range} gap
  * @param {string} reason
  */
-export function gapItem({ name }, { from, end }, reason) {
+export function missingText(name, { from, end }, reason) {
   const what = end - from === 1n ? `Offset ${from} of ${name} is` : `Offsets ${from} to ${end - 1n} of ${name} are`;
-  return element("li", { class: "problem" }, `${what} missing: ${reason}`);
+  return `${what} missing: ${reason}`;
 }
+
+/** @type {(log: Partition, gap: import("./scan.js").Range, reason: string) => HTMLElement} */
+export const gapItem = ({ name }, gap, reason) => element("li", { class: "problem" }, missingText(name, gap, reason));
 
 /**
  * @param {Partition} log
  * @param {import("./api.js").LogRecord} record
  */
 export function recordItem(log, record) {
-  const { offset, tag, timestamp, created_ms = NO_TIMESTAMP, key, headers = [] } = record;
-  const chips = headers.slice(0, MAX_CHIPS).map((header) => chip(`${header.name.replaceAll(":", "\\:")}=`, header));
-  if (key !== undefined) chips.unshift(chip("key ", typeof key === "string" ? { text: key } : key));
-  const more = headers.length > MAX_CHIPS && muted(`and ${count(headers.length - MAX_CHIPS)} more`);
-  const cell = element("div", { class: "value" }, chips.length > 0 && row(...chips, more));
-  const actions = addValue(cell, { log, offset, tag }, record);
-  const created =
-    created_ms !== NO_TIMESTAMP &&
-    element("p", { class: "created" }, element("small", {}, "Producer's timestamp"), time(created_ms));
-  return element(
+  const { offset, tag, timestamp, key } = record;
+  const opener = element("button", { class: "opener", "aria-label": `Record ${offset}`, "aria-expanded": "false" });
+  const item = element(
     "li",
     { class: "record" },
+    opener,
     element("span", { class: "partition" }, `${log.partition ?? 0}`),
     element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
-    element("div", { class: "times" }, timestamp && element("time", { datetime: timestamp }, time(timestamp)), created),
-    cell,
-    element("div", { class: "actions" }, ...actions),
+    element("time", { datetime: timestamp }, timestamp && time(timestamp)),
+    element("span", { class: "key" }, key !== undefined && chip(keyBytes(key))),
+    element("span", { class: "value" }, valueLine(record)),
   );
+  item.addEventListener("click", toggler(item, opener, { log, offset, tag }));
+  return item;
 }
 
 /**
- * @param {string} label
- * @param {import("./api.js").Bytes} bytes
+ * The listener that opens and closes a record. It is made apart from the record, which it would otherwise keep alive.
+ * @param {HTMLElement} item
+ * @param {HTMLElement} opener
+ * @param {import("./details.js").Address} address
  */
-function chip(label, { text, value }) {
-  const cut = (/** @type {string} */ all) =>
-    visible(all.length > CHIP_CHARACTERS ? `${all.slice(0, CHIP_CHARACTERS)}…` : all);
-  const content =
-    text !== undefined ? cut(text) : element("i", {}, value ? cut(hex(atob(value).slice(0, CHIP_CHARACTERS))) : "null");
-  return element("code", { class: "chip" }, muted(cut(label)), content);
+function toggler(item, opener, address) {
+  return async (/** @type {Event} */ { target }) => {
+    // A drag across the line selects its text.
+    const isSelecting = getSelection()?.type === "Range" && item.contains(getSelection()?.anchorNode ?? null);
+    const isOwn = target instanceof Element && target.isConnected && !target.closest("a, .details");
+    if (target !== opener && (isSelecting || !isOwn)) return;
+    const opened = item.querySelector(".details");
+    opener.ariaExpanded = `${!opened}`;
+    if (opened) return opened.remove();
+    const details = item.appendChild(element("div", { class: "details" }, muted("Loading…")));
+    details.replaceChildren(...(await detailsView(address).catch((error) => [errorView(error)])));
+  };
 }

@@ -1,7 +1,9 @@
 // The records of a topic or of one log: a page of them, a search, or a live tail.
 
-import { ApiError, errorView, isTransient, pause, sleep } from "./api.js";
-import { card, element, empty, row, show } from "./dom.js";
+import { ApiError, errorView, isTransient, pause, sleep, unitOf } from "./api.js";
+import { HEX_PREFIX } from "./bytes.js";
+import { button, card, element, empty, show } from "./dom.js";
+import { Download } from "./download.js";
 import { count, counted } from "./format.js";
 import { filterOf, offsetOf } from "./input.js";
 import { drain, failureViews, firstBatch, merge } from "./merge.js";
@@ -15,6 +17,7 @@ import { LIVE_RECORDS, Tail } from "./tail.js";
 /** @typedef {import("./scan.js").Range} Range */
 /**
  * @typedef {object} Source
+ * @property {string} name
  * @property {Partition[]} partitions
  * @property {() => Promise<Partition[]>} refresh
  * @property {(query: Query) => string} link
@@ -28,6 +31,9 @@ const RETRY_MS = 1000;
 /** @param {bigint[]} numbers */
 const sum = (numbers) => numbers.reduce((total, number) => total + number, 0n);
 
+/** @param {Partition[]} partitions */
+const nOffsetsOf = (partitions) => sum(partitions.map((each) => each.next_offset - each.lowest_offset));
+
 /**
  * The newest record comes first, unless the parameter `offset` names a start. `before` or `after` has an offset for each
  * partition, and names the page that ends or begins there.
@@ -36,7 +42,9 @@ export class RecordsView {
   #list = element("ol");
   #notice = element("div", { class: "parts", hidden: true });
   #status = element("p", { class: "muted", role: "status" }, "Loading…");
-  #paging = row();
+  #download = button("Download as JSON lines", () => this.#save());
+  #saved = element("div", { class: "saved" });
+  #paging = element("div", { class: "row end" });
   /** @type {Query | undefined} */
   #filter;
   #source;
@@ -52,10 +60,12 @@ export class RecordsView {
     this.#source = source;
     this.#parameters = parameters;
     this.#signal = signal;
-    const titles = ["Partition", "Offset", "Time", "Value"].map((title) => element("span", {}, title));
+    const titles = ["", "Partition", "Offset", "Time", "Key", "Value"].map((title) => element("span", {}, title));
     const style = `records${parameters.live ? " live" : ""}${source.partitions.length > 1 ? " partitioned" : ""}`;
     const records = element("div", { class: style }, element("div", { class: "titles" }, ...titles), this.#list);
-    this.element = card(searchForm(source, parameters), records, this.#notice, row(this.#status, this.#paging));
+    const bar = element("div", { class: "row status" }, this.#status, this.#download);
+    this.#download.hidden = true;
+    this.element = card(searchForm(source, parameters), bar, this.#saved, records, this.#notice, this.#paging);
     this.#run().catch((error) => {
       this.#notify(errorView(error));
       show(this.#status, parameters.live ? "Stopped" : "Not complete");
@@ -99,9 +109,9 @@ export class RecordsView {
   /**
    * The range of each partition that the parameters leave for this page and those after it.
    * @param {Partition[]} partitions
+   * @param {import("./links.js").Parameters} parameters
    */
-  async #ranges(partitions) {
-    const { offset = "", before, after } = this.#parameters;
+  async #ranges(partitions, { offset = "", before, after }) {
     const ranges = partitions.map((each) => ({ from: each.lowest_offset, end: each.next_offset }));
     const positions = (before ?? after)?.split(".");
     if (positions?.some((position) => !/^\d+$/.test(position)))
@@ -126,7 +136,7 @@ export class RecordsView {
   async #browse() {
     const { offset, before, after } = this.#parameters;
     const partitions = this.#chosen(this.#source.partitions);
-    const ranges = await this.#ranges(partitions);
+    const ranges = await this.#ranges(partitions, this.#parameters);
     const isBackward = Boolean(before || (!after && !offset));
     const batch = firstBatch(PAGE_RECORDS, partitions.length);
     const options = { filter: this.#filter, isBackward, firstBatch: batch, signal: this.#signal };
@@ -137,15 +147,42 @@ export class RecordsView {
     };
     const { entries, failures } = await merge(scans, PAGE_RECORDS, this.#progress(scans, showAll));
     showAll(entries);
-    const nRecords = sum(partitions.map((each) => each.next_offset - each.lowest_offset));
-    const nothing = this.#filter ? "No record matches." : nRecords ? "There is no record here." : "No records yet.";
-    this.#notify(...failureViews(failures), !entries.length && empty(nothing));
+    this.#notify(...failureViews(failures), !entries.length && empty(this.#nothing(partitions)));
     const hasMore = scans.some((scan) => scan.nLeft > 0 && !failures.has(scan));
     const nShown = entries.filter((entry) => entry.tag).length;
     const found = `${counted(nShown, "record")} found${hasMore ? " so far" : ""}`;
-    const shown = `${count(nShown)} of ${counted(max(nRecords, BigInt(nShown)), "record")}`;
+    const total = counted(max(nOffsetsOf(partitions), BigInt(nShown)), "record");
+    const shown =
+      unitOf(partitions[0]) === "record" ? `${count(nShown)} of ${total}` : `${counted(nShown, "record")} shown`;
     show(this.#status, `${this.#filter ? found : shown}, ${offset ? "oldest" : "newest"} first`);
+    this.#download.hidden = !nShown;
     this.#showPaging(scans, ranges, hasMore);
+  }
+
+  /**
+   * What an empty page says.
+   * @param {Partition[]} partitions
+   */
+  #nothing(partitions) {
+    const digits = this.#parameters.key?.match(/^(?:0x)?((?:[0-9a-f]{2} ?){2,})$/i)?.[1];
+    if (digits) return `No record matches. If the key is binary, write it as ${HEX_PREFIX}${digits}.`;
+    if (this.#filter) return "No record matches.";
+    if (nOffsetsOf(partitions)) return "There is no record here.";
+    return partitions.some((each) => each.next_offset) ? "No records are left." : "No records yet.";
+  }
+
+  /** Downloads the whole search as it is now, whichever page is shown. */
+  async #save() {
+    const report = (/** @type {HTMLElement} */ view) => show(this.#saved, view);
+    this.#download.disabled = true;
+    try {
+      const partitions = this.#chosen(await this.#source.refresh());
+      const ranges = await this.#ranges(partitions, { offset: this.#parameters.offset });
+      await new Download(this.#filter, this.#signal, report).run(this.#source.name, partitions, ranges);
+    } catch (error) {
+      report(errorView(error, "Nothing was downloaded"));
+    }
+    this.#download.disabled = false;
   }
 
   /**
@@ -171,7 +208,7 @@ export class RecordsView {
       if (!this.#filter || performance.now() - shownAt < PROGRESS_MS) return;
       shownAt = performance.now();
       showAll(entries);
-      show(this.#status, `Searching: ${count(total - nUnread())} of ${counted(total, "record")}…`);
+      show(this.#status, `Searching: ${count(total - nUnread())} of ${counted(total, unitOf(scans[0].partition))}…`);
     };
   }
 

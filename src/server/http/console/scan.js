@@ -36,11 +36,28 @@ export const max = (one, other) => (one > other ? one : other);
  * @param {AbortSignal} signal
  * @returns {Promise<import("./api.js").Page>}
  */
-export async function readPage({ name, log_id }, query, signal) {
-  query = { log_id, skip_corrupt: true, tags: true, max_bytes: 4 << 20, ...query };
+export const readPage = (partition, query, signal) => read(partition, { tags: true, ...query }, { signal });
+
+/**
+ * The records as the server has written them, one a line.
+ * @param {Partition} partition
+ * @param {Query} query
+ * @param {AbortSignal} signal
+ * @returns {Promise<string>}
+ */
+export const readLines = (partition, query, signal) =>
+  read(partition, query, { more: { Accept: "application/x-ndjson" }, signal });
+
+/**
+ * @param {Partition} partition
+ * @param {Query} query
+ * @param {{more?: Record<string, string>, signal: AbortSignal}} options
+ */
+async function read({ name, log_id }, query, options) {
+  query = { log_id, skip_corrupt: true, max_bytes: 4 << 20, ...query };
   for (;;) {
     try {
-      return await request(`v1/${logPath(name)}/records`, { query, signal });
+      return await request(`v1/${logPath(name)}/records`, { query, ...options });
     } catch (error) {
       // The server's budget for large patterns may hold fewer than the partitions that are searched at once.
       if (!(error instanceof ApiError && error.code === "busy")) throw error;

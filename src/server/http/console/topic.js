@@ -1,13 +1,15 @@
 // The view of a topic: the records of all its partitions, the partitions, its groups and its settings.
 
-import { eachGroup, errorView, request, sentence, topicPath } from "./api.js";
-import { appendRecord, configureTopic, deleteTopic } from "./dialogs.js";
+import { eachGroup, errorView, request, sentence, topicPath, unitOf } from "./api.js";
+import { appendToTopic } from "./append.js";
+import { configureTopic, deleteTopic, emptyTopic } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
 import { count, counted, size, visible } from "./format.js";
 import { mostLagging } from "./groups.js";
 import { logLink, overviewLink, topicLink } from "./links.js";
-import { appendedView, cursorsView, settingsTable } from "./log.js";
-import { link, PAGE_ROWS, polled, tabs, trail } from "./parts.js";
+import { PAGE_ROWS } from "./list.js";
+import { cursorsView, settingsTable } from "./log.js";
+import { link, polled, tabs, takeAnnounced, trail } from "./parts.js";
 import { RecordsView } from "./records.js";
 
 /** @typedef {import("./api.js").Topic} Topic */
@@ -22,14 +24,15 @@ export async function topicView(name, parameters, signal) {
   const read = () => request(`v1/${topicPath(name)}`, { signal });
   const linkTo = (/** @type {import("./api.js").Query} */ query) => topicLink(name, query);
   const title = trail(link(overviewLink(), "Topics"), visible(name));
+  const announced = takeAnnounced();
   let topic;
   try {
     topic = await read();
   } catch (error) {
-    return [row(title), errorView(error)];
+    return [row(title), ...announced, errorView(error)];
   }
   const { logs, permissions } = topic;
-  const source = { partitions: logs, refresh: async () => (await read()).logs, link: linkTo };
+  const source = { name, partitions: logs, refresh: async () => (await read()).logs, link: linkTo };
   const mayConsume = permissions.includes("consume");
   const views = {
     Records: mayConsume && (() => new RecordsView(source, parameters, signal).element),
@@ -38,25 +41,24 @@ export async function topicView(name, parameters, signal) {
     Cursors: mayConsume && logs.length === 1 && (() => cursorsView(logs[0], signal)),
     Settings: () => settingsView(topic),
   };
-  const append = permissions.includes("produce") && button("Append", () => appendRecord(name, logs, linkTo), "primary");
+  const append = permissions.includes("produce") && button("Append", () => appendToTopic(topic), "primary");
   return [
     row(title, append),
     polled(element("div", { class: "stack" }, ...summaryOf(topic)), signal, async () => summaryOf(await read())),
-    appendedView(parameters),
+    ...announced,
     ...tabs(views, parameters.tab, linkTo),
   ];
 }
 
 /** @param {Topic} topic */
 function summaryOf(topic) {
-  // The count includes the records that compaction has removed.
-  const records = counted(topic.records, topic.settings.compact ? "offset" : "record");
+  const records = counted(topic.records, unitOf(topic));
   const facts = [counted(topic.partitions, "partition"), records, size(topic.bytes)];
   return [muted(facts.join(" · ")), topic.problem && problem(sentence(topic.problem))];
 }
 
 /** @param {Topic} topic */
-function partitionsTable({ logs, partitions: nPartitions }) {
+function partitionsTable({ logs, settings, partitions: nPartitions }) {
   const rows = logs.map(
     ({ name, partition, lowest_offset: lowest, next_offset: next, bytes, segments, problem }, index) => {
       const trouble = problem ?? (index >= nPartitions && "hidden from Kafka's clients by a missing partition");
@@ -72,7 +74,7 @@ function partitionsTable({ logs, partitions: nPartitions }) {
     [
       ["Partition"],
       ["Log"],
-      ["Records", "number"],
+      [sentence(`${unitOf({ settings })}s`), "number"],
       ["Lowest offset", "number wide"],
       ["Next offset", "number wide"],
       ["Size", "number"],
@@ -102,6 +104,7 @@ function groupsView(name, signal) {
 function settingsView(topic) {
   const actions = row(
     button("Configure", () => configureTopic(topic)),
+    button("Empty topic", () => emptyTopic(topic), "danger"),
     button("Delete topic", () => deleteTopic(topic), "danger"),
   );
   return card(settingsTable(topic.settings), topic.permissions.includes("admin") && actions);

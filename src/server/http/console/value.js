@@ -1,88 +1,82 @@
-// A record's value: its preview, and the buttons that show, copy and download all of it. Only the preview is kept in
-// memory, so the buttons fetch the record again.
+// A record's value: its line in a list, its preview in an opened record, and the buttons that copy and download it.
 
-import { ApiError, errorView, logPath, request, sleep } from "./api.js";
-import { button, element } from "./dom.js";
-import { hexBlocks, size, textBlocks } from "./format.js";
+import { ApiError, errorView, sleep } from "./api.js";
+import { base64Of, HEX_PREFIX, isBinary, rawOf } from "./bytes.js";
+import { button, element, muted, save } from "./dom.js";
+import { hex, hexBlocks, size, textBlocks, visible } from "./format.js";
 
 /** @typedef {import("./api.js").Bytes} Bytes */
-/** @typedef {{log: import("./api.js").Partition, offset: bigint, tag: string}} Address */
 
-/** What is shown of a long value at first. */
-const PREVIEW = /^(?:.{0,400}\n){0,11}.{0,400}/;
+/** More than fits into a line of the list. */
+const LINE_CHARACTERS = 160;
+const LINE_BYTES = 48;
+
+/** How much of a value is looked at for its line. Base64 can be cut only at a multiple of four. */
+const START_CHARACTERS = 2048;
+
+/** What an opened record shows of a long value at first. */
+const PREVIEW = /^(?:.{0,2000}\r?\n){0,29}.{0,2000}/;
 const BLOCKS_AT_ONCE = 32;
 const COPIED_MS = 1500;
 
-/** A browser reads a download's address some time after the click. */
-const DOWNLOAD_MS = 60_000;
-
 /** @param {Bytes} bytes */
-const blocksOf = ({ text, value }) => (text ? textBlocks(text) : hexBlocks(atob(value ?? "")));
+const blocksOf = (bytes) => (isBinary(bytes) ? hexBlocks(rawOf(bytes)) : textBlocks(bytes.text ?? ""));
 
-/** @param {Bytes} bytes */
-const blobOf = ({ text, value }) =>
-  new Blob([text ?? Uint8Array.from(atob(value ?? ""), (byte) => byte.charCodeAt(0))]);
+/** @param {import("./api.js").LogRecord} record */
+const absence = ({ key, value }) =>
+  element("i", { class: "muted" }, value !== null ? "empty" : key === undefined ? "null" : "null (delete marker)");
 
 /**
- * Adds the preview to `cell`, and returns the buttons.
- * @param {HTMLElement} cell
- * @param {Address} address
- * @param {Bytes} bytes
+ * The start of the value, in one line.
+ * @param {import("./api.js").LogRecord} record
  */
-export function addValue(cell, address, { text, value }) {
-  if (!text && !value) {
-    cell.append(element("i", { class: "muted" }, value === null ? "null" : "empty"));
-    return [];
-  }
-  const [first, second] = blocksOf({ text, value });
+export function valueLine(record) {
+  const { text, value } = record;
+  if (!text && !value) return absence(record);
+  const start = { text: text?.slice(0, START_CHARACTERS), value: value?.slice(0, START_CHARACTERS) };
+  if (isBinary(record)) return element("span", {}, muted(HEX_PREFIX), hex(rawOf(start).subarray(0, LINE_BYTES), " "));
+  const line = (start.text ?? "").replace(/[ \t\r\n]+/g, " ").slice(0, LINE_CHARACTERS);
+  return visible(line.replace(/[\ud800-\udbff]$/, ""));
+}
+
+/**
+ * JSON is indented, and binary data is a hex dump.
+ * @param {import("./api.js").LogRecord} record
+ */
+export function valueView(record) {
+  if (!record.text && !record.value) return [absence(record)];
+  const [first, second] = blocksOf(record);
   const start = first.match(PREVIEW)?.[0] ?? "";
-  const shown = element("pre", { class: !text && "hex" }, start);
-  cell.append(shown);
-  if (second || start.length < first.replace(/\r$/, "").length) {
-    const nBytes = text ? new Blob([text]).size : atob(value ?? "").length;
-    cell.append(action(`Show all ${size(nBytes)}`, showAll, cell, address));
-  }
-  return [action(text ? "Copy" : "Copy base64", copy, cell, address), action("Download", download, cell, address)];
+  const shown = element("pre", { class: isBinary(record) && "hex" }, start);
+  if (!second && start.length >= first.replace(/\r$/, "").length) return [shown];
+  const more = button(`Show all ${size(rawOf(record).length)}`, () => (more.remove(), showAll(record, shown)));
+  return [shown, more];
 }
 
 /**
- * A button that fetches the value. It is made apart from the record, which its listener would otherwise keep alive.
- * @param {string} label
- * @param {(bytes: Promise<Bytes>, control: HTMLElement, address: Address) => Promise<void>} act
- * @param {HTMLElement} cell shows an error
- * @param {Address} address
+ * @param {Bytes} bytes
+ * @param {string} fileName without an extension
+ * @param {HTMLElement} outcome shows an error
  */
-function action(label, act, cell, address) {
-  const control = button(label, async () => {
-    cell.querySelector(".problem")?.remove();
-    await act(fetchValue(address), control, address).catch((error) => cell.append(errorView(error)));
+export function valueButtons(bytes, fileName, outcome) {
+  if (!bytes.text && !bytes.value) return [];
+  const isText = !isBinary(bytes);
+  const copier = button(isText ? "Copy" : "Copy base64", () => {
+    const text = isText ? (bytes.text ?? "") : (bytes.value ?? base64Of(rawOf(bytes)));
+    copy(text, copier).catch((error) => outcome.replaceChildren(errorView(error)));
   });
-  return control;
-}
-
-/**
- * @param {Address} address
- * @returns {Promise<Bytes>}
- */
-async function fetchValue({ log: { name, log_id }, offset, tag }) {
-  const record = await request(`v1/${logPath(name)}/records/${offset}`, { query: { log_id, tags: true } });
-  if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
-  return record;
+  return [copier, button("Download", () => save(`${fileName}.${isText ? "txt" : "bin"}`, [rawOf(bytes)]))];
 }
 
 /**
  * Adds a few blocks at a time, so that the tab keeps responding. The style sheet lays out only those in sight.
- * @param {Promise<Bytes>} bytes
- * @param {HTMLElement} control
+ * @param {Bytes} bytes
+ * @param {HTMLElement} whole
  */
-async function showAll(bytes, control) {
-  const blocks = blocksOf(await bytes);
-  const whole = control.previousElementSibling;
-  if (!whole) return;
-  control.remove();
+async function showAll(bytes, whole) {
   whole.replaceChildren();
   whole.classList.add("whole");
-  for (const block of blocks) {
+  for (const block of blocksOf(bytes)) {
     if (!whole.isConnected) return;
     whole.append(element("span", {}, block));
     if (whole.childElementCount % BLOCKS_AT_ONCE === 0) await sleep(0);
@@ -90,17 +84,12 @@ async function showAll(bytes, control) {
 }
 
 /**
- * Copies the value as it is stored.
- * @param {Promise<Bytes>} bytes
+ * @param {string} text
  * @param {HTMLElement} control
  */
-async function copy(bytes, control) {
-  const text = bytes.then(({ text, value }) => text ?? value ?? "");
-  if (navigator.clipboard) {
-    // Safari allows this only during the click, so it gets a promise.
-    const blob = text.then((text) => new Blob([text], { type: "text/plain" }));
-    await Promise.all([text, navigator.clipboard.write([new ClipboardItem({ "text/plain": blob })])]);
-  } else copyWithoutTls(await text);
+async function copy(text, control) {
+  if (navigator.clipboard) await navigator.clipboard.writeText(text);
+  else copyWithoutTls(text);
   control.classList.add("done");
   await sleep(COPIED_MS);
   control.classList.remove("done");
@@ -119,16 +108,4 @@ function copyWithoutTls(text) {
   const isCopied = document.execCommand("copy");
   document.removeEventListener("copy", fill);
   if (!isCopied) throw new ApiError(0, { detail: "the browser doesn't allow copying", hint: "download the value" });
-}
-
-/**
- * @param {Promise<Bytes>} fetched
- * @param {HTMLElement} _control
- * @param {Address} address
- */
-async function download(fetched, _control, { log, offset }) {
-  const bytes = await fetched;
-  const href = URL.createObjectURL(blobOf(bytes));
-  element("a", { href, download: `${log.name}-${offset}.${bytes.text ? "txt" : "bin"}` }).click();
-  setTimeout(URL.revokeObjectURL, DOWNLOAD_MS, href);
 }

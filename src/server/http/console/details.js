@@ -1,0 +1,59 @@
+// An opened record: all its fields, and what can be done with it.
+
+import { ApiError, logPath, request } from "./api.js";
+import { deleteKey, sendAgain, writableTopics } from "./append.js";
+import { keyBytes, writtenName } from "./bytes.js";
+import { button, element, muted, row } from "./dom.js";
+import { count, time } from "./format.js";
+import { chip } from "./parts.js";
+import { valueButtons, valueView } from "./value.js";
+
+/** @typedef {import("./api.js").LogRecord} LogRecord */
+/** @typedef {{log: import("./api.js").Partition, offset: bigint, tag: string}} Address */
+
+const MAX_HEADERS = 50;
+
+/** Kafka's value for a record without a producer's timestamp. */
+const NO_TIMESTAMP = -1;
+
+/** @param {Address} address */
+export async function detailsView({ log, offset, tag }) {
+  /** @type {LogRecord} */
+  const record = await request(`v1/${logPath(log.name)}/records/${offset}`, {
+    query: { log_id: log.log_id, tags: true },
+  });
+  if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
+  const { key } = record;
+  const mayProduce = log.permissions.includes("produce");
+  const maySend = mayProduce || !(await writableTopics().next()).done;
+  const outcome = element("div", { class: "stack" });
+  const buttons = row(
+    ...valueButtons(record, `${log.name}-${offset}`, outcome),
+    maySend && button("Send again", () => sendAgain(log, record, outcome)),
+    mayProduce && key !== undefined && button("Delete key", () => deleteKey(log, key, outcome), "danger"),
+  );
+  return [fieldsOf(record), buttons, outcome];
+}
+
+/** @param {LogRecord} record */
+function fieldsOf(record) {
+  const { timestamp, created_ms = NO_TIMESTAMP, key, headers = [] } = record;
+  const chips = headers.slice(0, MAX_HEADERS).map((header) => chip(header, `${writtenName(header.name)}=`));
+  const more = headers.length > MAX_HEADERS && muted(`and ${count(headers.length - MAX_HEADERS)} more`);
+  /** @type {[title: string, content: import("./dom.js").Child[], style?: string][]} */
+  const fields = [
+    ["Time", [timestamp && time(timestamp)], "stored"],
+    ["Producer's timestamp", [created_ms !== NO_TIMESTAMP && time(created_ms)], "created"],
+    ["Key", [key !== undefined && chip(keyBytes(key))]],
+    ["Headers", [chips.length > 0 && row(...chips, more)]],
+    ["Value", valueView(record)],
+  ];
+  const present = fields.filter(([, [first]]) => first);
+  return element(
+    "dl",
+    {},
+    ...present.map(([title, content, style]) =>
+      element("div", { class: style }, element("dt", {}, title), element("dd", {}, ...content)),
+    ),
+  );
+}
