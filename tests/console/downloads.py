@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from browser import CONSOLE, TO, binary, create_topic, exported, look, press, produce, search, values, visit
+from browser import CONSOLE, TO, binary, create_topic, look, press, produce, search, values, visit
 from playwright.sync_api import Page, expect
 from programs import run, server
 
@@ -42,9 +42,7 @@ def check_a_download_has_the_whole_search_and_can_be_imported() -> None:
             assert download(page)[1] == run(f"{read} --grep hit --offset @{NOON + 10}")
         create_topic("copy", 3)
         run(f"proglog append --topic copy --format json {TO}", whole)
-        assert [each | {"offset": 0} for each in exported("copy")] == [
-            each | {"offset": 0} for each in exported("orders")
-        ]
+        assert run(f"proglog read --topic copy --format json {TO}") == whole
 
 
 def check_a_download_says_that_it_is_incomplete() -> None:

@@ -74,12 +74,12 @@ def check_the_key_or_the_user_chooses_the_partition() -> None:
 
 def check_a_record_is_sent_again_once_and_with_the_present_time() -> None:
     headers = [{"name": "trace", **binary(b"\xff")}, {"name": "to", "value": None}]
-    content = {"key": binary(b"\xfe"), "headers": headers, **binary(b"\x80\0")}
+    content = {"key": binary(b"\xfd"), "headers": headers, **binary(b"\x80\0")}
     with server(f"--kafka-addr {KAFKA}"):
         create_topic("failed", 20)
         create_topic("orders", 12)
-        produce_keys("orders", "murmur2_random", [b"\xfe"])
-        produce("failed", 17, [{**content, "timestamp": LONG_AGO, "created_ms": LONG_AGO * 1000}])
+        produce_keys("orders", "murmur2_random", [b"\xfd"])
+        produce("failed", 17, [{**content, "timestamp": LONG_AGO, "created_ms": 1}])
         with visit(f"{CONSOLE}#/topics/failed") as page:
 
             def lose_the_response(route: Route) -> None:
@@ -98,7 +98,7 @@ def check_a_record_is_sent_again_once_and_with_the_present_time() -> None:
             look(page, "sent")
             first, copy = exported("orders")
             assert copy == {"partition": first["partition"], "offset": 1, "timestamp": copy["timestamp"], **content}
-            assert copy["timestamp"] >= first["timestamp"]
+            assert copy["timestamp"] >= first["timestamp"] and copy["partition"] > 0, copy
             press(page, "Send again")
             page.get_by_label("Topic").select_option("@default")
             press(page, "Send")

@@ -92,7 +92,7 @@ function receiptView(log, offset, warning) {
 /** @param {import("./api.js").Settings} [settings] which a producer that may not read the log doesn't know */
 const recordFields = (settings) => [
   field("Value", { name: "text", rows: "6" }, "textarea"),
-  field(settings && !settings.compact ? "Key (optional)" : "Key", { name: "key", placeholder: "text, or hex:002a" }),
+  field(settings && !settings.compact ? "Key (optional)" : "Key", { name: "key", placeholder: "text or hex:2a" }),
   field("Headers (optional), one NAME=VALUE a line", { name: "headers", rows: "2" }, "textarea"),
 ];
 
@@ -115,7 +115,7 @@ export function appendToLog(log) {
 export function appendToTopic({ name, partitions, settings }) {
   const sender = new Sender();
   const numbers = Array.from({ length: partitions }, (_, number) => [`${number}`, `${number}`]);
-  const options = [["", "chosen by the key; any without a key"], ...numbers];
+  const options = [["", "by the key (without one, any partition)"], ...numbers];
   const content = [
     ...recordFields(settings),
     ...(partitions > 1 ? [choice("Partition", { name: "partition" }, options), sender.partitioner] : []),

@@ -28,7 +28,7 @@ export function searchForm({ partitions, link }, { text, grep, key, header, part
       field("Value contains", { id: "search", name: "value", value: grep || text }),
       checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
     ),
-    field("Key", { id: "key", name: "key", value: key, placeholder: "text, or hex:002a" }),
+    field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
     field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
     partitions.length > 1 &&
       choice("Partition", { id: "partition", name: "partition", change }, [["", "All"], ...numbers], partition),
