@@ -145,7 +145,10 @@ export async function request(path, { method = "GET", query = {}, body, more, si
     if (/[/+]json/.test(response.headers.get("Content-Type") ?? "")) content = parse(content);
   } catch {
     signal?.throwIfAborted();
-    const hint = method === "GET" ? "" : "the change may have been made: look before you repeat it";
+    const advice = headers.has("Idempotency-Key")
+      ? "confirm again, it isn't stored twice"
+      : "look before you repeat it";
+    const hint = method === "GET" ? "" : `the change may have been made: ${advice}`;
     throw new ApiError(0, { detail: "the server doesn't respond", hint });
   }
   // A complete body is delivered even after an abort, and its error would replace the next view.

@@ -168,7 +168,7 @@ export function deleteKey(log, key, outcome) {
   const sender = new Sender();
   const effect = log.settings.compact
     ? "Compaction will then remove the key's older records from there, for good."
-    : "Its consumers see the marker, but it isn't compacted, so the key's older records stay.";
+    : "Consumers will see the marker. The topic isn't compacted, so the key's older records stay.";
   const where = titleOf(log.name);
   const content = [
     element("p", {}, chip(keyBytes(key))),

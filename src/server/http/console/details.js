@@ -1,6 +1,6 @@
 // An opened record: all its fields, and what can be done with it.
 
-import { ApiError, logPath, request } from "./api.js";
+import { ApiError, errorView, logPath, request } from "./api.js";
 import { deleteKey, sendAgain, writableTopics } from "./append.js";
 import { keyBytes, writtenName } from "./bytes.js";
 import { button, element, muted, row } from "./dom.js";
@@ -25,13 +25,16 @@ export async function detailsView({ log, offset, tag }) {
   if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
   const { key } = record;
   const mayProduce = log.permissions.includes("produce");
-  const maySend = mayProduce || !(await writableTopics().next()).done;
   const outcome = element("div", { class: "stack" });
+  const send = button("Send again", () => sendAgain(log, record, outcome));
   const buttons = row(
     ...valueButtons(record, `${log.name}-${offset}`, outcome),
-    maySend && button("Send again", () => sendAgain(log, record, outcome)),
+    mayProduce && send,
     mayProduce && key !== undefined && button("Delete key", () => deleteKey(log, key, outcome), "danger"),
   );
+  // Finding another topic to send to may take many requests, so the record doesn't wait for it.
+  const offerSend = async () => (await writableTopics().next()).done || buttons.append(send);
+  if (!mayProduce) offerSend().catch((error) => outcome.replaceChildren(errorView(error)));
   return [fieldsOf(record), buttons, outcome];
 }
 
