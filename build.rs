@@ -96,6 +96,8 @@ const ADDED_METHODS: &[&str] = &[
     "GetGroup",
     "ResetGroup",
     "DeleteGroup",
+    "ResetGroupOffsets",
+    "DeleteGroupOffsets",
 ];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.

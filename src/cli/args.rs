@@ -245,16 +245,19 @@ mod tests {
                 // its batches mustn't split the input of a command.
                 let has_none = command.get_name() == "read"
                     && ["key", "key-hex", "header", "grep", "batch-records"].contains(&long);
-                // The offsets that a reset overwrites are always named on the command line.
-                let is_reset = command.get_name() == "reset" && ["topic", "to"].contains(&long);
+                // The offsets that are overwritten or deleted are always named on the command line.
+                let is_reset = ["reset", "delete"].contains(&command.get_name())
+                    && ["topic", "partition", "to"].contains(&long);
                 // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that append to a log or truncate one.
                 // The other flags describe one input.
                 let is_of_one_run = ["append", "truncate"].contains(&command.get_name())
                     && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                         .contains(&long);
+                // Topics and groups are sorted by different columns.
                 if has_none
                     || is_of_one_run
                     || is_reset
+                    || long == "sort"
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());

@@ -73,8 +73,8 @@ pub(crate) mod fuzzing_pack;
 
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    Change, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange, TopicAction,
-    TopicChange, describe_hole, held_before,
+    Change, Destination, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
+    TopicAction, TopicChange, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;

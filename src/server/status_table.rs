@@ -97,6 +97,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::NoSuchTopic { .. }
         | CatalogError::NoSuchPartition { .. }
         | CatalogError::NoSuchGroup { .. }
+        | CatalogError::NoSuchOffset { .. }
         | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
         CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
             row(StatusCode::CONFLICT, Code::AlreadyExists)

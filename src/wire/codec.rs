@@ -242,6 +242,8 @@ impl MessageLimits for v1::ResetGroupRequest {}
 impl MessageLimits for v1::ResetGroupResponse {}
 impl MessageLimits for v1::DeleteGroupRequest {}
 impl MessageLimits for v1::DeleteGroupResponse {}
+impl MessageLimits for v1::ResetGroupOffsetsRequest {}
+impl MessageLimits for v1::DeleteGroupOffsetsRequest {}
 impl MessageLimits for v1::ReadFramesRequest {}
 impl MessageLimits for v1::ReadFramesResponse {}
 

@@ -168,6 +168,8 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
         "PUT /v1/logs/t/cursors/bob",
         "PUT /v1/logs/t~1/cursors/bob",
         "DELETE /v1/logs/t/cursors/bob",
+        "DELETE /v1/groups/bob?topic=t",
+        "DELETE /v1/groups/ann?topic=secret",
     ] {
         let response = block_on(guarded.servers.call(0, line, &headers, r#"{"offset":0}"#));
         assert_eq!(response.expect("a response").0, 403, "{line} without the permission");
@@ -179,7 +181,11 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
         "groups describe bob",
         "groups reset bob --topic t --to end",
         "groups reset ann --topic secret --to end",
+        "groups reset bob --topic t --partition 0 --to +1",
+        "groups reset ann --topic secret --partition 1 --to 0",
         "groups delete bob --yes",
+        "groups delete bob --topic t --yes",
+        "groups delete ann --topic secret --yes",
     ] {
         assert_fails(&format!("{command} {ann}"), "permission");
     }
@@ -196,6 +202,7 @@ fn changing_an_offset_needs_the_permission_of_its_group() {
     assert!(run(&format!("groups describe bob {bob}")).is_ok_and(|it| !it.contains("secret")));
     assert_fails(&format!("groups delete bob --yes {bob}"), "permission");
     assert_eq!(login("bob").delete_group("bob"), Err(code::GROUP_AUTHORIZATION_FAILED));
+    run(&format!("groups delete bob --topic t --yes {bob}")).expect("no other topic is touched");
 
     run(&format!("groups reset ann --topic t --to end --yes {ann}")).expect("reset");
     run(&format!("--log secret cursors set ann end {root}")).expect("a plain cursor");

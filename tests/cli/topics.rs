@@ -15,7 +15,7 @@ fn append(place: &Place, to: &str, log: &str, lines: &str) {
 }
 
 /// Creates the topic `t` with three partitions. The values are in the order of their times.
-fn fill(place: &Place, to: &str) {
+pub(crate) fn fill(place: &Place, to: &str) {
     place.run(&format!("topics create t --partitions 3 --retain-age 7d{to}")).success();
     for (log, lines) in [("t~2", "a\nb\n"), ("t", "c\n"), ("t~1", "d\n"), ("t~2", "e\n")] {
         append(place, to, log, lines);
@@ -37,7 +37,7 @@ fn target(to: &str) -> &str {
 }
 
 #[track_caller]
-fn assert_notes(output: RunOutput, words: &str) -> String {
+pub(crate) fn assert_notes(output: RunOutput, words: &str) -> String {
     assert!(output.stderr.contains(words), "{}", output.stderr);
     output.success()
 }
@@ -65,6 +65,49 @@ fn a_topic_is_created_grown_and_deleted() {
         run("topics delete t --yes").success();
         assert_eq!(of_logs(place, target(to), "/name"), json!([]));
     });
+}
+
+/// The first word of each row of a table.
+pub(crate) fn first_column(output: RunOutput) -> String {
+    let table = output.success();
+    Vec::from_iter(table.lines().skip(1).filter_map(|row| row.split(' ').next())).join(" ")
+}
+
+#[test]
+fn a_list_of_topics_is_filtered_and_sorted() {
+    in_both_modes(|place, to| {
+        let list = |words: &str| first_column(place.run(&format!("topics list {words}{to}")));
+        fill(place, to);
+        for name in ["a.t", "ast"] {
+            place.run(&format!("topics create {name}{to}")).success();
+        }
+        append(place, to, "ast", &"long".repeat(1000));
+        assert_eq!(list("t"), "a.t ast t");
+        assert_eq!(list("a."), "a.t");
+        assert_eq!(list("?"), "t");
+        assert_eq!(list("*s"), "");
+        assert_eq!(list("a* --sort records"), "ast a.t");
+        assert_eq!(list("--sort records"), "t ast a.t");
+        assert_eq!(list("--sort size"), "ast t a.t");
+        assert_eq!(list("--sort partitions"), "t a.t ast");
+    });
+}
+
+#[test]
+fn the_offsets_of_a_compacted_topic_are_not_called_records() {
+    let place = Place::new();
+    fill(&place, "");
+    place.run("topics create prices --compact").success();
+    place.run_with("--log prices append -k tea", b"1\n2\n").success();
+    for (words, said) in [
+        ("describe prices", "1 partition, 2 offsets"),
+        ("describe t", "3 partitions, 5 records"),
+        ("list", " OFFSETS "),
+        ("list t", " RECORDS "),
+    ] {
+        let output = place.run(&format!("topics {words}")).success();
+        assert!(output.contains(said), "{output}");
+    }
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use proglog::client::{Client, ClientError};
+use proglog::log::{ResetOptions, ResetTo};
 use proglog::service::Offset;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
@@ -60,15 +62,14 @@ async fn a_connection_cut_before_the_response_is_resolved_by_an_expected_offset(
     assert_eq!(fake.values(), ["a", "b"]);
 }
 
-#[tokio::test]
-async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producers() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let (server, watcher, _) = crate::client::logs::serve(&dir).await;
+/// Forwards two connections to `target`. The first is cut instead of passing a response once the request `is_done`.
+async fn lose_a_response<F: Future<Output = bool> + Send>(
+    target: SocketAddr,
+    is_done: impl Fn() -> F + Send + Sync + 'static,
+) -> Client {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
-    let target = server.grpc;
     tokio::spawn(async move {
-        // Responses pass until the batch is in the log, so its acknowledgement never does.
         let (mut client, _) = listener.accept().await.expect("a client");
         let mut server = TcpStream::connect(target).await.expect("a server");
         let (mut requests, mut to_client) = client.split();
@@ -76,7 +77,7 @@ async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producer
         let respond = async {
             let mut bytes = [0; 4096];
             while let Ok(n_bytes @ 1..) = responses.read(&mut bytes).await
-                && watcher.read(Offset(0)).await.is_err()
+                && !is_done().await
             {
                 to_client.write_all(&bytes[..n_bytes]).await.expect("forwarded");
             }
@@ -87,9 +88,37 @@ async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producer
         let mut server = TcpStream::connect(target).await.expect("a server");
         let _ = copy_bidirectional(&mut client, &mut server).await;
     });
-    let client = Client::connect(&address, patient()).await.expect("a server");
+    Client::connect(&address, patient()).await.expect("a server")
+}
+
+#[tokio::test]
+async fn a_batch_whose_response_is_lost_is_stored_once_by_a_server_with_producers() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, watcher, _) = crate::client::logs::serve(&dir).await;
+    let is_stored = move || {
+        let watcher = watcher.clone();
+        async move { watcher.read(Offset(0)).await.is_ok() }
+    };
+    let client = lose_a_response(server.grpc, is_stored).await;
     for first in [0, 2] {
         let appended = client.append(batch(&["a", "b"], None)).await.expect("appended");
         assert_eq!(appended.first_offset, Offset(first));
     }
+}
+
+#[tokio::test]
+async fn a_shift_of_a_group_whose_response_is_lost_is_not_repeated() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, watcher, topic) = crate::client::logs::serve(&dir).await;
+    watcher.log(&topic).append(batch(&["a", "b", "c"], None)).await.expect("appended");
+    watcher.reset_group("g", &topic, ResetOptions::new(ResetTo::Start)).await.expect("reset");
+    let lag = move || {
+        let watcher = watcher.clone();
+        async move { watcher.describe_group("g").await.expect("a group").summary.lag() }
+    };
+    let watched_lag = lag.clone();
+    let client = lose_a_response(server.grpc, move || watched_lag().map(|lag| lag < 3)).await;
+    let shifted = client.reset_group("g", &topic, ResetOptions::new(ResetTo::Shift(1))).await;
+    assert_eq!(shifted.expect_err("no response").code(), "unavailable");
+    assert_eq!(lag().await, 2);
 }

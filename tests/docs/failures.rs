@@ -44,6 +44,7 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::CursorMismatch { name: name(), expected: Some(offset), actual: Some(offset) },
         CatalogError::BadGroup { name: name(), reason: "" },
         CatalogError::NoSuchGroup { name: name() },
+        CatalogError::NoSuchOffset { name: name(), topic: name(), partition: None },
         CatalogError::GroupActive { name: name(), n_members: 1 },
     ];
     let of_producers = [

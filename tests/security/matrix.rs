@@ -98,7 +98,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 39] = [
+const METHODS: [(&str, Permission); 41] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -133,6 +133,8 @@ const METHODS: [(&str, Permission); 39] = [
     ("/log.v1.Logs/GetGroup", Permission::Group),
     ("/log.v1.Logs/ResetGroup", Permission::Group),
     ("/log.v1.Logs/DeleteGroup", Permission::Group),
+    ("/log.v1.Logs/ResetGroupOffsets", Permission::Group),
+    ("/log.v1.Logs/DeleteGroupOffsets", Permission::Group),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),

@@ -1,125 +1,23 @@
 //! `proglog groups`: lists, describes, resets and deletes consumer groups, in a directory or on a server.
 
+mod args;
 mod report;
 
+use std::cmp::Reverse;
 use std::io::Write;
 
-use clap::{Args, Subcommand};
 use serde_json::json;
 
+pub(crate) use self::args::GroupsArgs;
+use self::args::{GroupOrder, GroupsCommand, ResetArgs};
 use crate::cli::parsing::local_time;
-use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json, print_result};
+use crate::cli::reporting::output::{counted, print_json, print_result, quoted};
 use crate::cli::target::Target;
-use crate::log::{CatalogError, GroupChange, LogName, ResetOptions, ResetTo};
+use crate::log::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use crate::text::group_json::ResetDocument;
-use crate::text::offset_spec::OffsetSpec;
-use crate::text::reset_to::reset_to;
-
-const DETAILS: &str = "\
-A consumer group of Kafka's clients shares out the partitions of its topics, and commits an offset in
-each. Its lag is the number of records that it has yet to read. Stop a group's consumers before you
-reset or delete it.
-
-Examples:
-  proglog groups list --server localhost:8400
-  proglog groups describe mailer
-  proglog groups reset mailer --topic orders --to @2h      shows what it would do
-  proglog groups reset mailer --topic orders --to start --yes
-  proglog groups delete mailer --yes";
-
-/// List, describe, reset and delete consumer groups
-#[derive(Args, Clone, Debug)]
-#[command(after_long_help = DETAILS)]
-pub(crate) struct GroupsArgs {
-    #[command(subcommand)]
-    command: GroupsCommand,
-}
-
-#[derive(Subcommand, Clone, Debug)]
-enum GroupsCommand {
-    /// Show all groups with their lag
-    List {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
-    /// Show a group's members, and its lag in each partition
-    Describe {
-        /// The name of the group
-        #[arg(value_parser = group_name)]
-        name: String,
-
-        #[command(flatten)]
-        server: ServerArgs,
-    },
-    /// Show how a group would move in all partitions of a topic; do it with --yes
-    Reset(ResetArgs),
-    /// Delete a group's offsets
-    Delete {
-        /// The name of the group
-        #[arg(value_parser = group_name)]
-        name: String,
-
-        /// Confirm that its offsets are removed for good
-        #[arg(short, long)]
-        yes: bool,
-
-        /// Remove its members too, for consumers that are gone for good
-        #[arg(long)]
-        force: bool,
-
-        #[command(flatten)]
-        server: ServerArgs,
-    },
-}
-
-#[derive(Args, Clone, Debug)]
-struct ResetArgs {
-    /// The name of the group; a new one is created
-    #[arg(value_parser = group_name)]
-    name: String,
-
-    /// The topic in which it moves
-    #[arg(long, value_name = "NAME")]
-    topic: LogName,
-
-    /// Where it continues
-    #[arg(long, value_name = "start|end|@TIME", allow_negative_numbers = true, value_parser = position)]
-    to: (ResetTo, OffsetSpec),
-
-    /// Move the offsets
-    #[arg(short, long)]
-    yes: bool,
-
-    /// Remove its members too, for consumers that are gone for good
-    #[arg(long)]
-    force: bool,
-
-    #[command(flatten)]
-    server: ServerArgs,
-}
-
-fn group_name(name: &str) -> Result<String, CatalogError> {
-    GroupChange::check_name(name).map(|()| name.to_owned())
-}
-
-fn position(text: &str) -> Result<(ResetTo, OffsetSpec), String> {
-    let spec = local_time::offset_spec(text);
-    Ok((reset_to(&spec, text)?, spec?))
-}
-
-impl GroupsArgs {
-    pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
-        let (GroupsCommand::List { server }
-        | GroupsCommand::Describe { server, .. }
-        | GroupsCommand::Reset(ResetArgs { server, .. })
-        | GroupsCommand::Delete { server, .. }) = &mut self.command;
-        server
-    }
-}
 
 /// Does what the subcommand says, and prints the groups that it is about.
 pub(crate) fn run(
@@ -127,24 +25,49 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    if let GroupsCommand::Delete { name, yes: false, .. } = &args.command {
-        let message = format!("deleting group {name:?} removes its offsets for good");
-        return Err(Failure::usage(message).hint("add --yes to do it").into());
-    }
+    check(&args.command)?;
     let target = args.server_mut().target(&context.root)?;
     match args.command {
-        GroupsCommand::List { .. } => report::list(target.groups()?, context, out)?,
+        GroupsCommand::List { pattern, sort, .. } => {
+            let mut groups = target.groups()?;
+            groups.retain(|group| pattern.as_ref().is_none_or(|it| it.matches(&group.name)));
+            match sort {
+                GroupOrder::Name => {}
+                GroupOrder::Members => groups.sort_by_key(|group| Reverse(group.n_members)),
+                GroupOrder::Lag => groups.sort_by_cached_key(|group| Reverse(group.lag())),
+            }
+            report::list(groups, context, out)?;
+        }
         GroupsCommand::Describe { name, .. } => {
             report::describe(target.group(&name)?, context, out)?
         }
         GroupsCommand::Reset(args) => reset(&target, &args, context, out)?,
+        GroupsCommand::Delete { name, topic: Some(topic), force, .. } => {
+            let deleted = target.delete_group_offsets(&name, &topic, force);
+            deleted.map_err(|failure| advise(failure, &name, context))?;
+            let sentence = format!("deleted the offsets of group {name} in topic {topic}");
+            let document = json!({"name": name, "topic": topic.as_str(), "deleted": true});
+            print_result(out, context.output, &sentence, &document)?;
+        }
         GroupsCommand::Delete { name, force, .. } => {
-            target.delete_group(&name, force)?;
+            target.delete_group(&name, force).map_err(|failure| advise(failure, &name, context))?;
             let document = json!({"name": name, "deleted": true});
             print_result(out, context.output, &format!("deleted group {name}"), &document)?;
         }
     }
     Ok(Exit::Done)
+}
+
+/// Rejects a deletion without consent.
+fn check(command: &GroupsCommand) -> Result<(), Failure> {
+    let GroupsCommand::Delete { name, topic, yes: false, .. } = command else { return Ok(()) };
+    let message = match topic {
+        Some(topic) => {
+            format!("this removes the offsets of group {name:?} in topic `{topic}` for good")
+        }
+        None => format!("deleting group {name:?} removes its offsets for good"),
+    };
+    Err(Failure::usage(message).hint("add --yes to do it"))
 }
 
 fn reset(
@@ -153,15 +76,17 @@ fn reset(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let ResetArgs { name, topic, to: (to, spec), yes, force, .. } = args;
-    local_time::note(context, spec.time_points());
-    let options = ResetOptions { to: *to, dry_run: !yes, force: *force };
-    let reset = target.reset_group(name, topic, options)?;
+    let ResetArgs { name, topic, partition, to: (to, spec), yes, force, .. } = args;
+    local_time::note(context, spec.iter().flat_map(|spec| spec.time_points()));
+    let options = ResetOptions { to: *to, partition: *partition, dry_run: !yes, force: *force };
+    let reset = target.reset_group(name, topic, options);
+    let reset = reset.map_err(|failure| advise(warn_of_shift(failure, options), name, context))?;
     if context.is_json() {
         print_json(out, &ResetDocument::of(name, topic.as_str(), options.dry_run, &reset))?;
     } else {
         report::reset(&reset, out)?;
     }
+    note_limits(&reset, *to, context);
     if options.dry_run && reset.n_members > 0 && !force {
         let members = counted(reset.n_members, "member");
         context.note(&format!(
@@ -171,4 +96,46 @@ fn reset(
         context.note("nothing was changed; add --yes to do it");
     }
     Ok(())
+}
+
+/// Says so if a partition doesn't have the offset that was asked for.
+fn note_limits(reset: &GroupReset, to: ResetTo, context: &Context) {
+    let is_limited = |moved: &&PartitionReset| match (to, moved.previous) {
+        (ResetTo::Offset(offset), _) => moved.offset != offset,
+        (ResetTo::Shift(n_offsets), Some(previous)) => {
+            previous.0.checked_add_signed(n_offsets) != Some(moved.offset.0)
+        }
+        _ => false,
+    };
+    let mut limited = reset.partitions.iter().filter(is_limited);
+    let Some(first) = limited.next() else { return };
+    let others = match limited.count() {
+        0 => String::new(),
+        n_others => format!(" and {n_others} more"),
+    };
+    context.note(&format!(
+        "the requested offset lies outside partition {}{others}, so the start or the end is used there",
+        first.partition
+    ));
+}
+
+/// A shift whose response was lost may have happened, so repeating the command could shift the group twice.
+fn warn_of_shift(failure: Failure, options: ResetOptions) -> Failure {
+    let is_unknown =
+        ["unavailable", "deadline", "protocol", "answer_lost"].contains(&&*failure.code);
+    if !is_unknown || options.dry_run || !matches!(options.to, ResetTo::Shift(_)) {
+        return failure;
+    }
+    let warning =
+        "the group may have moved: check `proglog groups describe NAME` before you shift it again";
+    let hint =
+        failure.hint.as_ref().map_or(warning.to_owned(), |hint| format!("{warning}; {hint}"));
+    failure.hint(hint)
+}
+
+/// Completes the command that a hint suggests for looking at the group.
+fn advise(failure: Failure, group: &str, context: &Context) -> Failure {
+    let command = format!("groups describe {}{}", quoted(group.as_ref()), context.place_flags);
+    let hint = failure.hint.as_ref().map(|hint| hint.replace("groups describe NAME", &command));
+    Failure { hint, ..failure }
 }

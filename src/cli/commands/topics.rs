@@ -3,17 +3,18 @@
 mod args;
 mod report;
 
+use std::cmp::Reverse;
 use std::io::Write;
 
 use serde_json::json;
 
 pub(crate) use self::args::TopicsArgs;
-use self::args::{ShapeArgs, TopicsCommand};
+use self::args::{ShapeArgs, TopicOrder, TopicsCommand};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
-use crate::log::LogName;
+use crate::log::{LogName, TopicSummary};
 
 const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
     also after it is deleted. See \"Settings\" in docs/compaction.md";
@@ -27,7 +28,13 @@ pub(crate) fn run(
     check(&args.command)?;
     let target = args.server_mut().target(&context.root)?;
     match &args.command {
-        TopicsCommand::List { .. } => report::print_list(&target.topics()?, context, out)?,
+        TopicsCommand::List { pattern, sort, .. } => {
+            let mut topics = target.topics()?;
+            topics
+                .retain(|topic| pattern.as_ref().is_none_or(|it| it.matches(topic.name.as_str())));
+            topics.sort_by_cached_key(|topic| Reverse(sort_key(topic, *sort)));
+            report::print_list(&topics, context, out)?;
+        }
         TopicsCommand::Describe { name, .. } => {
             report::describe(&target.topic(name)?, context, out)?
         }
@@ -46,9 +53,8 @@ pub(crate) fn run(
             let topic = target
                 .configure_topic(name, *partitions, settings.change(), *max_logs)
                 .map_err(|failure| advise(failure, name, context))?;
-            let is_compacted = topic.logs.iter().any(|log| log.settings.compact);
             let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
-            if has_grown && is_compacted && topic.n_records() > 0 {
+            if has_grown && report::is_compacted(&topic) && topic.n_records() > 0 {
                 context.note(MOVED_KEYS);
             }
             report::print_list(&[topic], context, out)?;
@@ -60,6 +66,16 @@ pub(crate) fn run(
         }
     }
     Ok(Exit::Done)
+}
+
+/// The number by which a topic is sorted. Topics with the same number stay in the order of their names.
+fn sort_key(topic: &TopicSummary, order: TopicOrder) -> u64 {
+    match order {
+        TopicOrder::Name => 0,
+        TopicOrder::Partitions => topic.partitions().len() as u64,
+        TopicOrder::Records => topic.n_records(),
+        TopicOrder::Size => topic.size_bytes(),
+    }
 }
 
 /// Rejects a change that would do nothing, and a deletion without consent.

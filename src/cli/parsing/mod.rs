@@ -1,8 +1,10 @@
 //! Flags, configuration and help.
 //!
-//! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`.
+//! - Shared flags: `log_args`, `server_args`, `log_target` (directory or server), `local_time`, `flag_requirements`,
+//!   `name_pattern`.
 //! - `settings` merges the command line, the environment and the configuration file.
-//! - Usage errors: `usage_error`, `guesses` (suggestions), `missing` (features that this build lacks).
+//! - Usage errors: `usage_error`, `guesses` (suggestions), `partition_hints` (wrong names of partitions), `missing`
+//!   (features that this build lacks).
 //! - Help layout: `help_text`, `short_help`.
 
 pub(super) mod flag_requirements;
@@ -12,6 +14,7 @@ pub(super) mod local_time;
 pub(super) mod log_args;
 pub(super) mod log_target;
 pub(super) mod missing;
+pub(super) mod name_pattern;
 pub(super) mod settings;
 pub(super) mod settings_args;
 pub(super) mod short_help;

@@ -64,6 +64,7 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "no_such_cursor"
         | "cursor_mismatch"
         | "no_such_group"
+        | "no_such_offset"
         | "group_active"
         | "upgrade_needed"
         | "sequence_reused"
@@ -99,6 +100,7 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             Some("another reader has changed it; `proglog cursors list` shows where it is".into())
         }
         "no_such_group" => Some("`proglog groups list` shows the groups".into()),
+        "no_such_offset" => Some("`proglog groups describe NAME` shows its offsets".into()),
         "group_active" => Some(
             "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
              `proglog groups reset` and `delete` take --force"

@@ -6,8 +6,8 @@ use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{
-    Catalog, Change, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry,
-    LogError, LogName, ResetOptions, ResetPlan, ResetTo,
+    Catalog, Change, Destination, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary,
+    LogEntry, LogError, LogName, ResetOptions, ResetPlan,
 };
 
 impl Target {
@@ -57,6 +57,25 @@ impl Target {
             Target::Server(server) => server.call(server.client.delete_group(name, force)),
         }
     }
+
+    pub(crate) fn delete_group_offsets(
+        &self,
+        name: &str,
+        topic: &LogName,
+        force: bool,
+    ) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let change = dir.for_groups()?.plan_offset_deletion(name, topic, force);
+                dir.catalog()?.file.change(change.map_err(LogError::from)?)?;
+                Ok(())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                server.call(server.client.delete_group_offsets(name, topic, force))
+            }
+        }
+    }
 }
 
 impl Directory {
@@ -86,20 +105,19 @@ impl Directory {
         topic: &LogName,
         options: ResetOptions,
     ) -> Result<GroupReset, LogError> {
-        let (mut plan, logs) = ResetPlan::begin(catalog, name, topic)?;
+        let (mut plan, logs) = ResetPlan::begin(catalog, name, topic, options)?;
         for log in logs {
             let reader = self.refreshed(log)?;
-            let offset = match options.to {
-                ResetTo::Start => reader.lowest_offset(),
-                ResetTo::End => reader.next_offset(),
-                ResetTo::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
+            let offset = match plan.destination(log, reader.lowest_offset()..reader.next_offset()) {
+                Destination::Offset(offset) => offset,
+                Destination::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
             };
             if !options.dry_run {
                 reader.sync_before(offset)?;
             }
             plan.add(log, offset, reader.next_offset());
         }
-        let (change, reset) = plan.finish(options.force);
+        let (change, reset) = plan.finish();
         if !options.dry_run {
             self.catalog()?.file.change(change)?;
         }

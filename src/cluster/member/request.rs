@@ -172,14 +172,19 @@ fn from_group_change(group: &str, change: &GroupChange) -> Option<peers::Catalog
         force,
         ..peers::CatalogChange::default()
     };
+    let deletion = |logs: &[LogRef], force| {
+        let cursor =
+            |(name, id): &LogRef| from_update(name, *id, &CursorUpdate::new("", Offset(0)));
+        message(Kind::DeleteGroup, logs.iter().map(cursor).collect(), force)
+    };
     match change {
         GroupChange::Reset { offsets, force } => {
             let cursors = offsets.iter().map(|(name, id, offset)| at(name, *id, *offset));
             Some(message(Kind::ResetGroup, cursors.collect(), *force))
         }
-        GroupChange::Delete { logs, force } => {
-            let cursors = logs.iter().map(|(name, id)| at(name, *id, Offset(0)));
-            Some(message(Kind::DeleteGroup, cursors.collect(), *force))
+        GroupChange::Delete { logs, force } => Some(deletion(logs, *force)),
+        GroupChange::DeleteUnused { logs } => {
+            Some(peers::CatalogChange { allows_other_members: true, ..deletion(logs, false) })
         }
         GroupChange::Commit { .. } | GroupChange::Vacate | GroupChange::Expire { .. } => None,
     }
@@ -207,7 +212,11 @@ fn to_change(message: peers::CatalogChange) -> Option<Change> {
         }
         Kind::DeleteGroup => {
             let logs = updates.into_iter().map(|(name, id, _)| (name, id)).collect();
-            Change::Group(message.group, GroupChange::Delete { logs, force: message.force })
+            let change = match message.allows_other_members {
+                true => GroupChange::DeleteUnused { logs },
+                false => GroupChange::Delete { logs, force: message.force },
+            };
+            Change::Group(message.group, change)
         }
         Kind::Unspecified => return None,
     })
@@ -351,6 +360,10 @@ mod tests {
             Change::Group(
                 "g".to_owned(),
                 GroupChange::Delete { logs: vec![(name.clone(), id)], force: false },
+            ),
+            Change::Group(
+                "g".to_owned(),
+                GroupChange::DeleteUnused { logs: vec![(name.clone(), id)] },
             ),
         ];
         let actions = [

@@ -77,6 +77,10 @@ pub(crate) enum GroupChange {
         logs: Vec<(LogName, LogId)>,
         force: bool,
     },
+    /// Deletes offsets in topics that no member consumes. The members stay.
+    DeleteUnused {
+        logs: Vec<(LogName, LogId)>,
+    },
 }
 
 /// The result of a change of cursors or groups.

@@ -1,16 +1,26 @@
-//! Plans the reset of a group in one topic, for a directory and a server alike.
+//! Plans the reset of a group in one topic, or the deletion of its offsets there, for a directory and a server alike.
+
+use std::ops::Range;
 
 use super::change::{Change, GroupChange};
 use super::entry::LogEntry;
-use super::group_status::{GroupReset, PartitionReset};
+use super::group_status::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use super::state::Catalog;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A reset whose offsets are being looked up.
 pub(crate) struct ResetPlan<'a> {
     group: &'a str,
+    options: ResetOptions,
     offsets: Vec<(LogName, LogId, Offset)>,
     reset: GroupReset,
+}
+
+/// Where a reset moves a group in one log.
+pub(crate) enum Destination {
+    Offset(Offset),
+    /// The caller has to look this time up in the log.
+    Time(u64),
 }
 
 impl<'a> ResetPlan<'a> {
@@ -19,12 +29,43 @@ impl<'a> ResetPlan<'a> {
         catalog: &'c Catalog,
         group: &'a str,
         topic: &LogName,
+        options: ResetOptions,
     ) -> Result<(ResetPlan<'a>, Vec<&'c LogEntry>), CatalogError> {
         GroupChange::check_name(group)?;
-        let logs = catalog.topic(topic)?;
+        let mut logs = catalog.topic(topic)?;
+        if let Some(number) = options.partition {
+            logs.retain(|log| log.name.partition_number() == number);
+            if logs.is_empty() {
+                let name =
+                    if number == 0 { topic.to_string() } else { format!("{topic}~{number}") };
+                return Err(CatalogError::NoSuchLog { name });
+            }
+        }
+        if let ResetTo::Shift(_) = options.to {
+            // Where a consumer starts without a committed offset is up to its own settings.
+            logs.retain(|log| log.cursor(group).is_some());
+            if logs.is_empty() {
+                return Err(no_such_offset(group, topic, options.partition));
+            }
+        }
         let n_members = catalog.members(group).members.len() as u64;
         let reset = GroupReset { n_members, partitions: Vec::new() };
-        Ok((ResetPlan { group, offsets: Vec::new(), reset }, logs))
+        Ok((ResetPlan { group, options, offsets: Vec::new(), reset }, logs))
+    }
+
+    /// Where the group moves in a log that keeps these offsets.
+    pub(crate) fn destination(&self, log: &LogEntry, kept: Range<Offset>) -> Destination {
+        let wanted = match self.options.to {
+            ResetTo::Start => kept.start,
+            ResetTo::End => kept.end,
+            ResetTo::Time(timestamp_us) => return Destination::Time(timestamp_us),
+            ResetTo::Offset(offset) => offset,
+            ResetTo::Shift(n_offsets) => {
+                let committed = log.cursor(self.group).map_or(kept.start, |cursor| cursor.offset);
+                Offset(committed.0.saturating_add_signed(n_offsets))
+            }
+        };
+        Destination::Offset(wanted.max(kept.start).min(kept.end))
     }
 
     /// Moves the group to `offset` in a log that ends at `next`.
@@ -39,8 +80,34 @@ impl<'a> ResetPlan<'a> {
     }
 
     /// The change that carries the plan out, and its result. The records before its offsets have to be durable first.
-    pub(crate) fn finish(self, force: bool) -> (Change, GroupReset) {
-        let reset = GroupChange::Reset { offsets: self.offsets, force };
+    pub(crate) fn finish(self) -> (Change, GroupReset) {
+        let reset = GroupChange::Reset { offsets: self.offsets, force: self.options.force };
         (Change::Group(self.group.to_owned(), reset), self.reset)
     }
+}
+
+impl Catalog {
+    /// The change that deletes a group's offsets in one topic. With `force` it removes the group's members, too.
+    pub(crate) fn plan_offset_deletion(
+        &self,
+        group: &str,
+        topic: &LogName,
+        force: bool,
+    ) -> Result<Change, CatalogError> {
+        let mut logs = self.logs_of_group(group)?;
+        self.topic(topic)?;
+        logs.retain(|(log, _)| log.topic() == topic.as_str());
+        if logs.is_empty() {
+            return Err(no_such_offset(group, topic, None));
+        }
+        let change = match force {
+            true => GroupChange::Delete { logs, force },
+            false => GroupChange::DeleteUnused { logs },
+        };
+        Ok(Change::Group(group.to_owned(), change))
+    }
+}
+
+fn no_such_offset(group: &str, topic: &LogName, partition: Option<u32>) -> CatalogError {
+    CatalogError::NoSuchOffset { name: group.to_owned(), topic: topic.to_string(), partition }
 }

@@ -92,6 +92,11 @@ pub enum ResetTo {
     End,
     /// The first record of this time or later, in Unix microseconds; the end if there is none.
     Time(u64),
+    /// This offset, or the start or the end of the partition if it lies outside.
+    Offset(Offset),
+    /// This many offsets after the committed one, or before it if negative; at most to the start or the end. A
+    /// partition without a committed offset is left out.
+    Shift(i64),
 }
 
 /// A request to reset a group.
@@ -100,6 +105,8 @@ pub enum ResetTo {
 pub struct ResetOptions {
     /// Where the group is moved.
     pub to: ResetTo,
+    /// The only partition in which it is moved; `None` moves it in all.
+    pub partition: Option<u32>,
     /// Only finds the offsets, and changes nothing.
     pub dry_run: bool,
     /// Removes the group's members instead of failing with `group_active`.
@@ -112,7 +119,7 @@ pub struct ResetOptions {
 pub struct GroupReset {
     /// The number of members before the reset.
     pub n_members: u64,
-    /// All partitions of the topic, sorted by number.
+    /// The partitions in which the group is moved, sorted by number.
     pub partitions: Vec<PartitionReset>,
 }
 
@@ -168,9 +175,9 @@ impl GroupPartition {
 }
 
 impl ResetOptions {
-    /// A reset that changes the offsets, unless the group has members.
+    /// A reset that changes the offsets in all partitions, unless the group has members.
     #[must_use]
     pub const fn new(to: ResetTo) -> ResetOptions {
-        ResetOptions { to, dry_run: false, force: false }
+        ResetOptions { to, partition: None, dry_run: false, force: false }
     }
 }

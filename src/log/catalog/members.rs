@@ -68,6 +68,12 @@ impl<'a> StoredGroup<'a> {
         topics
     }
 
+    /// Whether a member may be reading one of these topics. Only the subscriptions of consumers can be decoded.
+    pub(crate) fn may_consume<'t>(&self, mut topics: impl Iterator<Item = &'t str>) -> bool {
+        let consumed = self.topics();
+        self.protocol_type != CONSUMER || topics.any(|topic| consumed.contains(topic))
+    }
+
     /// A member's partitions by topic. During a rebalance the stored ones are those of the previous generation.
     pub(crate) fn assignment(&self, member: &StoredMember<'a>) -> Vec<(&'a str, Vec<u32>)> {
         if self.is_rebalancing {

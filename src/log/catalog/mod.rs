@@ -58,7 +58,7 @@ pub(in crate::log) use folder::LogsFolder;
 #[cfg(feature = "directory")]
 pub(crate) use group_lag::GroupReader;
 #[cfg(feature = "directory")]
-pub(crate) use group_reset::ResetPlan;
+pub(crate) use group_reset::{Destination, ResetPlan};
 pub use group_status::{
     GroupMember, GroupPartition, GroupReset, GroupStatus, GroupSummary, PartitionReset,
     ResetOptions, ResetTo, TopicLag,

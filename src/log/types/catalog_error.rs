@@ -175,6 +175,19 @@ pub enum CatalogError {
         /// The name that was requested.
         name: String,
     },
+    /// A consumer group has no offset that could be shifted or deleted.
+    #[error(
+        "group {name:?} has no offset in {}topic `{topic}`",
+        partition.map(|number| format!("partition {number} of ")).unwrap_or_default()
+    )]
+    NoSuchOffset {
+        /// The group's name.
+        name: String,
+        /// The topic that was requested.
+        topic: String,
+        /// The partition, if only one was requested.
+        partition: Option<u32>,
+    },
     /// The offsets of a consumer group can't be changed while it has members.
     #[error(
         "group {name:?} has {n_members} member{}, whose next commit would undo the change",
@@ -235,6 +248,7 @@ impl CatalogError {
             CatalogError::CursorMismatch { .. } => "cursor_mismatch",
             CatalogError::BadGroup { .. } => "bad_group",
             CatalogError::NoSuchGroup { .. } => "no_such_group",
+            CatalogError::NoSuchOffset { .. } => "no_such_offset",
             CatalogError::GroupActive { .. } => "group_active",
         }
     }

@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 39] = [
+pub(super) const METHODS: [(&str, Access); 41] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -45,6 +45,8 @@ pub(super) const METHODS: [(&str, Access); 39] = [
     ("/log.v1.Logs/GetGroup", Access::PerLog),
     ("/log.v1.Logs/ResetGroup", Access::PerLog),
     ("/log.v1.Logs/DeleteGroup", Access::PerLog),
+    ("/log.v1.Logs/ResetGroupOffsets", Access::PerLog),
+    ("/log.v1.Logs/DeleteGroupOffsets", Access::PerLog),
     ("/log.v1.Cluster/GetCluster", Access::Known),
     ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
     ("/grpc.health.v1.Health/Check", Access::Open),

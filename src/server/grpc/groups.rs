@@ -4,10 +4,10 @@ use tonic::{Request, Status};
 
 use super::status::{invalid, status};
 use super::{access, target};
-use crate::log::{LogName, ResetOptions, ResetTo};
+use crate::log::{LogName, Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::{LogRegistry, Logs};
-use crate::wire::v1::{self, reset_group_request::To};
+use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
 
 pub(super) async fn list(
     logs: &LogRegistry,
@@ -33,26 +33,39 @@ pub(super) async fn get(
     Ok(set(logs)?.describe_group(group, caller).await.map_err(|error| status(&error))?.into())
 }
 
+/// The request of `ResetGroupOffsets` that means the same.
+pub(super) fn in_all_partitions(request: v1::ResetGroupRequest) -> v1::ResetGroupOffsetsRequest {
+    let v1::ResetGroupRequest { group, topic, to, dry_run, force } = request;
+    let to = to.map(|to| match to {
+        reset_group_request::To::Start(is_set) => To::Start(is_set),
+        reset_group_request::To::End(is_set) => To::End(is_set),
+        reset_group_request::To::TimestampUs(timestamp_us) => To::TimestampUs(timestamp_us),
+    });
+    v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition: None }
+}
+
 pub(super) async fn reset(
     logs: &LogRegistry,
     admission: &Admission,
-    request: Request<v1::ResetGroupRequest>,
+    request: Request<v1::ResetGroupOffsetsRequest>,
 ) -> Result<v1::ResetGroupResponse, Status> {
     let caller = target::caller(&request);
-    let v1::ResetGroupRequest { group, topic, to, dry_run, force } = request.into_inner();
-    require(&caller, &group)?;
-    let topic = admission.log_name(&topic).map_err(|error| status(&error))?;
-    caller.require(&topic, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+    let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
+        request.into_inner();
+    let topic = permitted_topic(&caller, admission, &group, &topic)?;
     let to = match to {
         Some(To::Start(true)) => ResetTo::Start,
         Some(To::End(true)) => ResetTo::End,
         Some(To::TimestampUs(timestamp_us)) => ResetTo::Time(timestamp_us),
+        Some(To::Offset(offset)) => ResetTo::Offset(Offset(offset)),
+        Some(To::Shift(n_offsets)) => ResetTo::Shift(n_offsets),
         Some(To::Start(false) | To::End(false)) | None => {
-            let hint = "set `start`, `end` or `timestamp_us`";
+            let hint = "set one field of `to`, such as `start`, `end` or `timestamp_us`";
             return Err(invalid("bad_group", "the reset has no target", hint));
         }
     };
-    let reset = set(logs)?.reset_group(&group, &topic, ResetOptions { to, dry_run, force }).await;
+    let options = ResetOptions { to, partition, dry_run, force };
+    let reset = set(logs)?.reset_group(&group, &topic, options).await;
     Ok(reset.map_err(|error| status(&error))?.into())
 }
 
@@ -70,6 +83,31 @@ pub(super) async fn delete(
     }
     logs.delete_group(group, found, force).await.map_err(|error| status(&error))?;
     Ok(v1::DeleteGroupResponse {})
+}
+
+pub(super) async fn delete_offsets(
+    logs: &LogRegistry,
+    admission: &Admission,
+    request: Request<v1::DeleteGroupOffsetsRequest>,
+) -> Result<v1::DeleteGroupResponse, Status> {
+    let caller = target::caller(&request);
+    let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
+    let topic = permitted_topic(&caller, admission, &group, &topic)?;
+    set(logs)?.delete_group_offsets(&group, &topic, force).await.map_err(|error| status(&error))?;
+    Ok(v1::DeleteGroupResponse {})
+}
+
+/// The topic of this name, if the caller may change the group's offsets in it.
+fn permitted_topic(
+    caller: &Caller,
+    admission: &Admission,
+    group: &str,
+    topic: &str,
+) -> Result<LogName, Status> {
+    require(caller, group)?;
+    let topic = admission.log_name(topic).map_err(|error| status(&error))?;
+    caller.require(&topic, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+    Ok(topic)
 }
 
 /// Checks the group's permission for each of these cursors that is a group's offset.

@@ -329,6 +329,7 @@ impl extended::logs_server::Logs for LogService {
         &self,
         request: Request<extended::ResetGroupRequest>,
     ) -> Responded<extended::ResetGroupResponse> {
+        let request = request.map(groups::in_all_partitions);
         groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
     }
 
@@ -337,6 +338,20 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::DeleteGroupRequest>,
     ) -> Responded<extended::DeleteGroupResponse> {
         groups::delete(&self.logs, request).await.map(Response::new)
+    }
+
+    async fn reset_group_offsets(
+        &self,
+        request: Request<extended::ResetGroupOffsetsRequest>,
+    ) -> Responded<extended::ResetGroupResponse> {
+        groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn delete_group_offsets(
+        &self,
+        request: Request<extended::DeleteGroupOffsetsRequest>,
+    ) -> Responded<extended::DeleteGroupResponse> {
+        groups::delete_offsets(&self.logs, &self.admission, request).await.map(Response::new)
     }
 }
 

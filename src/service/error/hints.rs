@@ -88,6 +88,7 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::NoSuchGroup { .. } => {
             "list the groups: one exists while it has members or offsets"
         }
+        CatalogError::NoSuchOffset { .. } => "describe the group to see its offsets",
         CatalogError::GroupActive { .. } => {
             "stop its consumers, and retry; if they are gone for good, reset or delete the group with `force`"
         }

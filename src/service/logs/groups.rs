@@ -3,8 +3,8 @@
 use super::backend::LogRef;
 use super::service::Logs;
 use crate::log::{
-    Change, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry, LogError,
-    LogName, ResetOptions, ResetPlan, ResetTo,
+    Change, Destination, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry,
+    LogError, LogName, ResetOptions, ResetPlan,
 };
 use crate::service::ServiceError;
 
@@ -55,7 +55,7 @@ impl Logs {
         .await
     }
 
-    /// Moves a group in all partitions of a topic, atomically.
+    /// Moves a group in one or all partitions of a topic, atomically.
     pub(crate) async fn reset_group(
         &self,
         name: &str,
@@ -63,20 +63,21 @@ impl Logs {
         options: ResetOptions,
     ) -> Result<GroupReset, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        let (mut plan, logs) = ResetPlan::begin(&catalog, name, topic).map_err(LogError::from)?;
+        let (mut plan, logs) =
+            ResetPlan::begin(&catalog, name, topic, options).map_err(LogError::from)?;
         for entry in logs {
             let log = self.handle(&entry.name, Some(entry.id)).await?;
-            let offset = match options.to {
-                ResetTo::Start => log.info().lowest,
-                ResetTo::End => log.info().next,
-                ResetTo::Time(timestamp_us) => log.offset_at_time(timestamp_us).await?,
+            let info = log.info();
+            let offset = match plan.destination(entry, info.lowest..info.next) {
+                Destination::Offset(offset) => offset,
+                Destination::Time(timestamp_us) => log.offset_at_time(timestamp_us).await?,
             };
             if !options.dry_run {
                 self.backend.sync_before(&entry.name, entry.id, offset).await?;
             }
             plan.add(entry, offset, log.info().next);
         }
-        let (change, reset) = plan.finish(options.force);
+        let (change, reset) = plan.finish();
         if !options.dry_run {
             self.commit(change).await?;
             tracing::info!(group = name, topic = topic.as_str(), "a group was reset");
@@ -98,6 +99,19 @@ impl Logs {
     ) -> Result<(), ServiceError> {
         self.commit(Change::Group(name.clone(), GroupChange::Delete { logs, force })).await?;
         tracing::info!(group = name, "a group was deleted");
+        Ok(())
+    }
+
+    /// Deletes a group's offsets in one topic, atomically. Its members may go on consuming other topics.
+    pub(crate) async fn delete_group_offsets(
+        &self,
+        name: &str,
+        topic: &LogName,
+        force: bool,
+    ) -> Result<(), ServiceError> {
+        let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force);
+        self.commit(change.map_err(LogError::from)?).await?;
+        tracing::info!(group = name, topic = topic.as_str(), "a group's offsets were deleted");
         Ok(())
     }
 

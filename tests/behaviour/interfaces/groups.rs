@@ -1,7 +1,7 @@
 //! The calls about consumer groups, and their adapters.
 
 use proglog::log::{GroupReset, GroupStatus, ResetOptions, ResetTo};
-use proglog::wire::v1::{self, reset_group_request::To};
+use proglog::wire::v1::{self, reset_group_offsets_request, reset_group_request::To};
 use serde_json::{Value, json};
 use tonic::Request;
 
@@ -33,6 +33,8 @@ pub(crate) trait Groups {
     fn reset(&self, name: &str, topic: &str, options: ResetOptions) -> Coded<Moves>;
 
     fn delete(&self, name: &str, force: bool) -> Coded<()>;
+
+    fn delete_offsets(&self, name: &str, topic: &str, force: bool) -> Coded<()>;
 }
 
 impl From<GroupStatus> for Group {
@@ -70,6 +72,10 @@ impl Groups for RustClient {
     fn delete(&self, name: &str, force: bool) -> Coded<()> {
         call(self.0.delete_group(name, force))
     }
+
+    fn delete_offsets(&self, name: &str, topic: &str, force: bool) -> Coded<()> {
+        call(self.0.delete_group_offsets(name, &log_name(topic)?, force))
+    }
 }
 
 /// Pages are short, so that rules read several.
@@ -98,6 +104,13 @@ impl Groups for Grpc {
     }
 
     fn reset(&self, name: &str, topic: &str, options: ResetOptions) -> Coded<Moves> {
+        if options.partition.is_some()
+            || matches!(options.to, ResetTo::Offset(_) | ResetTo::Shift(_))
+        {
+            let request = Request::new(offsets_request(name, topic, options));
+            let reset: v1::ResetGroupResponse = self.unary("ResetGroupOffsets", request)?;
+            return Ok(moves(reset.into()));
+        }
         let to = Some(match options.to {
             ResetTo::Start => To::Start(true),
             ResetTo::Time(timestamp_us) => To::TimestampUs(timestamp_us),
@@ -113,6 +126,32 @@ impl Groups for Grpc {
     fn delete(&self, name: &str, force: bool) -> Coded<()> {
         let request = Request::new(v1::DeleteGroupRequest { group: name.to_owned(), force });
         self.unary("DeleteGroup", request).map(|v1::DeleteGroupResponse {}| ())
+    }
+
+    fn delete_offsets(&self, name: &str, topic: &str, force: bool) -> Coded<()> {
+        let request =
+            v1::DeleteGroupOffsetsRequest { group: name.into(), topic: topic.into(), force };
+        self.unary("DeleteGroupOffsets", Request::new(request)).map(|v1::DeleteGroupResponse {}| ())
+    }
+}
+
+fn offsets_request(name: &str, topic: &str, options: ResetOptions) -> v1::ResetGroupOffsetsRequest {
+    use reset_group_offsets_request::To;
+    let to = Some(match options.to {
+        ResetTo::Start => To::Start(true),
+        ResetTo::Time(timestamp_us) => To::TimestampUs(timestamp_us),
+        ResetTo::Offset(offset) => To::Offset(offset.0),
+        ResetTo::Shift(n_offsets) => To::Shift(n_offsets),
+        _ => To::End(true),
+    });
+    let ResetOptions { partition, dry_run, force, .. } = options;
+    v1::ResetGroupOffsetsRequest {
+        group: name.into(),
+        topic: topic.into(),
+        to,
+        dry_run,
+        force,
+        partition,
     }
 }
 
@@ -153,10 +192,15 @@ impl Groups for Http {
         let to = match options.to {
             ResetTo::Start => "start".to_owned(),
             ResetTo::Time(timestamp_us) => format!("@{timestamp_us}"),
+            ResetTo::Offset(offset) => offset.to_string(),
+            ResetTo::Shift(n_offsets) => format!("{n_offsets:+}"),
             _ => "end".to_owned(),
         };
-        let ResetOptions { dry_run, force, .. } = options;
-        let body = json!({"topic": topic, "to": to, "dry_run": dry_run, "force": force});
+        let ResetOptions { partition, dry_run, force, .. } = options;
+        let mut body = json!({"topic": topic, "to": to, "dry_run": dry_run, "force": force});
+        if let Some(partition) = partition {
+            body["partition"] = partition.into();
+        }
         let path = format!("/v1/groups/{}/reset", escape(name));
         let reset = self.submit(request("POST", &path, &[]), &body)?;
         Ok(each(&reset["partitions"], |it| (it["previous_offset"].as_u64(), number(&it["offset"]))))
@@ -165,6 +209,12 @@ impl Groups for Http {
     fn delete(&self, name: &str, force: bool) -> Coded<()> {
         let path = format!("/v1/groups/{}", escape(name));
         let parameters = [("force", force.then(|| force.to_string()))];
+        self.send(request("DELETE", &path, &parameters), String::new()).map(drop)
+    }
+
+    fn delete_offsets(&self, name: &str, topic: &str, force: bool) -> Coded<()> {
+        let path = format!("/v1/groups/{}", escape(name));
+        let parameters = [("topic", Some(escape(topic))), ("force", Some(force.to_string()))];
         self.send(request("DELETE", &path, &parameters), String::new()).map(drop)
     }
 }

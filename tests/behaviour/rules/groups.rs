@@ -115,6 +115,66 @@ pub(super) fn a_reset_moves_all_partitions(case: &Case<'_>) {
     assert_eq!(topic.listed(case), [(0, 2)]);
 }
 
+fn in_partition(partition: u32, to: ResetTo) -> ResetOptions {
+    let mut options = ResetOptions::new(to);
+    options.partition = Some(partition);
+    options
+}
+
+pub(super) fn a_reset_in_one_partition_leaves_the_others(case: &Case<'_>) {
+    let topic = Topic::new(case);
+    let reset = |options| case.via.groups().reset(&topic.group, &topic.name, options);
+    let to_two = ResetOptions::new(ResetTo::Offset(Offset(2)));
+    assert_eq!(reset(to_two), Ok(vec![(None, 2), (None, 2), (None, 1)]));
+    assert_eq!(reset(in_partition(1, ResetTo::Start)), Ok(vec![(Some(2), 0)]));
+    assert_eq!(case.elsewhere(&topic.partitions[0]).truncate(1), Ok(1));
+    assert_eq!(reset(in_partition(0, ResetTo::Offset(Offset(0)))), Ok(vec![(Some(2), 1)]));
+    for missing in [3, u32::MAX] {
+        case.rejects(reset(in_partition(missing, ResetTo::End)), "no_such_log");
+    }
+    assert_eq!(topic.fetched(case), [1, 0, 1]);
+}
+
+pub(super) fn a_shift_moves_the_offsets_that_exist_within_their_partitions(case: &Case<'_>) {
+    let topic = Topic::new(case);
+    let reset = |options| case.via.groups().reset(&topic.group, &topic.name, options);
+    let shift = |n_offsets| reset(ResetOptions::new(ResetTo::Shift(n_offsets)));
+    case.rejects(shift(1), "no_such_offset");
+    topic.commit(case, &Member::outside(&topic.group), 0, 1);
+    topic.commit(case, &Member::outside(&topic.group), 2, 1);
+    assert_eq!(shift(1), Ok(vec![(Some(1), 2), (Some(1), 1)]));
+    assert_eq!(reset(in_partition(0, ResetTo::Shift(-1))), Ok(vec![(Some(2), 1)]));
+    case.rejects(reset(in_partition(1, ResetTo::Shift(1))), "no_such_offset");
+    assert_eq!(shift(i64::MIN), Ok(vec![(Some(1), 0), (Some(1), 0)]));
+    assert_eq!(shift(i64::MAX), Ok(vec![(Some(0), 3), (Some(0), 1)]));
+    assert_eq!(topic.fetched(case), [3, 1]);
+}
+
+pub(super) fn one_topic_is_dropped_while_the_group_consumes_another(case: &Case<'_>) {
+    let consumed = Topic::new(case);
+    let dropped = Topic { group: consumed.group.clone(), ..Topic::new(case) };
+    let groups = case.via.groups();
+    let delete = |topic: &str, force| groups.delete_offsets(&consumed.group, topic, force);
+    case.rejects(delete(&dropped.name, false), "no_such_group");
+    groups.reset(&dropped.group, &dropped.name, TO_START).expect("reset");
+    let member = case.coordinator().join_alone(&consumed.group, &consumed.name, &[0, 1, 2]);
+    consumed.commit(case, &member, 0, 2);
+
+    case.rejects(delete(&consumed.name, false), "group_active");
+    case.rejects(delete(&unused_name(), false), "no_such_topic");
+    case.rejects(delete(&format!("{}~1", dropped.name), false), "bad_topic_name");
+    assert_eq!(dropped.fetched(case), [0, 0, 0]);
+    assert_eq!(delete(&dropped.name, false), Ok(()));
+    case.rejects(delete(&dropped.name, false), "no_such_offset");
+    assert_eq!((dropped.fetched(case), consumed.fetched(case)), (vec![], vec![2]));
+    assert_eq!(consumed.listed(case), [(1, 4)]);
+
+    dropped.commit(case, &member, 1, 1);
+    assert_eq!(delete(&consumed.name, true), Ok(()));
+    assert_eq!((dropped.fetched(case), consumed.fetched(case)), (vec![1], vec![]));
+    assert_eq!(consumed.listed(case), [(0, 5)]);
+}
+
 pub(super) fn the_offsets_of_a_group_with_members_stay(case: &Case<'_>) {
     let topic = Topic::new(case);
     let [first, second, _] = &topic.partitions;

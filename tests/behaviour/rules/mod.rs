@@ -87,6 +87,9 @@ rules! {
         groups::the_lag_covers_every_partition_from_its_lowest_offset: Groups;
         groups::a_plain_cursor_is_no_group_and_stays: Groups;
         groups::a_reset_moves_all_partitions: Groups;
+        groups::a_reset_in_one_partition_leaves_the_others: Groups;
+        groups::a_shift_moves_the_offsets_that_exist_within_their_partitions: Groups;
+        groups::one_topic_is_dropped_while_the_group_consumes_another: Groups;
         groups::the_offsets_of_a_group_with_members_stay: Groups;
         groups::force_removes_the_members: Groups;
         groups::a_bad_request_creates_no_group: Groups;

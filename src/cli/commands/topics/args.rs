@@ -1,8 +1,9 @@
 //! The subcommands, flags and help of `topics`.
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Subcommand};
+use clap::{ArgMatches, Args, Subcommand, ValueEnum};
 
+use crate::cli::parsing::name_pattern::NamePattern;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::SettingsArgs;
 use crate::log::LogName;
@@ -15,6 +16,7 @@ directory, use --server.
 Examples:
   proglog topics create orders --partitions 6 --retain-age 7d
   proglog topics list --server localhost:8400
+  proglog topics list 'orders-*' --sort size
   proglog topics describe orders
   proglog topics set orders --partitions 12 --retain-bytes 10GiB
   proglog topics delete orders --yes";
@@ -29,8 +31,16 @@ pub(crate) struct TopicsArgs {
 
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum TopicsCommand {
-    /// Show all topics with their partitions, records, sizes and settings
+    /// Show topics with their partitions, records, sizes and settings
     List {
+        /// Only topics whose name contains this; with * or ?, those whose whole name matches
+        #[arg(value_parser = NamePattern::parse)]
+        pattern: Option<NamePattern>,
+
+        /// The order of the topics; numbers are sorted from the largest down
+        #[arg(long, value_enum, value_name = "COLUMN", default_value = "name")]
+        sort: TopicOrder,
+
         #[command(flatten)]
         server: ServerArgs,
     },
@@ -62,6 +72,15 @@ pub(super) enum TopicsCommand {
     },
 }
 
+#[derive(ValueEnum, Clone, Copy, Debug)]
+pub(super) enum TopicOrder {
+    Name,
+    Partitions,
+    #[value(alias = "offsets")]
+    Records,
+    Size,
+}
+
 /// A topic, with the partitions and the settings that it is to have.
 #[derive(Args, Clone, Debug)]
 pub(super) struct ShapeArgs {
@@ -86,7 +105,7 @@ pub(super) struct ShapeArgs {
 
 impl TopicsArgs {
     pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
-        let (TopicsCommand::List { server }
+        let (TopicsCommand::List { server, .. }
         | TopicsCommand::Describe { server, .. }
         | TopicsCommand::Create(ShapeArgs { server, .. })
         | TopicsCommand::Set(ShapeArgs { server, .. })

@@ -28,7 +28,8 @@ pub(super) fn print_list(
             settings_flags(topic.settings()),
         ]
     };
-    let headings = ["NAME", " PARTITIONS", " RECORDS", " SIZE", "SETTINGS"];
+    let amount = if topics.iter().any(is_compacted) { " OFFSETS" } else { " RECORDS" };
+    let headings = ["NAME", " PARTITIONS", amount, " SIZE", "SETTINGS"];
     print_table(out, headings, topics.iter().map(row))?;
     topics.iter().for_each(|topic| note_problem(topic, context));
     Ok(())
@@ -44,9 +45,9 @@ pub(super) fn describe(
         return print_json(out, &json!(TopicDocument::whole(topic, None)));
     }
     let partitions = counted(topic.partitions().len() as u64, "partition");
-    let records = counted(topic.n_records(), "record");
+    let amount = counted(topic.n_records(), if is_compacted(topic) { "offset" } else { "record" });
     let size = binary_bytes(topic.size_bytes());
-    writeln!(out, "topic {}: {partitions}, {records}, {size}", topic.name)?;
+    writeln!(out, "topic {}: {partitions}, {amount}, {size}", topic.name)?;
     let row = |log: &LogSummary| {
         let [name, lowest, next, size, settings] = log_row(log);
         [log.name.partition_number().to_string(), name, lowest, next, size, settings]
@@ -55,6 +56,11 @@ pub(super) fn describe(
     print_table(out, headings, topic.logs.iter().map(row))?;
     note_problem(topic, context);
     Ok(())
+}
+
+/// A compacted topic has fewer records than offsets, and a summary counts only the offsets.
+pub(super) fn is_compacted(topic: &TopicSummary) -> bool {
+    topic.logs.iter().any(|log| log.settings.compact)
 }
 
 fn note_problem(topic: &TopicSummary, context: &Context) {

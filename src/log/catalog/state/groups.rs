@@ -124,8 +124,12 @@ impl Catalog {
         let updates = self.updates_of(group, change)?;
         let marks = may_mark && !matches!(change, GroupChange::Vacate);
         let mut edits = self.edits_of(group, updates, marks)?;
-        let keeps_members =
-            matches!(change, GroupChange::Commit { .. } | GroupChange::Expire { .. });
+        let keeps_members = matches!(
+            change,
+            GroupChange::Commit { .. }
+                | GroupChange::Expire { .. }
+                | GroupChange::DeleteUnused { .. }
+        );
         if !keeps_members && self.has_members(group) {
             edits.push(Edit::SetGroup(group.to_owned(), None));
         }
@@ -133,14 +137,23 @@ impl Catalog {
         Ok(edits)
     }
 
+    /// Whether the change has to be rejected if the group has members.
+    fn is_opposed_by_members(&self, group: &str, change: &GroupChange) -> bool {
+        match change {
+            GroupChange::Reset { force, .. } | GroupChange::Delete { force, .. } => !force,
+            GroupChange::DeleteUnused { logs } => {
+                self.members(group).may_consume(logs.iter().map(|(log, _)| log.topic()))
+            }
+            GroupChange::Commit { .. } | GroupChange::Vacate | GroupChange::Expire { .. } => false,
+        }
+    }
+
     fn updates_of(
         &self,
         group: &str,
         change: &GroupChange,
     ) -> Result<Vec<OffsetUpdate>, CatalogError> {
-        if let GroupChange::Reset { force: false, .. } | GroupChange::Delete { force: false, .. } =
-            change
-        {
+        if self.is_opposed_by_members(group, change) {
             self.check_inactive(group)?;
         }
         let set = |name: &LogName, id, offset: Option<_>| {
@@ -161,7 +174,7 @@ impl Catalog {
             GroupChange::Reset { offsets, .. } => {
                 offsets.iter().map(|(name, id, offset)| set(name, *id, Some(*offset))).collect()
             }
-            GroupChange::Delete { logs, .. } => {
+            GroupChange::Delete { logs, .. } | GroupChange::DeleteUnused { logs } => {
                 self.find_group(group)?;
                 logs.iter().map(|(name, id)| set(name, *id, None)).collect()
             }

@@ -99,6 +99,8 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "GetGroup"
         | "ResetGroup"
         | "DeleteGroup"
+        | "ResetGroupOffsets"
+        | "DeleteGroupOffsets"
         | "GetCluster"
         | "ChangeCluster"
         | "Check"

@@ -30,13 +30,15 @@ pub(in crate::server::http) struct Groups {
     next_after: Option<String>,
 }
 
-/// Where to move a group in all partitions of a topic.
+/// Where to move a group in a topic.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::server::http) struct ResetGroup {
     topic: String,
-    /// `start`, `end` or `@TIME`.
+    /// `start` or `earliest`, `end` or `latest`, `@TIME`, an offset, or `+N` or `-N` from the committed offset.
     to: String,
+    /// The only partition in which the group is moved; by default it is moved in all.
+    partition: Option<u32>,
     /// Only shows what would be done.
     #[serde(default)]
     dry_run: bool,
@@ -92,8 +94,8 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
 
 /// Reset a consumer group
 ///
-/// Moves its offsets in all partitions of a topic atomically, and creates it if need be. Needs the permission `consume`
-/// on `group:NAME` and on the topic.
+/// Moves its offsets in one or all partitions of a topic atomically, and creates it if need be. Needs the permission
+/// `consume` on `group:NAME` and on the topic.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/reset",
@@ -103,7 +105,7 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
     responses(
         (status = 200, description = "The previous and the new offsets", body = ResetDocument, content_type = "application/json"),
         (status = 400, description = "The name or the body is invalid"),
-        (status = 404, description = "There is no such topic"),
+        (status = 404, description = "There is no such topic or partition, or no offset to shift"),
         (status = 409, description = "The group has members"),
         (status = 415, description = "The body is not application/json"),
     ),
@@ -112,30 +114,33 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let name = permitted_name(&context, &request);
     let body = json_body::read(&context, request, &[]).await;
     let name = name?;
-    let ResetGroup { topic, to, dry_run, force } = json_body::parse(&body?.0, RESET_BODY)?;
+    let ResetGroup { topic, to, partition, dry_run, force } =
+        json_body::parse(&body?.0, RESET_BODY)?;
     let to = reset_to(&OffsetSpec::parse(&to), &to)
         .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
     let topic = context.app.admission.log_name(&topic)?;
     context.caller.require(&topic, Action::Consume)?;
-    let options = ResetOptions { to, dry_run, force };
+    let options = ResetOptions { to, partition, dry_run, force };
     let reset = context.app.logs.set()?.reset_group(&name, &topic, options).await?;
     Ok(document(&ResetDocument::of(&name, topic.as_str(), dry_run, &reset))?)
 }
 
 /// Delete a consumer group
 ///
-/// Deletes its offsets atomically. Needs the permission `consume` on `group:NAME` and on all its topics.
+/// Deletes its offsets atomically. Needs the permission `consume` on `group:NAME` and on all its topics, or with
+/// `topic` on that one.
 #[utoipa::path(
     delete,
     path = "/v1/groups/{group}",
     tag = "groups",
     params(
         ("group" = String, Path, description = "The group's name"),
+        ("topic" = Option<String>, Query, description = "Deletes only the offsets in this topic; members may go on consuming others"),
         ("force" = Option<bool>, Query, description = "Removes the group's members instead of failing with `group_active`"),
     ),
     responses(
         (status = 204, description = "Deleted"),
-        (status = 404, description = "There is no such group"),
+        (status = 404, description = "There is no such group or topic, or the group has no offset in the topic"),
         (status = 409, description = "The group has members"),
     ),
 )]
@@ -144,7 +149,14 @@ pub(super) async fn delete_group(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     let name = permitted_name(&context, &request)?;
-    let force = Query::of(&request, &["force"])?.get("force", truth)?.unwrap_or_default();
+    let query = Query::of(&request, &["topic", "force"])?;
+    let force = query.get("force", truth)?.unwrap_or_default();
+    if let Some(topic) = query.get("topic", |topic| Ok(topic.to_owned()))? {
+        let topic = context.app.admission.log_name(&topic)?;
+        context.caller.require(&topic, Action::Consume)?;
+        context.app.logs.set()?.delete_group_offsets(&name, &topic, force).await?;
+        return Ok(StatusCode::NO_CONTENT);
+    }
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
     found.iter().try_for_each(|(log, _)| context.caller.require(log, Action::Consume))?;
