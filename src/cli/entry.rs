@@ -4,11 +4,12 @@ use std::ffi::OsString;
 use std::io::{self, BufWriter};
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, FromArgMatches};
 
 use super::args::{Cli, Command, command};
+use super::commands::append::AppendArgs;
 use super::commands::{
     append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, pack, read,
     repair, restore, topics, truncate, verify,
@@ -17,7 +18,7 @@ use super::parsing::guesses::Guess;
 use super::parsing::log_target::LogTarget;
 use super::parsing::settings::ConfigFile;
 use super::parsing::short_help::with_help;
-use super::parsing::{log_target, missing, settings, usage_error};
+use super::parsing::{log_target, missing, partition_hints, settings, usage_error};
 use super::reporting::context::{Context, LOG_COMMANDS};
 use super::reporting::exit::Exit;
 use super::reporting::failure::Failure;
@@ -26,6 +27,8 @@ use super::reporting::output::OutputFormat;
 use super::reporting::streams::{print_of_clap, stderr, stdout};
 use super::reporting::topic_notes::{note_one_partition, place_flags};
 use super::system::{file_limit, log_dir, log_files, named_log, signals};
+use super::target::Target;
+use crate::log::LogName;
 use crate::text::printable::Escaping;
 
 /// Runs `proglog` with the command line of this process, prints results and errors, and returns the exit code.
@@ -56,13 +59,20 @@ fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
 /// is suggested in the error.
 fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<Cli> {
     let Some(rejection) = error.downcast_ref::<clap::Error>() else { return Err(error) };
+    if rejection.kind() == ErrorKind::ValueValidation
+        && usage_error::is_about_name(rejection)
+        && let Some(name) = rejection.get(ContextKind::InvalidValue)
+        && let Some(hint) = partition_hint(&name.to_string(), words)
+    {
+        return Err(usage_failure(rejection).hint(hint).into());
+    }
     if !matches!(rejection.kind(), ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand) {
         return Err(error);
     }
     if let Some(failure) = missing::failure(rejection) {
         return Err(failure.into());
     }
-    match Guess::of(command(), words) {
+    match Guess::of(&command(), words, &|topic| has_topic(topic, words)) {
         Some(guess) if guess.is_safe => {
             let cli = parse(&guess.to_words())?;
             let context = cli.global.context();
@@ -71,11 +81,38 @@ fn guess(words: &[OsString], error: anyhow::Error) -> anyhow::Result<Cli> {
             }
             Ok(cli)
         }
-        Some(guess) if command().try_get_matches_from(guess.to_words()).is_ok() => {
-            Err(usage_failure(rejection).hint(format!("use `{guess}`")).into())
+        Some(guess) if guess.is_valid(&command()) => {
+            Err(usage_failure(rejection).hint(guess.hint()).into())
         }
         _ => Err(error),
     }
+}
+
+/// The directory or the server that a command line names, even if the rest of the line is wrong. Hints look into it.
+fn place(words: &[OsString]) -> Option<Target> {
+    let line = shlex::split(&format!("proglog topics list{}", place_flags(words)))?;
+    let cli = parse(&Vec::from_iter(line.into_iter().map(OsString::from))).ok()?;
+    let Command::Topics(mut args) = cli.command else { return None };
+    args.server_mut().target(&cli.global.context().root).ok()
+}
+
+fn has_topic(topic: &LogName, words: &[OsString]) -> bool {
+    place(words).is_some_and(|target| target.logs_covered_by(topic).is_ok())
+}
+
+fn partition_hint(name: &str, words: &[OsString]) -> Option<String> {
+    partition_hints::hint(name, &place(words)?, command(), words)
+}
+
+/// Finds out whether the files of `append` are meant as a record, or as a topic.
+fn guess_input(args: &mut AppendArgs, words: &[OsString]) -> Result<(), Failure> {
+    let guess = Guess::of_record(&command(), words, &args.files, &|topic| has_topic(topic, words));
+    if let Some(guess) = guess.as_ref().filter(|guess| guess.has_found_topic) {
+        let failure = Failure::io("read", &args.files[0], &rustix::io::Errno::NOENT.into());
+        return Err(failure.hint(format!("to append to the topic, {}", guess.hint())));
+    }
+    args.meant_record = guess.map(|guess| guess.to_string());
+    Ok(())
 }
 
 /// Completes the parsed command line: decides which log it uses if several are named, and records where values come
@@ -131,7 +168,7 @@ fn complete(
     }
     if let Command::Append(args) = &mut cli.command {
         args.note_environment(matches);
-        args.meant_record = Guess::of_record(command(), words, &args.files);
+        guess_input(args, words)?;
     }
     if let Command::Server(subcommand) = &mut cli.command {
         subcommand.note_settings(command, matches, file);
@@ -213,14 +250,38 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,
         Err(error) => Failure::from_error(error).map_or(Exit::Done, |failure| {
-            let hint = failure.hint.as_deref().map(|hint| context.for_log(hint));
-            report(Failure { hint, ..failure }.into(), context.output, words)
+            report(advise(failure, &context, words).into(), context.output, words)
         }),
     };
     if let Some(traces) = traces {
         traces.finish();
     }
     exit
+}
+
+/// Fits the hint of a command's failure to the command line, and to what its directory or server has.
+fn advise(failure: Failure, context: &Context, words: &[OsString]) -> Failure {
+    #[cfg(feature = "program")]
+    if failure.code == "unavailable"
+        && let Some(Target::Server(server)) = place(words)
+        && let Some(address) = server.block_on(server.client.find_kafka_port())
+    {
+        let message =
+            format!("{address} is a port for Kafka's clients, but --server needs the port of gRPC");
+        let hint = format!(
+            "`serve` prints its addresses when it starts; by default, use --server {}:8400",
+            address.host()
+        );
+        return Failure { message, ..failure }.hint(hint);
+    }
+    // A server's rejection has the name only in its message.
+    let is_about_name =
+        ["no_such_log", "no_such_topic", "bad_topic_name"].contains(&&*failure.code);
+    let name = failure.message.split('`').nth(1).filter(|_| is_about_name);
+    let hint = name
+        .and_then(|name| partition_hint(name, words))
+        .or_else(|| Some(context.for_log(&context.for_place(failure.hint.as_deref()?))));
+    Failure { hint, ..failure }
 }
 
 fn report(error: anyhow::Error, format: OutputFormat, words: &[OsString]) -> Exit {

@@ -46,6 +46,7 @@ mod dialer;
 mod error;
 mod frames;
 mod groups;
+mod kafka_port;
 mod logs;
 mod mixed_clusters;
 mod record_fingerprint;

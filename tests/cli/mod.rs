@@ -13,6 +13,8 @@
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
+//! - `groups`: resets, deletions and sorted lists
+//! - `topic_hints`: what users of Kafka's tools type first
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
@@ -38,6 +40,7 @@ mod deploy;
 mod directories;
 mod exposure;
 mod filters;
+mod groups;
 mod http;
 mod kafka;
 mod logs;
@@ -55,6 +58,7 @@ mod terminal;
 mod token;
 mod top;
 mod topic_appends;
+mod topic_hints;
 mod topic_routes;
 mod topics;
 mod truncate;

@@ -2,8 +2,12 @@
 //!
 //! Only words that clap has rejected come here, so a guess never changes the meaning of a valid command. A guess that
 //! only reads and has one meaning is run. Any other is suggested in the error.
+//!
+//! `kafka` knows the words of Kafka's tools, and `subject` tells a topic from a directory.
 
+mod kafka;
 mod line;
+mod subject;
 mod table;
 
 use std::ffi::{OsStr, OsString};
@@ -13,9 +17,12 @@ use std::path::{Path, PathBuf};
 use clap::Command;
 
 use self::line::{next_is_value, separated};
+pub(crate) use self::subject::IsTopic;
+use self::subject::as_log_name;
 use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
+use crate::log::LogName;
 use crate::text::offset_spec::OffsetSpec;
 
 /// A valid command in place of the one that was typed.
@@ -27,13 +34,41 @@ pub(crate) struct Guess {
     words: Vec<OsString>,
     /// The program that the output is piped to, with its arguments.
     filter: Vec<OsString>,
+    /// What the user has to know before running the command.
+    remarks: Vec<String>,
+    /// Whether a word that was given as a file or a record is taken for the topic to append to.
+    pub(crate) has_found_topic: bool,
     /// Whether the command only reads and nothing else can be meant, so that it may run without asking.
     pub(crate) is_safe: bool,
 }
 
 impl Guess {
     /// Guesses the meaning of a command line, whose first word is the program's name.
-    pub(crate) fn of(root: Command, words: &[OsString]) -> Option<Guess> {
+    pub(crate) fn of(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
+        let plain = Guess::of_plain_words(root, words, is_topic);
+        let valid = plain.as_ref().filter(|guess| guess.is_valid(root));
+        if valid.is_some_and(|guess| guess.is_safe) {
+            return plain;
+        }
+        let translation = kafka::translate(root, words.get(1..)?, is_topic);
+        let Some(translation) = translation.filter(|it| !it.has_unknown_flag || valid.is_none())
+        else {
+            return plain;
+        };
+        Some(Guess {
+            records: translation.record.into_iter().map(Into::into).collect(),
+            words: translation.words.into_iter().map(Into::into).collect(),
+            remarks: translation.remarks,
+            is_safe: translation.is_safe,
+            ..Guess::default()
+        })
+    }
+
+    /// The guess for the words of Unix tools and of everyday language.
+    fn of_plain_words(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
+        let names_log = words
+            .iter()
+            .any(|word| line::value_of(&["--log", "--topic"], &word.to_string_lossy()).is_some());
         let mut guess = Guess::default();
         let mut words: Vec<OsString> =
             words.iter().skip(1).flat_map(|word| separated(word)).collect();
@@ -46,7 +81,7 @@ impl Guess {
             if !is_flag(word) {
                 break word.to_str()?;
             }
-            guess.take_flag(word, &mut rest, &[&root], "", "")?;
+            guess.take_flag(word, &mut rest, &[root], "", "")?;
         };
         if typed == "version" {
             return Some(Guess { words: vec!["--version".into()], is_safe: true, ..guess });
@@ -79,7 +114,9 @@ impl Guess {
         }
         guess.is_safe = READERS.contains(&real);
         while let Some(word) = rest.next() {
-            if guess.take_flag(word, &mut rest, &[subcommand, &root], typed, real).is_none() {
+            if guess.take_flag(word, &mut rest, &[subcommand, root], typed, real).is_none()
+                && (names_log || guess.take_topic(word, real, is_topic).is_none())
+            {
                 guess.take_bare(word, real)?;
             }
         }
@@ -92,16 +129,30 @@ impl Guess {
         Some(guess)
     }
 
-    /// The command that appends the words that `append` was given as files, if they neither are files nor look like it.
+    /// The command for words that `append` was given as files, if they are meant as a topic or as a record.
     pub(crate) fn of_record(
-        root: Command,
+        root: &Command,
         words: &[OsString],
         files: &[PathBuf],
-    ) -> Option<String> {
-        if files.is_empty() || files.iter().any(|file| file.as_os_str() == "-" || is_file(file)) {
+        is_topic: IsTopic<'_>,
+    ) -> Option<Guess> {
+        if files.is_empty() || files.iter().any(|file| file.as_os_str() == "-" || file.exists()) {
             return None;
         }
-        Guess::of(root, words).map(|guess| guess.to_string())
+        let guess = Guess::of_plain_words(root, words, is_topic)?;
+        (guess.has_found_topic || !files.iter().any(|file| is_file(file))).then_some(guess)
+    }
+
+    /// Whether clap accepts the command.
+    pub(crate) fn is_valid(&self, root: &Command) -> bool {
+        root.clone().try_get_matches_from(self.to_words()).is_ok()
+    }
+
+    /// The hint that suggests the command.
+    pub(crate) fn hint(&self) -> String {
+        self.remarks
+            .iter()
+            .fold(format!("use `{self}`"), |hint, remark| format!("{hint}; {remark}"))
     }
 
     /// The words to run, the program's name first.
@@ -172,6 +223,31 @@ impl Guess {
         }
         self.words.push(word.into());
         self.words.extend(rest.by_ref().take(usize::from(has_value)).map(Into::into));
+        Some(())
+    }
+
+    /// Adds a word that names a topic or one of its logs. `None` if it doesn't.
+    fn take_topic(&mut self, word: &OsStr, real: &str, is_topic: IsTopic<'_>) -> Option<()> {
+        let is_first = self.records.is_empty()
+            && !self.words.iter().any(|it| it == "--topic" || it == "--log");
+        if !is_first || is_flag(word) {
+            return None;
+        }
+        let name = match real {
+            // Any word could be a record, so the topic has to exist.
+            "append" if !Path::new(word).exists() => {
+                LogName::new(word.to_str()?).ok().filter(|name| is_topic(&name.topic_name()))?
+            }
+            _ if READERS.contains(&real) || ["repair", "truncate"].contains(&real) => {
+                as_log_name(word, is_topic)?
+            }
+            _ => return None,
+        };
+        let is_whole =
+            name.partition_number() == 0 && ["read", "append", "truncate"].contains(&real);
+        self.set(if is_whole { "--topic" } else { "--log" }, word);
+        self.has_found_topic = real == "append";
+        self.is_safe = false;
         Some(())
     }
 

@@ -15,6 +15,7 @@ pub(super) mod log_args;
 pub(super) mod log_target;
 pub(super) mod missing;
 pub(super) mod name_pattern;
+pub(super) mod partition_hints;
 pub(super) mod settings;
 pub(super) mod settings_args;
 pub(super) mod short_help;

@@ -4,6 +4,7 @@ use std::error::Error;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
+use crate::log::CatalogError;
 use crate::text::printable::printable;
 
 /// Escapes control characters in the words that the error quotes. Returns whether there were any.
@@ -19,6 +20,11 @@ pub(crate) fn escape(error: &mut clap::Error) -> bool {
         error.insert(*kind, ContextValue::String(word.clone()));
     }
     !words.is_empty()
+}
+
+/// Whether the error rejects a name, such as that of a log or a topic.
+pub(crate) fn is_about_name(error: &clap::Error) -> bool {
+    error.source().is_some_and(|source| source.is::<CatalogError>())
 }
 
 /// clap's message as one line, without the usage that follows.

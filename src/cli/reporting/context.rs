@@ -23,6 +23,17 @@ pub(crate) const LOG_COMMANDS: [&str; 11] = [
     "backup",
 ];
 
+/// The commands that hints suggest if a log, a topic or a group is missing, or exists already.
+const CATALOG_COMMANDS: [&str; 7] = [
+    "logs list",
+    "logs create NAME",
+    "logs set NAME",
+    "topics list",
+    "topics create NAME",
+    "topics set NAME",
+    "groups list",
+];
+
 /// The values of the global flags.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
@@ -60,6 +71,14 @@ impl Context {
                 &format!("`proglog {command}"),
                 &format!("`proglog --log={} {command}", self.log),
             )
+        })
+    }
+
+    /// Adds the place to the commands for logs, topics and groups that a text suggests.
+    pub(crate) fn for_place(&self, text: &str) -> String {
+        CATALOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
+            let placed = format!("`proglog {command}{}`", self.place_flags);
+            text.replace(&format!("`proglog {command}`"), &placed)
         })
     }
 

@@ -6,6 +6,19 @@ use super::context::Context;
 use super::output::quoted;
 use crate::log::{LogName, describe_hole};
 
+/// The flags that name a directory or a server, or that say how to connect to it.
+const PLACE_FLAGS: [&str; 9] = [
+    "-d",
+    "--dir",
+    "--server",
+    "--config",
+    "--tls-ca",
+    "--tls-server-name",
+    "--client-cert",
+    "--client-key",
+    "--token-file",
+];
+
 /// The value of [`Context::place_flags`] for a command line. The environment and the default file of settings apply to a
 /// suggested command anyway.
 pub(crate) fn place_flags(words: &[OsString]) -> String {
@@ -14,11 +27,11 @@ pub(crate) fn place_flags(words: &[OsString]) -> String {
     for word in words.iter().skip(1).take_while(|word| *word != "--") {
         let text = word.to_string_lossy();
         let name = text.split('=').next().unwrap_or_default();
-        let is_flag = ["--dir", "--server", "--config"].contains(&name) || text.starts_with("-d");
+        let is_flag = PLACE_FLAGS.contains(&name) || text.starts_with("-d");
         if is_flag || is_value {
             flags = format!("{flags} {}", quoted(word));
         }
-        is_value = !is_value && ["-d", "--dir", "--server", "--config"].contains(&&*text);
+        is_value = !is_value && PLACE_FLAGS.contains(&&*text);
     }
     flags
 }

@@ -34,6 +34,9 @@ impl LogName {
             _ if name == DEFAULT => return Ok(LogName::default()),
             "" => "it is empty",
             "." | ".." => "it stands for a directory",
+            _ if topic.ends_with("~0") => {
+                "the log of partition 0 has the name of its topic, without ~0"
+            }
             _ if !topic.bytes().all(is_allowed) => "only A-Z a-z 0-9 . _ - are allowed",
             _ if topic.len() > MAX_NAME_BYTES => "it is longer than 249 characters",
             _ => return Ok(LogName(name.into())),

@@ -71,7 +71,7 @@ pub(super) const FLAGS: [Flag; 21] = [
 /// Flags by which people give a record to `append`.
 pub(super) const RECORD_FLAGS: [&str; 5] = ["-m", "--message", "--value", "--text", "--record"];
 
-fn same(value: &str) -> String {
+pub(super) fn same(value: &str) -> String {
     value.to_owned()
 }
 
@@ -80,7 +80,7 @@ fn json(_: &str) -> String {
 }
 
 /// The newest records, as a value of `--offset`. `+5` starts with the fifth record, as for `tail`.
-fn newest(n_records: &str) -> String {
+pub(super) fn newest(n_records: &str) -> String {
     if let Some(Ok(nth)) = n_records.strip_prefix('+').map(str::parse::<u64>) {
         return nth.saturating_sub(1).to_string();
     }

@@ -5,10 +5,11 @@ use std::ffi::OsString;
 use super::*;
 use crate::cli::args::command;
 
-/// The guessed command, and whether it is run at once.
+/// The guessed command, and whether it is run at once. The only topic is `orders`.
 fn guessed(words: &[&str]) -> Option<(String, bool)> {
     let words: Vec<OsString> = std::iter::once(&"proglog").chain(words).map(Into::into).collect();
-    Guess::of(command(), &words).map(|guess| (guess.to_string(), guess.is_safe))
+    let guess = Guess::of(&command(), &words, &|topic| topic.as_str() == "orders");
+    guess.map(|guess| (guess.to_string(), guess.is_safe))
 }
 
 #[test]
@@ -99,5 +100,43 @@ fn no_guess_stands_for_what_is_there() {
         for typed in typed.iter().filter(|typed| typed.starts_with("--") && **typed != "--latest") {
             assert_eq!(next_is_value(typed, &commands), None, "{of} {typed}");
         }
+    }
+}
+
+#[test]
+fn the_words_of_kafka_tools_are_translated() {
+    for (typed, meant) in [
+        ("produce new", "append --topic new"),
+        ("topic produce orders -p 1 -k a", "append --topic orders --partition 1 -k a"),
+        ("-b h -Pt orders -K: -Z", "append --topic orders -K : -Z --server h:8400"),
+        ("put orders", "append --topic orders"),
+        ("consume orders --since 1h", "read --topic orders --offset @-1h"),
+        ("consume orders -g mailer", "read --topic orders"),
+        ("read -t orders -g tea -f", "read --topic orders -g tea -f"),
+        ("-t orders", "read --topic orders"),
+        ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
+        ("info orders", "info --log orders"),
+        ("topics --create --topic x --config cleanup.policy=compact", "topics create x --compact"),
+        ("group seek g --topics t --to 1797674400", "groups reset g --topic t --to @1797674400"),
+        (
+            "groups --reset-offsets --group g --topic t --shift-by 5",
+            "groups reset g --topic t --to +5",
+        ),
+    ] {
+        let words: Vec<&str> = typed.split(' ').collect();
+        let (guess, is_safe) = guessed(&words).expect(typed);
+        assert_eq!((guess.replace('\'', ""), is_safe), (format!("proglog {meant}"), false));
+    }
+}
+
+#[test]
+fn no_translation_deletes_more_than_was_asked_or_hides_a_typo() {
+    for typed in [
+        "group offset-delete g",
+        "topic delete orders --dry-run",
+        "topic delete a b",
+        "topics create x --partitons 3",
+    ] {
+        assert_eq!(guessed(&Vec::from_iter(typed.split(' '))), None, "{typed}");
     }
 }

@@ -1,0 +1,273 @@
+//! Translates the command lines of rpk, kcat, kaf, kafkactl and Kafka's own scripts.
+//!
+//! `action` finds the subcommand that a line stands for, and `table` has the flags. A flag without a counterpart is
+//! left out, and the hint names it.
+
+mod action;
+mod table;
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use clap::Command;
+
+use self::action::Action;
+use self::table::{FLAGS, Meaning, grpc_address, setting};
+use super::line::{is_number, next_is_value};
+use super::subject::{IsTopic, as_log_name};
+use super::table::RECORD_FLAGS;
+use crate::log::LogName;
+
+/// A command of proglog that does what a line for another tool does.
+#[derive(Default)]
+pub(super) struct Translation {
+    /// The words after `proglog`.
+    pub(super) words: Vec<String>,
+    /// The value that is to be appended.
+    pub(super) record: Option<String>,
+    /// What the user has to know before running the command.
+    pub(super) remarks: Vec<String>,
+    /// Whether a flag was left out that no table has.
+    pub(super) has_unknown_flag: bool,
+    /// Whether the command only lists or describes, and needs no remark.
+    pub(super) is_safe: bool,
+}
+
+/// What a line says, apart from its action.
+#[derive(Default)]
+struct Parts {
+    /// The words that are neither flags nor their values.
+    names: Vec<String>,
+    topic: Option<String>,
+    partition: Option<String>,
+    group: Option<String>,
+    broker: Option<String>,
+    record: Option<String>,
+    /// Flags of proglog, with their values.
+    flags: Vec<String>,
+    /// Flags without a counterpart, with their values.
+    left_out: Vec<String>,
+    /// Whether one of those isn't in the table either, and so may be a misspelled flag of proglog.
+    has_unknown_flag: bool,
+}
+
+/// Translates the words after `proglog`. `None` if they aren't recognized.
+pub(super) fn translate(
+    root: &Command,
+    words: &[OsString],
+    is_topic: IsTopic<'_>,
+) -> Option<Translation> {
+    let words = words.iter().map(|word| word.to_str()).collect::<Option<Vec<_>>>()?;
+    let (action, rest) = Action::find(root, &words)?;
+    if rest.iter().any(|word| word == "--help" || word == "-h") {
+        let words = action.command.split(' ').chain(["--help"]).map(str::to_owned).collect();
+        return Some(Translation { words, is_safe: true, ..Translation::default() });
+    }
+    let subcommand =
+        action.command.split(' ').try_fold(root, |it, name| it.find_subcommand(name))?;
+    let mut parts = Parts::default();
+    let mut rest = &rest[..];
+    while let Some((word, after)) = rest.split_first() {
+        let n_values = parts.take(word, after.first(), &action, &[subcommand, root])?;
+        rest = &after[n_values..];
+    }
+    // For proglog's own commands clap has the better tip. A deletion must not lose a flag that limits it.
+    let is_deletion = action.command.ends_with("delete");
+    if action.is_own && parts.has_unknown_flag || is_deletion && !parts.left_out.is_empty() {
+        return None;
+    }
+    let words = match action.command {
+        "read" | "append" => parts.for_records(&action, is_topic)?,
+        command if command.starts_with("topics") => parts.for_topics(command)?,
+        _ => parts.for_groups(&action)?,
+    };
+    parts.finish(words)
+}
+
+impl Parts {
+    /// Takes a word. Returns 1 if `next` is its value, and otherwise 0.
+    fn take(
+        &mut self,
+        word: &str,
+        next: Option<&String>,
+        action: &Action,
+        commands: &[&Command],
+    ) -> Option<usize> {
+        if !word.starts_with('-') {
+            self.names.push(word.to_owned());
+            return Some(0);
+        }
+        let (flag, attached) = split_flag(word);
+        let is_value = |next: &&str| next.strip_prefix('-').is_none_or(is_number);
+        let value = attached.or(next.map(String::as_str).filter(is_value));
+        let n_values = usize::from(attached.is_none() && value.is_some());
+        match (meaning(flag, value, action), next_is_value(word, commands)) {
+            (Some(Meaning::Switch(flags)), _) => {
+                self.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+                return Some(0);
+            }
+            (Some(meaning), _) => self.take_value(meaning, flag, value?),
+            (None, Some(has_value)) => {
+                self.flags.push(word.to_owned());
+                self.flags.extend(if has_value { Some(next?.clone()) } else { None });
+                return Some(has_value.into());
+            }
+            (None, None) => {
+                self.has_unknown_flag = true;
+                self.leave_out(flag, value);
+            }
+        }
+        Some(n_values)
+    }
+
+    fn take_value(&mut self, meaning: Meaning, flag: &str, value: &str) {
+        let owned = Some(value.to_owned());
+        match meaning {
+            Meaning::Topic => self.topic = owned,
+            Meaning::Partition => self.partition = owned,
+            Meaning::Group => self.group = owned,
+            Meaning::Broker => self.broker = owned,
+            Meaning::Record => self.record = owned,
+            Meaning::Flag(own, convert) => self.flags.extend([own.to_owned(), convert(value)]),
+            Meaning::Property => match value.split_once('=') {
+                Some(("brokers" | "bootstrap.servers", list)) => {
+                    self.broker = Some(list.to_owned())
+                }
+                property => match property.and_then(|(name, value)| setting(name, value)) {
+                    Some(flags) => self.flags.extend(flags),
+                    None => self.leave_out(flag, Some(value)),
+                },
+            },
+            Meaning::Switch(_) | Meaning::LeftOut => self.leave_out(flag, Some(value)),
+        }
+    }
+
+    fn leave_out(&mut self, flag: &str, value: Option<&str>) {
+        self.left_out.push(value.map_or(flag.to_owned(), |value| format!("{flag} {value}")));
+    }
+
+    /// The first name, if there is one.
+    fn take_name(&mut self) -> Option<String> {
+        (!self.names.is_empty()).then(|| self.names.remove(0))
+    }
+
+    /// The topic without the partition that may follow it, as in Kafka's `orders:1`.
+    fn take_topic(&mut self) -> Option<String> {
+        let topic = self.topic.take()?;
+        let Some((topic, partition)) = topic.split_once([':', '~']) else { return Some(topic) };
+        self.partition = Some(partition.to_owned());
+        Some(topic.to_owned())
+    }
+
+    fn for_records(&mut self, action: &Action, is_topic: IsTopic<'_>) -> Option<Vec<String>> {
+        // The words after `append` are files or a record.
+        let may_be_topic = !(action.is_own && action.command == "append");
+        // A broker's topics can't be looked up.
+        let is_topic = |topic: &LogName| self.broker.is_some() || is_topic(topic);
+        let is_name = |name: &String| as_log_name(name.as_ref(), &is_topic).is_some();
+        if self.topic.is_none() && may_be_topic && self.names.first().is_some_and(is_name) {
+            self.topic = self.take_name();
+        }
+        let mut words = vec![action.command.to_owned()];
+        match (self.take_topic(), self.partition.take()) {
+            (None, None) if action.is_own && self.broker.is_some() => {}
+            (None, _) => return None,
+            (Some(topic), None) => words.extend(["--topic".to_owned(), topic]),
+            (Some(topic), Some(number)) if action.command == "append" => {
+                words.extend(["--topic".to_owned(), topic, "--partition".to_owned(), number]);
+            }
+            (Some(topic), Some(number)) => {
+                let log = LogName::new(&topic).ok()?.partition(number.parse().ok()?)?;
+                words.extend(["--log".to_owned(), log.to_string()]);
+            }
+        }
+        if action.command == "append" && self.names.iter().all(|file| Path::new(file).is_file()) {
+            words.append(&mut self.names);
+        }
+        Some(words)
+    }
+
+    fn for_topics(&mut self, command: &str) -> Option<Vec<String>> {
+        let name = self.topic.take().or_else(|| self.take_name());
+        let command =
+            if command == "topics describe" && name.is_none() { "topics list" } else { command };
+        Some(command.split(' ').map(str::to_owned).chain(name).collect())
+    }
+
+    fn for_groups(&mut self, action: &Action) -> Option<Vec<String>> {
+        let name = self.group.take().or_else(|| self.take_name());
+        let is_list = action.command == "groups describe" && name.is_none();
+        let command = if is_list { "groups list" } else { action.command };
+        let mut words = Vec::from_iter(command.split(' ').map(str::to_owned).chain(name));
+        match self.take_topic() {
+            Some(topic) => words.extend(["--topic".to_owned(), topic]),
+            // Without a topic, the whole group would be deleted.
+            None if action.is_about_offsets => return None,
+            None => {}
+        }
+        words.extend(
+            self.partition.take().into_iter().flat_map(|it| ["--partition".to_owned(), it]),
+        );
+        Some(words)
+    }
+
+    /// Adds the flags to the subcommand and its names. `None` if a part of the line has found no use.
+    fn finish(mut self, mut words: Vec<String>) -> Option<Translation> {
+        if !self.names.is_empty() || self.group.is_some() || self.partition.is_some() {
+            return None;
+        }
+        let verb = words.get(1).map_or("", String::as_str);
+        let only_shows = ["list", "describe"].contains(&verb);
+        if verb == "delete" && !self.flags.iter().any(|flag| flag == "--yes" || flag == "-y") {
+            self.flags.push("--yes".to_owned());
+        }
+        words.append(&mut self.flags);
+        let mut remarks = Vec::new();
+        if let Some(brokers) = self.broker {
+            let servers = Vec::from_iter(brokers.split(',').map(grpc_address));
+            words.extend(["--server".to_owned(), servers.join(",")]);
+            remarks
+                .push("--server needs the port of gRPC (8400 by default), not Kafka's".to_owned());
+        }
+        if !self.left_out.is_empty() {
+            remarks.push(format!("that leaves out {}", self.left_out.join(", ")));
+        }
+        let is_safe = only_shows && remarks.is_empty();
+        Some(Translation {
+            words,
+            record: self.record,
+            remarks,
+            has_unknown_flag: self.has_unknown_flag,
+            is_safe,
+        })
+    }
+}
+
+/// What a flag of another tool means. `None` if it isn't one, or if it is used as proglog's flag of the same name.
+fn meaning(flag: &str, value: Option<&str>, action: &Action) -> Option<Meaning> {
+    match flag {
+        "-f" if !value.is_some_and(|value| value.contains('%')) => None,
+        "-g" if action.is_own && action.command == "read" => None,
+        "--config" if !value.is_some_and(|value| value.contains('=')) => None,
+        // This is kafkactl's --from-beginning.
+        "-b" if value.is_none() => Some(Meaning::Switch(&[])),
+        _ if action.command == "append" && RECORD_FLAGS.contains(&flag) => Some(Meaning::Record),
+        // rpk takes a number for a Unix time.
+        "--to" if action.verb == "seek" && value.is_some_and(is_number) => {
+            Some(Meaning::Flag("--to", table::time))
+        }
+        _ => {
+            let mut rows = FLAGS.iter().filter(|(command, ..)| action.command.starts_with(command));
+            rows.find(|(_, flags, _)| flags.contains(&flag)).map(|(.., meaning)| *meaning)
+        }
+    }
+}
+
+/// A flag, and the value that is attached to it: `--topic=orders`, `-p3`.
+fn split_flag(word: &str) -> (&str, Option<&str>) {
+    let split = match word.starts_with("--") {
+        true => word.split_once('='),
+        false => word.split_at_checked(2).filter(|(_, value)| !value.is_empty()),
+    };
+    split.map_or((word, None), |(flag, value)| (flag, Some(value)))
+}

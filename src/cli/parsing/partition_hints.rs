@@ -1,0 +1,63 @@
+//! Hints for the names that people give to partitions: `orders~0`, `orders-1`, `orders:1`, or `orders~6` of six.
+
+use std::ffi::OsString;
+
+use clap::Command;
+
+use crate::cli::reporting::output::{counted, quoted};
+use crate::cli::reporting::topic_notes::place_flags;
+use crate::cli::target::Target;
+use crate::log::LogName;
+
+/// What people write between a topic and the number of its partition.
+const SEPARATORS: [char; 8] = ['~', '-', '_', '.', ':', '/', '#', '['];
+
+/// The hint for a name that was rejected or not found, if it is that of a topic in `target` with a number.
+pub(crate) fn hint(
+    name: &str,
+    target: &Target,
+    root: Command,
+    words: &[OsString],
+) -> Option<String> {
+    let (topic, number) = name.strip_suffix(']').unwrap_or(name).rsplit_once(SEPARATORS)?;
+    let topic = LogName::parse_topic(topic).ok()?;
+    let number: u32 = number.parse().ok()?;
+    let logs = target.logs_covered_by(&topic).ok()?;
+    let describe = format!("`proglog topics describe {topic}{}` shows", place_flags(words));
+    let Some(log) = logs.iter().find(|log| log.name.partition_number() == number) else {
+        let last = logs.last()?.name.partition_number();
+        // The usual hint says how to create a log: one that fills a hole, or `app-2` beside `app`.
+        let has_hole = last as usize >= logs.len();
+        let may_be_other_log = last == 0 && !name.contains('~');
+        let partitions = counted(logs.len() as u64, "partition");
+        return (!has_hole && !may_be_other_log).then(|| {
+            format!("topic {topic} has {partitions}, counted from 0; {describe} the log of each")
+        });
+    };
+    let fact = format!("partition {number} of topic {topic} is the log {}", log.name);
+    let command = corrected(words, name, &log.name);
+    Some(match command.filter(|command| root.try_get_matches_from(command).is_ok()) {
+        Some(command) => {
+            let command = Vec::from_iter(command.iter().skip(1).map(|word| quoted(word)));
+            format!("{fact}: use `proglog {}`", command.join(" "))
+        }
+        None => format!("{fact}; {describe} all"),
+    })
+}
+
+/// The command line with `log` in place of `name`. `None` unless that is the value of `--log` or `--topic`: a command
+/// such as `topics delete orders-1` may well mean another topic, and must not be turned against this one.
+fn corrected(words: &[OsString], name: &str, log: &LogName) -> Option<Vec<OsString>> {
+    let (at, n_words) = ["--log", "--topic"].into_iter().find_map(|flag| {
+        let apart = words.windows(2).position(|pair| pair[0] == flag && pair[1] == name);
+        let joined = words.iter().position(|word| *word == *format!("{flag}={name}"));
+        apart.map(|at| (at, 2)).or(joined.map(|at| (at, 1)))
+    })?;
+    let flags = match words.iter().any(|word| word == "groups") {
+        true => format!("--topic {} --partition {}", log.topic(), log.partition_number()),
+        false => format!("--log {log}"),
+    };
+    let mut words = words.to_vec();
+    words.splice(at..at + n_words, flags.split(' ').map(OsString::from));
+    Some(words)
+}

@@ -1,0 +1,99 @@
+//! What users of Kafka's tools type first leads to a command that works as it is printed.
+
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::{Place, RunOutput};
+use crate::cli::topics::{assert_notes, fill};
+
+/// Runs words that fail, and then the first command that their hint suggests.
+#[track_caller]
+fn follow_hint(place: &Place, words: &str) -> String {
+    let failed = place.run(words);
+    assert_ne!(failed.exit, Some(0), "{words}");
+    let hint = failed.stderr.split_once("hint: ").map_or("", |(_, hint)| hint);
+    let command = hint.split('`').nth(1).unwrap_or_else(|| panic!("{words}: {}", failed.stderr));
+    let mut shell = assert_cmd::Command::new("sh");
+    let script = format!("proglog() {{ \"$0\" \"$@\"; }}; {command}");
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_proglog")]).write_stdin("typed\n");
+    shell.current_dir(place.log().parent().expect("the test's directory"));
+    RunOutput::of(shell.output().expect("a shell")).success()
+}
+
+#[test]
+fn a_hint_reads_the_topic_that_was_named() {
+    in_both_modes(|place, to| {
+        fill(place, to);
+        for (words, records) in [
+            ("read t", "a\nb\nc\nd\ne\n"),
+            ("tail t -n 1", "e\n"),
+            ("topic consume t -n 2", "a\nb\n"),
+            ("consume t -p 1 -o start", "d\n"),
+            ("-C -t t -p 2 -o beginning -c 1 -e", "a\n"),
+        ] {
+            assert_eq!(follow_hint(place, &format!("{words}{to}")), records, "{words}");
+        }
+    });
+}
+
+#[test]
+fn a_hint_appends_to_the_topic_that_was_named() {
+    in_both_modes(|place, to| {
+        place.run(&format!("topics create t --partitions 3{to}")).success();
+        for words in ["produce t", "append t", "-P -t t -p 2", "write t typed"] {
+            follow_hint(place, &format!("{words}{to}"));
+        }
+        assert_eq!(place.run(&format!("read --topic t{to}")).success(), "typed\n".repeat(4));
+    });
+}
+
+#[test]
+fn a_hint_manages_topics_and_groups() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        let follow = |words: &str| follow_hint(place, &format!("{words}{to}"));
+        let created = follow("topic create x -p 3 -r 1 -c retention.ms=86400000");
+        assert_eq!(created, "created topic x with 3 partitions\n");
+        let listed = assert_notes(run("topic list"), "this is `proglog topics list");
+        assert!(listed.contains("--retain-age 1d"), "{listed}");
+        follow("consumer-groups --reset-offsets --group g --topic x:1 --to-earliest --execute");
+        assert_eq!(run("group describe g").success(), run("groups describe g").success());
+        assert!(follow("group offset-delete g -t x").contains("group g in topic x"));
+        assert_eq!(follow("delete topic x"), "deleted topic x\n");
+        assert!(follow("read --topic x").starts_with("NAME"));
+    });
+}
+
+#[test]
+fn a_hint_names_the_log_of_a_partition() {
+    in_both_modes(|place, to| {
+        let follow = |words: &str| follow_hint(place, &format!("{words}{to}"));
+        fill(place, to);
+        for (words, records) in [
+            ("--log t~0 read", "c\n"),
+            ("--log t-0 read", "c\n"),
+            ("read --log=t-1", "d\n"),
+            ("read --log t~01", "d\n"),
+            ("read --topic t~1", "d\n"),
+            ("read --topic t_1", "d\n"),
+        ] {
+            assert_eq!(follow(words), records, "{words}");
+        }
+        assert_eq!(follow("groups reset g --topic t~2 --to end").lines().count(), 2);
+        // A deletion is never turned against another name.
+        for words in
+            ["--log t~3 read", "--log t-3 info", "topics delete t-1 --yes", "logs delete t~0 --yes"]
+        {
+            assert!(follow(words).starts_with("topic t: 3 partitions"), "{words}");
+        }
+    });
+}
+
+#[test]
+fn the_port_for_kafka_is_recognized() {
+    let place = Place::new();
+    let server = place.serve_with("--kafka-addr 127.0.0.1:0");
+    let kafka = server.kafka.expect("an address");
+    let said = format!("{kafka} is a port for Kafka's clients");
+    assert_fails(place.run(&format!("read --server {kafka}")), 1, &said);
+    assert_fails(place.run(&format!("topics list --retry-for 0s --server {kafka}")), 1, &said);
+    assert_fails(place.run(&format!("read --server {}", server.http)), 1, "can't reach");
+}
