@@ -48,9 +48,9 @@ impl Client {
     /// Moves a group's offsets in one or all partitions of a topic, atomically. Creates the group if need be.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `group_active`, `bad_group` or `no_such_topic`; with `no_such_log` for a
-    /// partition, and `no_such_offset` for a shift; with `upgrade_needed` if a server before 0.1.3 is asked for a
-    /// partition, an offset or a shift. After a timeout or a lost connection it may be reset, so a shift isn't retried.
+    /// [`ClientError::Refused`] with `group_active`, `bad_group`, `no_such_topic` or `no_such_partition`; with
+    /// `no_such_offset` for a shift; with `upgrade_needed` if a server before 0.1.3 is asked for a partition, an offset
+    /// or a shift. After a timeout or a lost connection it may be reset, so a shift isn't retried.
     pub async fn reset_group(
         &self,
         name: &str,

@@ -34,7 +34,7 @@ fn a_group_is_moved_to_a_word_an_offset_or_by_a_number() {
         }
         assert_notes(reset("--to -1"), "outside partition 0, so");
         assert_notes(reset("--to 2 --yes"), "outside partition 0 and 1 more");
-        assert_fails(reset("--partition 3 --to 0 --yes"), 5, "has 3 partitions, counted from 0");
+        assert_fails(reset("--partition 3 --to 0 --yes"), 5, "has no partition 3");
         assert_fails(reset("--to 1:2 --yes"), 2, "+N or -N");
         assert_eq!(offsets(place, to), "[1,1,2]");
     });

@@ -33,12 +33,12 @@ impl<'a> ResetPlan<'a> {
     ) -> Result<(ResetPlan<'a>, Vec<&'c LogEntry>), CatalogError> {
         GroupChange::check_name(group)?;
         let mut logs = catalog.topic(topic)?;
-        if let Some(number) = options.partition {
-            logs.retain(|log| log.name.partition_number() == number);
+        if let Some(partition) = options.partition {
+            let n_partitions = logs.last().map_or(0, |log| log.name.partition_number() + 1);
+            logs.retain(|log| log.name.partition_number() == partition);
             if logs.is_empty() {
-                let name =
-                    if number == 0 { topic.to_string() } else { format!("{topic}~{number}") };
-                return Err(CatalogError::NoSuchLog { name });
+                let name = topic.to_string();
+                return Err(CatalogError::NoSuchPartition { name, partition, n_partitions });
             }
         }
         if let ResetTo::Shift(_) = options.to {

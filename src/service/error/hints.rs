@@ -56,7 +56,7 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
         }
         CatalogError::NoSuchTopic { .. } => "list the topics, or create it",
         CatalogError::NoSuchPartition { .. } => {
-            "add partitions to the topic, or let the key choose one; over HTTP, `partition=key` does that"
+            "name another partition, or add partitions; an append over HTTP lets the key choose with `partition=key`"
         }
         CatalogError::PartitionerMismatch { .. } => {
             "name that partitioner, over HTTP with the parameter `partitioner`; a partitioner that is named isn't checked"

@@ -130,7 +130,7 @@ pub(super) fn a_reset_in_one_partition_leaves_the_others(case: &Case<'_>) {
     assert_eq!(case.elsewhere(&topic.partitions[0]).truncate(1), Ok(1));
     assert_eq!(reset(in_partition(0, ResetTo::Offset(Offset(0)))), Ok(vec![(Some(2), 1)]));
     for missing in [3, u32::MAX] {
-        case.rejects(reset(in_partition(missing, ResetTo::End)), "no_such_log");
+        case.rejects(reset(in_partition(missing, ResetTo::End)), "no_such_partition");
     }
     assert_eq!(topic.fetched(case), [1, 0, 1]);
 }
