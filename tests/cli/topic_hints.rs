@@ -78,12 +78,32 @@ fn a_hint_names_the_log_of_a_partition() {
             assert_eq!(follow(words), records, "{words}");
         }
         assert_eq!(follow("groups reset g --topic t~2 --to end").lines().count(), 2);
-        // A deletion is never turned against another name.
-        for words in
-            ["--log t~3 read", "--log t-3 info", "topics delete t-1 --yes", "logs delete t~0 --yes"]
-        {
+        for words in ["--log t~3 read", "--log t-3 info", "--log t~2026 read"] {
             assert!(follow(words).starts_with("topic t: 3 partitions"), "{words}");
         }
+        // A number far beyond the last partition is part of another topic's name.
+        assert!(follow("read --topic t-2026").starts_with("NAME"));
+    });
+}
+
+#[test]
+fn no_hint_turns_a_destructive_command_against_another_name() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        let follow = |words: &str| follow_hint(place, &format!("{words}{to}"));
+        fill(place, to);
+        for words in [
+            "topics delete t-1 --yes",
+            "logs delete t~0 --yes",
+            "truncate --topic t-2 --before end",
+            "truncate --log t-2 --before end",
+        ] {
+            assert!(follow(words).starts_with("topic t: 3 partitions"), "{words}");
+        }
+        assert_eq!(follow("groups reset g --topic t-2 --to end --yes").lines().count(), 2);
+        assert_fails(run("groups describe g"), 5, "there is no group");
+        follow("truncate --topic t~2 --before end");
+        assert_eq!(run("read --topic t").success(), "c\nd\n");
     });
 }
 

@@ -12,6 +12,9 @@ use crate::log::LogName;
 /// What people write between a topic and the number of its partition.
 const SEPARATORS: [char; 8] = ['~', '-', '_', '.', ':', '/', '#', '['];
 
+/// The words of subcommands that remove or overwrite something in a log.
+const DESTRUCTIVE: [&str; 5] = ["truncate", "repair", "restore", "delete", "set"];
+
 /// The hint for a name that was rejected or not found, if it is that of a topic in `target` with a number.
 pub(crate) fn hint(
     name: &str,
@@ -26,9 +29,10 @@ pub(crate) fn hint(
     let describe = format!("`proglog topics describe {topic}{}` shows", place_flags(words));
     let Some(log) = logs.iter().find(|log| log.name.partition_number() == number) else {
         let last = logs.last()?.name.partition_number();
-        // The usual hint says how to create a log: one that fills a hole, or `app-2` beside `app`.
+        // The usual hint says how to create a log: one that fills a hole, `app-2` beside `app`, or `events-2026`.
         let has_hole = last as usize >= logs.len();
-        let may_be_other_log = last == 0 && !name.contains('~');
+        let is_far_beyond = number / 2 > last;
+        let may_be_other_log = (last == 0 || is_far_beyond) && !name.contains('~');
         let partitions = counted(logs.len() as u64, "partition");
         return (!has_hole && !may_be_other_log).then(|| {
             format!("topic {topic} has {partitions}, counted from 0; {describe} the log of each")
@@ -45,19 +49,28 @@ pub(crate) fn hint(
     })
 }
 
-/// The command line with `log` in place of `name`. `None` unless that is the value of `--log` or `--topic`: a command
-/// such as `topics delete orders-1` may well mean another topic, and must not be turned against this one.
+/// The command line with `log` in place of `name`, if that is the value of `--log` or `--topic`.
+///
+/// A name such as `orders-1` may well mean another topic, so a command that destroys data must not be turned against
+/// this one. Only a `~` leaves no doubt. A reset loses its `--yes`, and so only shows what it would do.
 fn corrected(words: &[OsString], name: &str, log: &LogName) -> Option<Vec<OsString>> {
+    let has = |wanted: &str| words.iter().any(|word| word == wanted);
+    if !name.contains('~') && DESTRUCTIVE.into_iter().any(has) {
+        return None;
+    }
     let (at, n_words) = ["--log", "--topic"].into_iter().find_map(|flag| {
         let apart = words.windows(2).position(|pair| pair[0] == flag && pair[1] == name);
         let joined = words.iter().position(|word| *word == *format!("{flag}={name}"));
         apart.map(|at| (at, 2)).or(joined.map(|at| (at, 1)))
     })?;
-    let flags = match words.iter().any(|word| word == "groups") {
+    let flags = match has("groups") {
         true => format!("--topic {} --partition {}", log.topic(), log.partition_number()),
         false => format!("--log {log}"),
     };
-    let mut words = words.to_vec();
-    words.splice(at..at + n_words, flags.split(' ').map(OsString::from));
-    Some(words)
+    let mut command = words.to_vec();
+    command.splice(at..at + n_words, flags.split(' ').map(OsString::from));
+    if has("groups") {
+        command.retain(|word| word != "--yes" && word != "-y");
+    }
+    Some(command)
 }
