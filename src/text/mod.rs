@@ -4,7 +4,7 @@
 //! Invariant: it knows nothing of connections or terminals, so that the fuzzer can build it with the log alone.
 
 mod byte_order_mark;
-mod calendar_time;
+pub(crate) mod calendar_time;
 #[cfg(feature = "directory")]
 pub(crate) mod catalog_json;
 pub(crate) mod decode;

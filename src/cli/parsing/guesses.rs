@@ -120,6 +120,8 @@ impl Guess {
                 guess.take_bare(word, real)?;
             }
         }
+        // Our `-g` is a search, but after `consume` and a topic it may be Kafka's group.
+        guess.is_safe &= !(typed == "consume" && names_log && guess.has("-g", "-g"));
         for (long, short, value) in defaults {
             if !guess.has(long, short) {
                 guess.words.push(long.into());

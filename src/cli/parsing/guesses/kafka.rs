@@ -121,24 +121,31 @@ impl Parts {
     }
 
     fn take_value(&mut self, meaning: Meaning, flag: &str, value: &str) {
-        let owned = Some(value.to_owned());
-        match meaning {
-            Meaning::Topic => self.topic = owned,
-            Meaning::Partition => self.partition = owned,
-            Meaning::Group => self.group = owned,
-            Meaning::Broker => self.broker = owned,
-            Meaning::Record => self.record = owned,
-            Meaning::Flag(own, convert) => self.flags.extend([own.to_owned(), convert(value)]),
-            Meaning::Property => match value.split_once('=') {
-                Some(("brokers" | "bootstrap.servers", list)) => {
-                    self.broker = Some(list.to_owned())
-                }
-                property => match property.and_then(|(name, value)| setting(name, value)) {
-                    Some(flags) => self.flags.extend(flags),
-                    None => self.leave_out(flag, Some(value)),
-                },
+        let part = match meaning {
+            Meaning::Topic => &mut self.topic,
+            Meaning::Partition => &mut self.partition,
+            Meaning::Group => &mut self.group,
+            Meaning::Broker => &mut self.broker,
+            Meaning::Record => &mut self.record,
+            Meaning::Flag(own, convert) => {
+                return self.flags.extend([own.to_owned(), convert(value)]);
+            }
+            Meaning::Property => return self.take_property(flag, value),
+            Meaning::Switch(_) | Meaning::LeftOut => return self.leave_out(flag, Some(value)),
+        };
+        // Kafka's tools take several topics or groups, and proglog takes one.
+        if let Some(replaced) = part.replace(value.to_owned()).filter(|old| old != value) {
+            self.leave_out(flag, Some(&replaced));
+        }
+    }
+
+    fn take_property(&mut self, flag: &str, text: &str) {
+        match text.split_once('=') {
+            Some(("brokers" | "bootstrap.servers", list)) => self.broker = Some(list.to_owned()),
+            property => match property.and_then(|(name, value)| setting(name, value)) {
+                Some(flags) => self.flags.extend(flags),
+                None => self.leave_out(flag, Some(text)),
             },
-            Meaning::Switch(_) | Meaning::LeftOut => self.leave_out(flag, Some(value)),
         }
     }
 

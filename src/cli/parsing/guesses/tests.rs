@@ -5,11 +5,15 @@ use std::ffi::OsString;
 use super::*;
 use crate::cli::args::command;
 
-/// The guessed command, and whether it is run at once. The only topic is `orders`.
-fn guessed(words: &[&str]) -> Option<(String, bool)> {
+/// The only topic is `orders`.
+fn guess(words: &[&str]) -> Option<Guess> {
     let words: Vec<OsString> = std::iter::once(&"proglog").chain(words).map(Into::into).collect();
-    let guess = Guess::of(&command(), &words, &|topic| topic.as_str() == "orders");
-    guess.map(|guess| (guess.to_string(), guess.is_safe))
+    Guess::of(&command(), &words, &|topic| topic.as_str() == "orders")
+}
+
+/// The guessed command, and whether it is run at once.
+fn guessed(words: &[&str]) -> Option<(String, bool)> {
+    guess(words).map(|guess| (guess.to_string(), guess.is_safe))
 }
 
 #[test]
@@ -35,6 +39,7 @@ fn what_only_reads_and_has_one_meaning_is_done() {
         ("head -3", "read --count 3"),
         ("get 7", "read --offset 7 --count 1"),
         ("cat", "read"),
+        ("consume -g tea", "read -g tea"),
         ("ls", "info"),
         ("stats --json", "info --output json"),
         ("check", "verify"),
@@ -112,6 +117,7 @@ fn the_words_of_kafka_tools_are_translated() {
         ("put orders", "append --topic orders"),
         ("consume orders --since 1h", "read --topic orders --offset @-1h"),
         ("consume orders -g mailer", "read --topic orders"),
+        ("consume --topic orders -g mailer", "read --topic orders"),
         ("read -t orders -g tea -f", "read --topic orders -g tea -f"),
         ("-t orders", "read --topic orders"),
         ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
@@ -122,10 +128,31 @@ fn the_words_of_kafka_tools_are_translated() {
             "groups --reset-offsets --group g --topic t --shift-by 5",
             "groups reset g --topic t --to +5",
         ),
+        (
+            "group reset g --topic t --to-datetime 2026-12-19T10:00:00.000",
+            "groups reset g --topic t --to @2026-12-19T10:00:00Z",
+        ),
+        (
+            "group reset g --topic t --to-datetime 2026-12-19T10:00:00+02:00",
+            "groups reset g --topic t --to @2026-12-19T10:00:00+02:00",
+        ),
     ] {
         let words: Vec<&str> = typed.split(' ').collect();
         let (guess, is_safe) = guessed(&words).expect(typed);
         assert_eq!((guess.replace('\'', ""), is_safe), (format!("proglog {meant}"), false));
+    }
+}
+
+#[test]
+fn a_hint_says_what_its_command_does_differently() {
+    for (typed, remark) in [
+        ("consume --topic a --topic b", "leaves out --topic a"),
+        ("consumer-groups --describe --group a --group b", "leaves out --group a"),
+        ("consume --topic orders -g mailer", "leaves out -g mailer"),
+    ] {
+        let guess = guess(&Vec::from_iter(typed.split(' '))).expect(typed);
+        assert!(!guess.is_safe && guess.is_valid(&command()), "{typed}");
+        assert!(guess.hint().contains(remark), "{}", guess.hint());
     }
 }
 
@@ -135,6 +162,7 @@ fn no_translation_deletes_more_than_was_asked_or_hides_a_typo() {
         "group offset-delete g",
         "topic delete orders --dry-run",
         "topic delete a b",
+        "consumer-groups --delete --group a --group b",
         "topics create x --partitons 3",
     ] {
         assert_eq!(guessed(&Vec::from_iter(typed.split(' '))), None, "{typed}");

@@ -1,6 +1,7 @@
 //! The flags and settings of Kafka's tools, and what they stand for in proglog.
 
 use super::super::table::{newest, same};
+use crate::text::calendar_time::CalendarTime;
 
 #[derive(Clone, Copy)]
 pub(super) enum Meaning {
@@ -47,7 +48,7 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("groups reset", &["--to-earliest", "--oldest"], Meaning::Switch(&["--to", "start"])),
     ("groups reset", &["--to-latest", "--newest"], Meaning::Switch(&["--to", "end"])),
     ("groups reset", &["--to-offset", "--offset", "-o"], Meaning::Flag("--to", position)),
-    ("groups reset", &["--to-datetime"], Meaning::Flag("--to", time)),
+    ("groups reset", &["--to-datetime"], Meaning::Flag("--to", utc_time)),
     ("groups reset", &["--shift-by"], Meaning::Flag("--to", signed)),
     ("groups reset", &["--execute"], Meaning::Switch(&["--yes"])),
     ("groups reset", &["--dry-run", "--all-partitions"], Meaning::Switch(&[])),
@@ -81,6 +82,14 @@ pub(super) fn grpc_address(broker: &str) -> String {
 
 pub(super) fn time(value: &str) -> String {
     format!("@{value}")
+}
+
+/// Kafka reads a time without a zone as UTC, and proglog as local time.
+fn utc_time(value: &str) -> String {
+    match CalendarTime::parse(value) {
+        Some(CalendarTime::WithoutZone(time)) => format!("@{time}Z"),
+        _ => time(value),
+    }
 }
 
 fn signed(number: &str) -> String {
