@@ -28,6 +28,10 @@ fn a_hint_reads_the_topic_that_was_named() {
             ("topic consume t -n 2", "a\nb\n"),
             ("consume t -p 1 -o start", "d\n"),
             ("-C -t t -p 2 -o beginning -c 1 -e", "a\n"),
+            // An offset or a cursor belongs to partition 0.
+            ("read t 0", "c\n"),
+            ("-C -t t -o 0", "c\n"),
+            ("read t --cursor c", "c\n"),
         ] {
             assert_eq!(follow_hint(place, &format!("{words}{to}")), records, "{words}");
         }

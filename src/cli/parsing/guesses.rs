@@ -18,12 +18,16 @@ use clap::Command;
 
 use self::line::{next_is_value, separated};
 pub(crate) use self::subject::IsTopic;
-use self::subject::as_log_name;
+use self::subject::{as_log_name, needs_one_log};
 use self::table::{FILTERS, FLAGS, Flag, READERS, RECORD_FLAGS, SUBCOMMANDS, Value};
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
 use crate::log::LogName;
 use crate::text::offset_spec::OffsetSpec;
+
+/// The remark for a command that names a log where a topic was typed.
+const PARTITION_0: &str =
+    "that is only partition 0, because each partition has its own offsets and cursors";
 
 /// A valid command in place of the one that was typed.
 #[derive(Debug, Default)]
@@ -45,6 +49,19 @@ pub(crate) struct Guess {
 impl Guess {
     /// Guesses the meaning of a command line, whose first word is the program's name.
     pub(crate) fn of(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
+        let mut guess = Guess::of_any_words(root, words, is_topic)?;
+        if let Some(at) = guess.words.iter().position(|word| word == "--topic")
+            && needs_one_log(root, guess.to_words())
+        {
+            guess.words[at] = "--log".into();
+            guess.remarks.insert(0, PARTITION_0.to_owned());
+            guess.is_safe = false;
+        }
+        Some(guess)
+    }
+
+    /// The guess for plain words, or else for those of Kafka's tools.
+    fn of_any_words(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
         let plain = Guess::of_plain_words(root, words, is_topic);
         let valid = plain.as_ref().filter(|guess| guess.is_valid(root));
         if valid.is_some_and(|guess| guess.is_safe) {

@@ -1,8 +1,11 @@
-//! Decides whether a word without a flag names a topic or a directory, as in `read orders`.
+//! Decides whether a word without a flag names a topic, one of its logs or a directory, as in `read orders`.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
+use clap::Command;
+
+use super::line::is_number;
 use crate::cli::system::log_dir::is_log;
 use crate::log::LogName;
 use crate::text::offset_spec::OffsetSpec;
@@ -17,4 +20,21 @@ pub(super) fn as_log_name(word: &OsStr, is_topic: IsTopic<'_>) -> Option<LogName
     let name = LogName::new(text).ok().filter(|_| !is_log(word))?;
     let looks_like_file = Path::new(word).exists() || text.contains('.');
     (!looks_like_file || is_topic(&name.topic_name())).then_some(name)
+}
+
+/// Whether a command line has an offset or a cursor, which `read --topic` and `truncate --topic` reject.
+pub(super) fn needs_one_log(root: &Command, words: Vec<OsString>) -> bool {
+    let Ok(matches) = root.clone().try_get_matches_from(words) else { return false };
+    match matches.subcommand() {
+        Some(("read", read)) => {
+            let offset = read.get_one::<OffsetSpec>("offset");
+            matches!(offset, Some(OffsetSpec::From(_) | OffsetSpec::Range { .. }))
+                || read.contains_id("cursor")
+        }
+        Some(("truncate", truncate)) => {
+            let mut before = truncate.get_raw("before").into_iter().flatten();
+            before.any(|value| value.to_str().is_some_and(is_number))
+        }
+        _ => false,
+    }
 }

@@ -122,6 +122,8 @@ fn the_words_of_kafka_tools_are_translated() {
         ("-t orders", "read --topic orders"),
         ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
         ("info orders", "info --log orders"),
+        ("truncate orders --before end", "truncate --topic orders --before end"),
+        ("truncate orders --before 100", "truncate --log orders --before 100"),
         ("topics --create --topic x --config cleanup.policy=compact", "topics create x --compact"),
         ("group seek g --topics t --to 1797674400", "groups reset g --topic t --to @1797674400"),
         (
@@ -149,6 +151,7 @@ fn a_hint_says_what_its_command_does_differently() {
         ("consume --topic a --topic b", "leaves out --topic a"),
         ("consumer-groups --describe --group a --group b", "leaves out --group a"),
         ("consume --topic orders -g mailer", "leaves out -g mailer"),
+        ("consume --topic orders -o 5:7", "only partition 0"),
     ] {
         let guess = guess(&Vec::from_iter(typed.split(' '))).expect(typed);
         assert!(!guess.is_safe && guess.is_valid(&command()), "{typed}");
