@@ -15,7 +15,7 @@ use self::action::Action;
 use self::table::{FLAGS, Meaning, grpc_address, setting};
 use super::line::{is_number, next_is_value};
 use super::subject::{IsTopic, as_log_name};
-use super::table::RECORD_FLAGS;
+use super::table::{RECORD_FLAGS, same};
 use crate::log::LogName;
 
 /// A command of proglog that does what a line for another tool does.
@@ -49,6 +49,8 @@ struct Parts {
     left_out: Vec<String>,
     /// Whether one of those isn't in the table either, and so may be a misspelled flag of proglog.
     has_unknown_flag: bool,
+    /// What the user has to know, apart from the broker and the flags that are left out.
+    remarks: Vec<String>,
 }
 
 /// Translates the words after `proglog`. `None` if they aren't recognized.
@@ -210,6 +212,10 @@ impl Parts {
             Some(topic) => words.extend(["--topic".to_owned(), topic]),
             // Without a topic, the whole group would be deleted.
             None if action.is_about_offsets => return None,
+            None if command == "groups reset" => {
+                words.extend(["--topic".to_owned(), "NAME".to_owned()]);
+                self.remarks.push("run it for each topic, with its name as NAME".to_owned());
+            }
             None => {}
         }
         words.extend(
@@ -229,7 +235,7 @@ impl Parts {
             self.flags.push("--yes".to_owned());
         }
         words.append(&mut self.flags);
-        let mut remarks = Vec::new();
+        let mut remarks = self.remarks;
         if let Some(brokers) = self.broker {
             let servers = Vec::from_iter(brokers.split(',').map(grpc_address));
             words.extend(["--server".to_owned(), servers.join(",")]);
@@ -253,6 +259,9 @@ impl Parts {
 /// What a flag of another tool means. `None` if it isn't one, or if it is used as proglog's flag of the same name.
 fn meaning(flag: &str, value: Option<&str>, action: &Action) -> Option<Meaning> {
     match flag {
+        "-f" if action.command == "read" && value == Some("json") => {
+            Some(Meaning::Flag("--format", same))
+        }
         "-f" if !value.is_some_and(|value| value.contains('%')) => None,
         "-g" if action.is_own && action.command == "read" => None,
         "--config" if !value.is_some_and(|value| value.contains('=')) => None,

@@ -120,6 +120,11 @@ fn the_words_of_kafka_tools_are_translated() {
         ("consume --topic orders -g mailer", "read --topic orders"),
         ("read -t orders -g tea -f", "read --topic orders -g tea -f"),
         ("-t orders", "read --topic orders"),
+        (
+            "topic consume orders -o :end -f json",
+            "read --topic orders --offset start --format json",
+        ),
+        ("group seek g --to start", "groups reset g --topic NAME --to start"),
         ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
         ("info orders", "info --log orders"),
         ("truncate orders --before end", "truncate --topic orders --before end"),
@@ -152,6 +157,8 @@ fn a_hint_says_what_its_command_does_differently() {
         ("consumer-groups --describe --group a --group b", "leaves out --group a"),
         ("consume --topic orders -g mailer", "leaves out -g mailer"),
         ("consume --topic orders -o 5:7", "only partition 0"),
+        ("console-consumer --topic t --property key.separator=:", "leaves out --property"),
+        ("consumer-groups --reset-offsets --group g --all-topics --to-latest", "for each topic"),
     ] {
         let guess = guess(&Vec::from_iter(typed.split(' '))).expect(typed);
         assert!(!guess.is_safe && guess.is_valid(&command()), "{typed}");

@@ -25,6 +25,8 @@ pub(super) enum Meaning {
 pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("", &["-b", "--broker", "--brokers", "--broker-list", "--bootstrap-server"], Meaning::Broker),
     ("", &["-t", "--topic", "--topics"], Meaning::Topic),
+    // The console consumer's properties only say how it prints.
+    ("read", &["--property"], Meaning::LeftOut),
     ("", &["-X", "--property", "--config"], Meaning::Property),
     ("read", &["-p", "--partition", "--partitions"], Meaning::Partition),
     ("read", &["-o", "--offset"], Meaning::Flag("--offset", position)),
@@ -51,7 +53,7 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("groups reset", &["--to-datetime"], Meaning::Flag("--to", utc_time)),
     ("groups reset", &["--shift-by"], Meaning::Flag("--to", signed)),
     ("groups reset", &["--execute"], Meaning::Switch(&["--yes"])),
-    ("groups reset", &["--dry-run", "--all-partitions"], Meaning::Switch(&[])),
+    ("groups reset", &["--dry-run", "--all-partitions", "--all-topics"], Meaning::Switch(&[])),
 ];
 
 /// The flags of proglog for a setting of a topic or of a producer, if there are any.
@@ -99,6 +101,8 @@ fn signed(number: &str) -> String {
 fn position(value: &str) -> String {
     match value {
         "beginning" | "earliest" | "oldest" => "start".to_owned(),
+        // This is rpk's way to read everything and stop, as `read` does without --follow.
+        ":end" => "start".to_owned(),
         "latest" | "newest" => "end".to_owned(),
         _ => value.to_owned(),
     }
