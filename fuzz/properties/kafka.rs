@@ -13,7 +13,7 @@ use crate::text::NewRecord;
 mod protocol;
 
 use protocol::batch::RecordBatch;
-use protocol::fetched::write_batch;
+use protocol::fetched::write_batches;
 use protocol::reader::Reader;
 use protocol::request::{Header, Request};
 use protocol::writer::Writer;
@@ -59,6 +59,6 @@ fn check_batch(bytes: &Bytes) {
         frame_bytes: 0,
     });
     let mut fetched = Writer::bare();
-    write_batch(&mut fetched, stored);
+    write_batches(&mut fetched, stored, false);
     assert_eq!(decode(&fetched.bytes.into()), Some(records), "records come through");
 }

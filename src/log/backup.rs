@@ -10,6 +10,7 @@
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::log::catalog::{Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
@@ -100,6 +101,12 @@ impl BackupDir {
             default.dir().mark_incomplete()?;
         }
         Ok(BackupDir { default, logs, compresses: false })
+    }
+
+    /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new
+    /// one, and version 0.1.2 can't read a catalog that has one.
+    pub(crate) fn omit_cluster_id(&self) {
+        self.logs.catalog().file.omits_id.store(true, Ordering::Relaxed);
     }
 
     /// Whether the backup is marked as incomplete.
@@ -194,7 +201,7 @@ impl BackupDir {
         }
     }
 
-    /// Gives logs the settings and the cursors of these entries. The records before the cursors have to be durable.
+    /// Gives logs the settings, definitions and cursors of these entries. Records before a cursor have to be durable.
     pub(crate) fn update(&self, entries: &[LogEntry]) -> Result<(), LogError> {
         let catalog = self.catalog()?;
         if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry)) {

@@ -74,7 +74,7 @@ pub(crate) mod fuzzing_pack;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
     Change, Destination, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
-    TopicAction, TopicChange, describe_hole, held_before,
+    TimeRules, TopicAction, TopicChange, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -84,8 +84,8 @@ pub(crate) use format::reserved_headers::Reserved;
 pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
     catalog::{
-        CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Edit, MAX_PARTITIONS,
-        OffsetUpdate, count_partitions,
+        CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition, DefinitionChange,
+        Edit, MAX_PARTITIONS, OffsetUpdate, count_partitions,
     },
     format::producer::ProducerStamp,
     writing::batch::check_batch,

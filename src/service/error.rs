@@ -10,6 +10,7 @@ use thiserror::Error;
 use self::hints::failure_hint;
 use crate::log::{Corruption, LogError, Offset, RecoveryProgress};
 use crate::text::time::display_time;
+use crate::text::time_rules::TooFarAhead;
 
 /// The codes that a client acts on: an election, an unavailable node to fail over from, and an append whose outcome is
 /// unknown.
@@ -206,8 +207,8 @@ impl ServiceError {
             ServiceError::Starting { .. }
             | ServiceError::Failed(LogError::WaitsForCluster { .. }) => "retry shortly",
             ServiceError::TimestampAhead { .. } => {
-                "leave the timestamp out, correct the clock that it comes from, or start the server with a greater \
-                 --max-timestamp-ahead"
+                "leave the timestamp out, correct the clock that it comes from, or raise the limit: the topic's \
+                 message.timestamp.after.max.ms if it has one, or else the server's --max-timestamp-ahead"
             }
             ServiceError::EmptyBatch => "send at least one record",
             ServiceError::Busy { .. } => "retry shortly, with backoff",
@@ -252,6 +253,12 @@ impl ServiceError {
             ],
             _ => self.to_log_error().map_or_else(Vec::new, |error| error.numbers()),
         }
+    }
+}
+
+impl From<TooFarAhead> for ServiceError {
+    fn from(TooFarAhead { timestamp_us, latest_us }: TooFarAhead) -> ServiceError {
+        ServiceError::TimestampAhead { timestamp_us, latest_us }
     }
 }
 

@@ -11,6 +11,7 @@ pub(super) mod slot;
 pub(super) mod storage;
 mod sync_load;
 
+use std::borrow::Cow;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -28,8 +29,10 @@ use super::{
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, Frames, Log, LogError, Offset};
+use crate::log::{CommittedLog, Frames, Log, LogError, Offset, TimeRules};
 use crate::telemetry::Metrics;
+use crate::text::time::now_us;
+use crate::text::time_rules;
 
 /// A [`Log`] and its storage thread. Dropping it closes the log, but ignores errors; [`close`](LocalLog::close)
 /// returns them.
@@ -112,7 +115,7 @@ impl LocalLog {
 
     async fn push(
         &self,
-        batch: Batch,
+        mut batch: Batch,
         producer: Option<Producer>,
     ) -> Result<PendingAppend, ServiceError> {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
@@ -120,6 +123,12 @@ impl LocalLog {
         }
         if self.slot.requires_keys.load(Ordering::Relaxed) {
             NewRecord::check_keys(&batch.records)?;
+        }
+        let rules = self.slot.owner.as_ref().map(|owner| owner.time_rules(&self.slot));
+        if let Some(rules) = rules.filter(|rules| *rules != TimeRules::default())
+            && let Cow::Owned(records) = time_rules::following(&batch.records, rules, now_us())?
+        {
+            batch.records = records;
         }
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
         let records = job.batch.records.iter().map(NewRecord::borrowed);

@@ -91,6 +91,12 @@ impl LocalLogSet {
         Logs { backend: Arc::clone(&self.direct) as _ }
     }
 
+    /// Creates the catalog, unless there is one, so that Kafka's clients get the same cluster id before and after the
+    /// first topic is created. Blocks.
+    pub(crate) fn create_catalog(&self) -> Result<(), ServiceError> {
+        Ok(self.direct.slots.directory.logs.catalog().file.create()?)
+    }
+
     /// Lets a server serve these logs.
     pub(crate) fn offer(&self, registry: &LogRegistry) {
         registry.open_all(Arc::new(self.default_log()), self.service());

@@ -35,6 +35,8 @@ mod testing;
 pub(crate) mod time;
 pub(crate) mod time_point;
 #[cfg(feature = "directory")]
+pub(crate) mod time_rules;
+#[cfg(feature = "directory")]
 pub(crate) mod topic_json;
 pub(crate) mod unix_time;
 pub(crate) mod values;

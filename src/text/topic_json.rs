@@ -1,5 +1,7 @@
 //! Topics as JSON, for HTTP and the command line alike.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use super::catalog_json::ListedLog;
@@ -20,6 +22,12 @@ pub(crate) struct TopicDocument {
     bytes: u64,
     /// The settings of the first log.
     settings: Settings,
+    /// The replication factor that a Kafka client has asked for, if any. Every node has all records anyway.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replication_factor: Option<u16>,
+    /// The settings that Kafka's clients have given, by Kafka's names. Left out if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    kafka_settings: BTreeMap<String, String>,
     /// The caller's permissions on the topic: `produce`, `consume`, `admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
@@ -43,6 +51,8 @@ pub(crate) struct Partition {
 impl TopicDocument {
     /// A topic in a list. Only HTTP shows `permissions`.
     pub(crate) fn listed(topic: &TopicSummary, permissions: Option<Vec<String>>) -> TopicDocument {
+        let definition = topic.definition();
+        let texts = definition.texts().map(|(name, value)| (name.to_owned(), value.to_owned()));
         TopicDocument {
             name: topic.name.to_string(),
             partitions: topic.partitions().len(),
@@ -50,6 +60,8 @@ impl TopicDocument {
             records: topic.n_records(),
             bytes: topic.size_bytes(),
             settings: topic.settings().into(),
+            replication_factor: definition.n_replicas,
+            kafka_settings: texts.collect(),
             permissions,
             problem: topic.problem(),
             logs: None,

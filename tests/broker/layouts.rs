@@ -89,6 +89,11 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
         "resources:[ type:i8=2 name:string=t configs:[ name:string=retention.ms operation:i8 value:string=5 ] ]
          validate:i8",
     ),
+    (
+        AlterPartitionReassignments,
+        "timeout:i32=30000 topics:[ name:string=t partitions:[ index:i32=1 replicas:( id:i32=1 ) ] ]",
+    ),
+    (ListPartitionReassignments, "| timeout:i32=30000 topics:[ name:string=t partitions:( index:i32=1 ) ]"),
     (OffsetDelete, "group:string=g topics:[ name:string=t partitions:[ index:i32=1 ] ]"),
     (DescribeCluster, "| operations:i8 endpoint:i8@1=1"),
 ];

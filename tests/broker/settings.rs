@@ -61,7 +61,8 @@ fn a_rejected_setting_is_named_and_nothing_changes() {
         ("compression.type", "brotli"),
         ("max.compaction.lag.ms", "0"),
         ("delete.retention.ms", "-1"),
-        ("message.timestamp.type", "LogAppendTime"),
+        ("message.timestamp.type", "EventTime"),
+        ("message.timestamp.after.max.ms", "-1"),
         ("min.insync.replicas", "2"),
         ("unclean.leader.election.enable", "true"),
         ("remote.storage.enable", "true"),
@@ -91,11 +92,11 @@ fn only_the_delete_policy_lets_retention_trim_a_compacted_topic() {
         let shown = describe(&Wire::new(broker.connect(), 4), TOPIC);
         assert_eq!([&shown["cleanup.policy"], &shown["retention.ms"]], [policy, retention]);
     };
-    check(&[Set(DAY.0, DAY.1), Set("cleanup.policy", "compact")], "compact", "-1");
-    check(&[Set(DAY.0, DAY.1)], "compact", "-1");
+    check(&[Set("cleanup.policy", "compact")], "compact", "-1");
     check(&[Append("cleanup.policy", "delete")], "compact,delete", "-1");
     check(&[Set(DAY.0, DAY.1)], "compact,delete", DAY.1);
-    check(&[Subtract("cleanup.policy", "delete")], "compact", "-1");
+    check(&[Subtract("cleanup.policy", "delete")], "compact", DAY.1);
+    check(&[Delete(DAY.0)], "compact", "-1");
     let keyless = Batch::of(&[Record::of(b"value")]).encode();
     assert_eq!(broker.connect().produce(TOPIC, &keyless), Err(code::INVALID_RECORD));
     check(&[Delete("cleanup.policy")], "delete", "-1");
@@ -139,7 +140,7 @@ fn harmless_settings_are_accepted() {
         assert_eq!(replace_topic(&broker, &[setting, DAY], false).0, 0, "{name}");
         assert_eq!(broker.connect().create_topic(name, 1, &[(name, value.to_owned())]), Ok(()));
     }
-    assert_own(&mut broker.connect(), TOPIC, &[DAY]);
+    assert_own(&mut broker.connect(), TOPIC, &[DAY, ("min.insync.replicas", "1")]);
 }
 
 /// Tools that have only AlterConfigs read all settings, change one, and write all back.

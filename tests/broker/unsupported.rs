@@ -48,8 +48,6 @@ fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
         ExpireDelegationToken, 0: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse,
         DescribeDelegationToken, 0: DescribeDelegationTokenRequest => DescribeDelegationTokenResponse,
         ElectLeaders, 1: ElectLeadersRequest => ElectLeadersResponse,
-        AlterPartitionReassignments, 0: AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse,
-        ListPartitionReassignments, 0: ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse,
         DescribeClientQuotas, 0: DescribeClientQuotasRequest => DescribeClientQuotasResponse,
         DescribeUserScramCredentials, 0: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse,
         DescribeQuorum, 0: DescribeQuorumRequest => DescribeQuorumResponse,

@@ -54,6 +54,8 @@ requests! {
     CreatePartitions: CreatePartitionsRequest => CreatePartitionsResponse,
     DeleteGroups: DeleteGroupsRequest => DeleteGroupsResponse,
     IncrementalAlterConfigs: IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse,
+    AlterPartitionReassignments: AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse,
+    ListPartitionReassignments: ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse,
     OffsetDelete: OffsetDeleteRequest => OffsetDeleteResponse,
     DescribeCluster: DescribeClusterRequest => DescribeClusterResponse,
 }

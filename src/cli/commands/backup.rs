@@ -182,6 +182,9 @@ fn open_destination(
     let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
         .map_err(|error| mismatch::in_backup(&error, path))?;
     backup.compresses = options.compresses;
+    if !options.is_restore {
+        backup.omit_cluster_id();
+    }
     Ok(backup)
 }
 

@@ -297,7 +297,9 @@ impl Opening<'_> {
             None => {
                 let config = log_config;
                 let metrics = Arc::clone(metrics);
-                LogOpener::Local(Box::new(LocalOpener { dir, config, metrics, disk, limits }))
+                let has_kafka = !ports.kafka.is_empty();
+                let opener = LocalOpener { dir, config, metrics, disk, limits, has_kafka };
+                LogOpener::Local(Box::new(opener))
             }
         }
     }

@@ -131,5 +131,5 @@ impl Directory {
 
 /// A listed log, without its cursors.
 pub(crate) fn entry_of(log: &LogSummary) -> LogEntry {
-    LogEntry::new(log.name.clone(), log.id, log.settings)
+    LogEntry::new(log.name.clone(), log.id, log.settings).with_definition(log.definition.clone())
 }

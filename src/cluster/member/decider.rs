@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::config::NodeLimits;
 use super::outcome::Outcome;
 use super::request::Request;
-use crate::cluster::peers::protocol::TOPICS_PROTOCOL;
+use crate::cluster::peers::protocol::{DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL};
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
@@ -21,6 +21,7 @@ use crate::log::{
     TopicChange, check_batch,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold};
+use crate::text::time_rules;
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
@@ -37,8 +38,8 @@ pub(super) struct Decider {
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
-    /// The names of the members whose upgrade was last found missing.
-    awaited: Vec<String>,
+    /// For each protocol, the names of the members that were last found to lack it.
+    awaited: BTreeMap<u32, Vec<String>>,
 }
 
 /// The end of a log, with all that was decided.
@@ -72,7 +73,7 @@ impl Decider {
             producer_bytes: 0,
             round,
             appends: Default::default(),
-            awaited: Vec::new(),
+            awaited: BTreeMap::new(),
         }
     }
 
@@ -130,7 +131,7 @@ impl Decider {
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
         let records = batch.records.iter().map(NewRecord::borrowed);
-        let producer = producer.map(|producer| (producer.claim, Content::of(records.clone())));
+        let producer = producer.map(|producer| (producer.claim, Content::of(records)));
         while let Some((claim, content)) = &producer {
             match self.tail(*id).producers.decide(claim, *content, next)? {
                 Some(Decision::Append) => break,
@@ -143,10 +144,18 @@ impl Decider {
         if settings.compact {
             NewRecord::check_keys(&batch.records)?;
         }
+        // The node that took the request has applied the rules, too, but it may not know their latest change.
+        let now_us = now_us();
+        let records =
+            match time_rules::following(&batch.records, self.catalog.time_rules(name), now_us) {
+                Ok(records) => records,
+                Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
+            };
+        let records = records.iter().map(NewRecord::borrowed);
         check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
         let stamp = producer.map(|(claim, _)| claim.stamp);
-        extent.append(self.frames(*id), records, stamp, now_us());
+        extent.append(self.frames(*id), records, stamp, now_us);
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = producer {
@@ -189,7 +198,14 @@ impl Decider {
     }
 
     fn change_topic(&mut self, change: &TopicChange) -> Result<Vec<CursorStatus>, LogError> {
-        let plan = self.catalog.plan(change, self.limits.max_logs)?;
+        let mut plan = self.catalog.plan(change, self.limits.max_logs)?;
+        let is_definition = |change: &Change| matches!(change, Change::Define { .. });
+        if plan.iter().any(is_definition) && !self.may_define() {
+            if change.definition.is_required {
+                return Err(LogError::UpgradeNeeded);
+            }
+            plan.retain(|change| !is_definition(change));
+        }
         self.change(&Change::All(plan))
     }
 
@@ -207,11 +223,20 @@ impl Decider {
         if let Change::Create { max_logs, .. } = &mut change {
             *max_logs = self.limits.max_logs;
         }
+        let had_definition = matches!(&change, Change::Configure { name, .. }
+            if self.catalog.get(name).is_ok_and(|log| !log.definition.is_empty()));
         let cursors = self.catalog.apply(&change)?;
         let command = match change {
             Change::Create { name, id, settings, .. } => (id, Command::Create(name, settings)),
             Change::Configure { name, id, .. } => {
-                (id, Command::Configure(self.catalog.get(&name)?.settings))
+                let log = self.catalog.get(&name)?;
+                // The new settings may have outdated some texts.
+                let defined = had_definition.then(|| Command::Define(log.definition.clone()));
+                self.round.commands.extend(defined.map(|command| (id, command)));
+                (id, Command::Configure(log.settings))
+            }
+            Change::Define { name, id, .. } => {
+                (id, Command::Define(self.catalog.get(&name)?.definition.clone()))
             }
             Change::Delete { id, .. } | Change::Forget(id) => {
                 self.catalog.apply(&Change::Forget(id))?;
@@ -251,7 +276,8 @@ impl Decider {
 
     /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
     fn may_mark(&mut self) -> bool {
-        self.catalog.has_group_cursors() || self.are_all_upgraded()
+        let waiting = "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed";
+        self.catalog.has_group_cursors() || self.do_all_speak(TOPICS_PROTOCOL, waiting)
     }
 
     /// Whether logs may get settings about packing, at which such a node would stop, too.
@@ -259,19 +285,29 @@ impl Decider {
         self.catalog.logs().any(|log| log.settings.has_packing()) || self.may_mark()
     }
 
-    fn are_all_upgraded(&mut self) -> bool {
+    /// Whether topics may get definitions, at which a node of protocol 3 would stop.
+    fn may_define(&mut self) -> bool {
+        let waiting =
+            "topics don't remember their replication factor or the text of their settings";
+        self.catalog.logs().any(|log| !log.definition.is_empty())
+            || self.do_all_speak(DEFINITIONS_PROTOCOL, waiting)
+    }
+
+    /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
+    fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
         let consensus = &self.consensus;
-        let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, TOPICS_PROTOCOL);
+        let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, protocol);
         let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
         let awaited = Vec::from_iter(awaited.map(|member| member.name));
-        if !awaited.is_empty() && awaited != self.awaited {
+        let before = self.awaited.entry(protocol).or_default();
+        if !awaited.is_empty() && awaited != *before {
             tracing::warn!(
                 nodes = awaited.join(","),
-                "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed, until these nodes have reported that they are upgraded"
+                "{waiting}, until these nodes have reported that they are upgraded"
             );
         }
-        self.awaited = awaited;
-        self.awaited.is_empty()
+        *before = awaited;
+        before.is_empty()
     }
 
     /// Rejects cursors beyond the end of their logs.

@@ -120,6 +120,9 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
             let used_percent = percent(number);
             return ServiceError::DiskNearlyFull { used_percent, low_percent: percent(max) };
         }
+        "timestamp_ahead" => {
+            return ServiceError::TimestampAhead { timestamp_us: number, latest_us: max };
+        }
         "record_too_large" => LogError::RecordTooLarge { bytes: number, max },
         "batch_too_large" => LogError::BatchTooLarge { bytes: number, max },
         "reserved_type" => LogError::ReservedType { record_type: small(number) },
@@ -215,6 +218,7 @@ mod tests {
             Outcome::NotLeader,
             Outcome::Unknown,
             Outcome::Rejected(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),
+            Outcome::Rejected(ServiceError::TimestampAhead { timestamp_us: 2, latest_us: 1 }),
         ];
         for outcome in errors.map(|error| Outcome::Rejected(error.into())).into_iter().chain(others)
         {

@@ -1,10 +1,10 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
-use crate::cluster::peers::protocol::{TOPICS_PROTOCOL, WAL_PROTOCOL};
+use crate::cluster::peers::protocol::{DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, WAL_PROTOCOL};
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, CursorUpdate, Expected, GroupChange, LogId, LogName, Offset, ProducerStamp,
-    SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
+    Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName, Offset,
+    ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -49,6 +49,7 @@ impl Request {
             {
                 1
             }
+            Request::Topic(change) if change.definition.is_required => DEFINITIONS_PROTOCOL,
             Request::Topic(_) | Request::Change(Change::Group(..)) => TOPICS_PROTOCOL,
             // An older leader would drop these settings, and report success.
             _ if self.sets_packing() => TOPICS_PROTOCOL,
@@ -158,7 +159,9 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
             of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
         }
         Change::Group(group, change) => from_group_change(group, change)?,
-        Change::Forget(_) | Change::SetGroup(..) | Change::All(_) => return None,
+        Change::Define { .. } | Change::Forget(_) | Change::SetGroup(..) | Change::All(_) => {
+            return None;
+        }
     })
 }
 
@@ -234,6 +237,7 @@ fn from_topic(change: &TopicChange) -> peers::TopicChange {
         id: change.id.map(|id| id.0),
         settings: from_settings(settings),
         partitions: change.n_partitions(),
+        definition: Some(from_definition(&change.definition)),
     }
 }
 
@@ -251,6 +255,24 @@ fn to_topic(message: &peers::TopicChange) -> Option<TopicChange> {
         topic: LogName::new(&message.topic).ok()?,
         id: message.id.map(LogId),
         action,
+        definition: to_definition(message.definition.clone().unwrap_or_default())?,
+    })
+}
+
+fn from_definition(change: &DefinitionChange) -> peers::DefinitionChange {
+    let texts = change.texts.clone().into_iter();
+    peers::DefinitionChange {
+        replication_factor: change.n_replicas.map(u32::from),
+        texts: texts.map(|(name, value)| peers::definition_change::Text { name, value }).collect(),
+        is_required: change.is_required,
+    }
+}
+
+fn to_definition(message: peers::DefinitionChange) -> Option<DefinitionChange> {
+    Some(DefinitionChange {
+        n_replicas: message.replication_factor.map(u16::try_from).transpose().ok()?,
+        texts: message.texts.into_iter().map(|text| (text.name, text.value)).collect(),
+        is_required: message.is_required,
     })
 }
 
@@ -372,8 +394,11 @@ mod tests {
             TopicAction::Configure { n_partitions: Some(0), settings: change },
             TopicAction::Delete,
         ];
+        let texts = [("a".to_owned(), Some(String::new())), ("b".to_owned(), None)].into();
+        let definition = DefinitionChange { n_replicas: Some(2), texts, is_required: true };
         let topics = actions.map(|action| {
-            Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action })
+            let definition = definition.clone();
+            Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action, definition })
         });
         let producer =
             Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();

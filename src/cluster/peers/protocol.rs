@@ -4,13 +4,16 @@ use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
 /// version of one of Kafka's APIs, which is offered only once all nodes have it.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TOPICS_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=DEFINITIONS_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
 
 /// The first version with marked cursors and packed logs, whose leaders change whole topics and groups.
 pub(crate) const TOPICS_PROTOCOL: u32 = 3;
+
+/// The first version with the definitions of topics, and with Kafka's APIs for reassignments.
+pub(crate) const DEFINITIONS_PROTOCOL: u32 = 4;
 
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
@@ -28,6 +31,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(4, 7));
+        assert!(!is_compatible(5, 7));
     }
 }

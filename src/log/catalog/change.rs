@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::cursor::{Cursor, CursorUpdate, Expected};
+use super::definition::DefinitionChange;
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
@@ -21,6 +22,13 @@ pub(crate) enum Change {
         name: LogName,
         id: LogId,
         change: SettingsChange,
+    },
+    /// Changes the definition of the topic whose partition 0 this log is.
+    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs have topics"))]
+    Define {
+        name: LogName,
+        id: LogId,
+        change: DefinitionChange,
     },
     Delete {
         name: LogName,
@@ -110,6 +118,9 @@ impl Change {
             Change::Configure { name, change, .. } => {
                 reject_default(name, "the default log has the settings of its writer's flags")?;
                 LogSettings::default().changed(*change).validate()
+            }
+            Change::Define { name, .. } => {
+                reject_default(name, "the default log has no definition")
             }
             Change::Delete { name, .. } => {
                 reject_default(name, "the default log can't be deleted, only truncated")

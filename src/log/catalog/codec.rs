@@ -5,6 +5,7 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use super::cursor::Cursor;
+use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
@@ -14,6 +15,12 @@ use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;
+
+/// The field with a log's definition, which follows its settings.
+const DEFINITION_FIELD: u8 = 13;
+
+/// The field with the catalog's id. Field 6 is left out, because it has the changes in an item of the tail.
+const CLUSTER_ID_FIELD: u8 = 7;
 
 /// The field in which a setting is stored.
 const fn field_of(key: SettingKey) -> u8 {
@@ -44,6 +51,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
             message.message(4, |message| message.fixed_64(1, id.0));
         }
         write_groups(message, 5, catalog);
+        message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
     })
 }
 
@@ -93,8 +101,33 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
                     message.message(CURSORS_FIELD, |message| write_cursor(message, cursor));
                 }
             });
+            if !log.definition.is_empty() {
+                message.message(DEFINITION_FIELD, |it| write_definition(it, &log.definition));
+            }
         });
     }
+}
+
+pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: &Definition) {
+    message.number(1, definition.n_replicas.unwrap_or(0).into());
+    for (name, value) in definition.texts() {
+        message.message(2, |message| {
+            message.bytes(1, name.as_bytes());
+            message.bytes(2, value.as_bytes());
+        });
+    }
+}
+
+pub(in crate::log) fn read_definition(
+    message: &mut MessageReader<'_>,
+) -> Result<Definition, DecodeError> {
+    let n_replicas = u16::try_from(message.number(1)?).map_err(|_| MALFORMED)?;
+    let texts = repeated(message, 2, |message| {
+        Ok((text(message, 1)?.to_owned(), text(message, 2)?.to_owned()))
+    })?;
+    let is_valid = texts.is_sorted_by(|one, next| one.0 < next.0);
+    let n_replicas = (n_replicas > 0).then_some(n_replicas);
+    is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)
 }
 
 pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {
@@ -129,7 +162,9 @@ pub(super) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
     item::decode(FileKind::Catalog, message, |message| {
         let logs = read_logs(message)?;
         let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
-        read_groups(message, 5, catalog_of(logs, deleted)?)
+        let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
+        catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
+        Ok(catalog)
     })
 }
 
@@ -152,9 +187,11 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
         let name = read_name(message)?;
         let (settings, cursors) =
             read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
+        let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
         let is_valid = name.is_default() == (id == LogId::default())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
-        is_valid.then(|| LogEntry::new(name, id, settings).with_cursors(cursors)).ok_or(MALFORMED)
+        let log = LogEntry::new(name, id, settings).with_definition(definition);
+        is_valid.then(|| log.with_cursors(cursors)).ok_or(MALFORMED)
     })
 }
 

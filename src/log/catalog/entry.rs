@@ -3,6 +3,7 @@
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::cursor::Cursor;
+use super::definition::Definition;
 use super::settings::LogSettings;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
@@ -16,6 +17,8 @@ pub struct LogEntry {
     pub id: LogId,
     /// The log's settings. The default log has none.
     pub settings: LogSettings,
+    /// The definition of the topic whose partition 0 this log is. It is empty in all other logs.
+    pub(crate) definition: Definition,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -27,9 +30,14 @@ impl LogEntry {
         LogEntry { name, id, settings, ..LogEntry::default() }
     }
 
+    pub(crate) fn with_definition(self, definition: Definition) -> LogEntry {
+        LogEntry { definition, ..self }
+    }
+
     /// The same log with other cursors.
     pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
         let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
+        log.definition = self.definition.clone();
         cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
         log
     }

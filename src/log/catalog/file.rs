@@ -6,6 +6,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -22,7 +23,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
 use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
-use crate::log::types::{CatalogError, LogError};
+use crate::log::types::{CatalogError, LogError, LogId};
 
 /// How long a change waits for other processes' changes, and how often it tries the lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,6 +42,8 @@ pub(crate) struct CatalogFile {
     seen: Mutex<Seen>,
     /// The content of `seen`, for callers that must not block. `None` if the last read has failed.
     cached: ArcSwapOption<Catalog>,
+    /// Whether the catalog gets no [id](Catalog::cluster_id) if this process creates it.
+    pub(in crate::log) omits_id: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -66,6 +69,7 @@ impl CatalogFile {
             changing: Mutex::default(),
             seen: Mutex::default(),
             cached: ArcSwapOption::empty(),
+            omits_id: AtomicBool::new(false),
         }
     }
 
@@ -150,6 +154,13 @@ impl CatalogFile {
             Err(error) if error.is_not_found() => Ok(None),
             opened => opened.map(Some),
         }
+    }
+
+    /// Creates the file, unless there is one.
+    #[cfg(feature = "program")]
+    pub(crate) fn create(&self) -> Result<(), LogError> {
+        let is_missing = self.refresh(&mut self.seen.lock())?.is_none();
+        if is_missing { self.change_all(&[]).map(drop) } else { Ok(()) }
     }
 
     /// Applies one change durably.
@@ -279,7 +290,7 @@ impl Transaction<'_> {
     }
 
     /// Makes `catalog` durable: by appending `item`, which leads to it, or else by replacing the file.
-    fn write(&mut self, catalog: Catalog, item: Option<Vec<u8>>) -> Result<(), LogError> {
+    fn write(&mut self, mut catalog: Catalog, item: Option<Vec<u8>>) -> Result<(), LogError> {
         let folder = &self.file.folder;
         let path = self.file.path();
         match (&mut self.version, item) {
@@ -291,8 +302,12 @@ impl Transaction<'_> {
                 "dropping a torn change of the catalog that was never acknowledged"
             ),
             (Some(_), _) => {}
-            // Whoever created the folder may not have synced its name.
-            (None, _) => folder.root.sync()?,
+            (None, _) => {
+                // Whoever created the folder may not have synced its name.
+                folder.root.sync()?;
+                let has_id = !self.file.omits_id.load(Ordering::Relaxed);
+                catalog.cluster_id = has_id.then(|| LogId::random().0);
+            }
         }
         self.version = Some(Version::write(&folder.dir, &path, catalog)?);
         Ok(())

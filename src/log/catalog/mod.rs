@@ -1,6 +1,7 @@
 //! The catalog of a directory: its named logs, their settings, and the cursors of all logs.
 //!
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
+//! - `definition`: what Kafka's clients have said about a topic
 //! - `change`, `state`: all of it in memory, and the rules for changes; pure
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
@@ -18,6 +19,8 @@ mod change;
 mod checkpoint;
 pub(in crate::log) mod codec;
 mod cursor;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server defines topics"))]
+mod definition;
 mod entry;
 mod file;
 mod folder;
@@ -50,6 +53,11 @@ pub(crate) use change::GroupChange;
 pub(crate) use change::{Edit, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 pub use cursor::{Cursor, CursorUpdate, Expected};
+pub(crate) use definition::Definition;
+#[cfg(feature = "program")]
+pub(crate) use definition::DefinitionChange;
+#[cfg(feature = "directory")]
+pub(crate) use definition::TimeRules;
 pub use entry::LogEntry;
 pub(crate) use file::CatalogFile;
 #[cfg(feature = "program")]

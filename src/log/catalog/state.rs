@@ -14,6 +14,9 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use self::marks::Marks;
 use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
+use super::definition::Definition;
+#[cfg(feature = "directory")]
+use super::definition::TimeRules;
 use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
@@ -35,6 +38,9 @@ const BYTES_PER_CURSOR: u64 = 32;
 /// The logs of a directory at one moment, with their settings and cursors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Catalog {
+    /// The id that Kafka's clients know a standalone server by. A node's catalog has none, nor has that of a backup, or
+    /// one that a version before 0.1.3 has created.
+    pub(crate) cluster_id: Option<u64>,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -61,6 +67,7 @@ impl Catalog {
         deleted: impl IntoIterator<Item = LogId>,
     ) -> Catalog {
         let mut catalog = Catalog {
+            cluster_id: None,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -135,6 +142,13 @@ impl Catalog {
         }
     }
 
+    /// The rules of the topic that a log belongs to.
+    #[cfg(feature = "directory")]
+    pub(crate) fn time_rules(&self, log: &LogName) -> TimeRules {
+        let first = self.logs.get(&log.topic_name());
+        first.map(|first| first.definition.time_rules()).unwrap_or_default()
+    }
+
     /// The stored consumer groups, sorted by name.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (&str, &[u8])> {
         self.groups.iter().map(|(name, state)| (&**name, &**state))
@@ -155,8 +169,17 @@ impl Catalog {
                 self.unmark_deleted(*id);
             }
             Change::Configure { name, id, change } => {
-                let settings = self.find(name, Some(*id))?.settings.changed(*change);
+                let log = self.find(name, Some(*id))?;
+                let settings = log.settings.changed(*change);
+                let definition = log.definition.without_outdated(&log.settings, &settings);
                 self.put_settings(name, settings);
+                self.put_definition(name, definition);
+            }
+            Change::Define { name, id, change } => {
+                let old = &self.find(name, Some(*id))?.definition;
+                let definition = old.changed(change);
+                self.check_size(definition.n_bytes(), old.n_bytes(), MAX_BYTES)?;
+                self.put_definition(name, definition);
             }
             Change::Delete { name, id } => {
                 self.find(name, Some(*id))?;
@@ -236,9 +259,9 @@ impl Catalog {
         Ok(cursors)
     }
 
-    /// A copy of the catalog without the marks of deleted logs, which a cluster doesn't need.
-    pub(in crate::log) fn without_marks(&self) -> Catalog {
-        Catalog { deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
+    /// A copy of the catalog without its id and the marks of deleted logs, which a cluster doesn't need.
+    pub(in crate::log) fn for_cluster(&self) -> Catalog {
+        Catalog { cluster_id: None, deleted: RedBlackTreeSetSync::new_sync(), ..self.clone() }
     }
 
     pub(super) fn mark_deleted(&mut self, id: LogId) {
@@ -249,7 +272,7 @@ impl Catalog {
         self.deleted.remove_mut(&id);
     }
 
-    /// Adds a log. Like the next seven methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the next eight methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         self.put_entry(LogEntry::new(name, id, settings));
     }
@@ -265,6 +288,13 @@ impl Catalog {
     pub(in crate::log) fn put_settings(&mut self, name: &LogName, settings: LogSettings) {
         if let Some(log) = self.logs.get_mut(name) {
             log.settings = settings;
+        }
+    }
+
+    pub(in crate::log) fn put_definition(&mut self, name: &LogName, definition: Definition) {
+        if let Some(log) = self.logs.get_mut(name) {
+            self.n_bytes = self.n_bytes + definition.n_bytes() - log.definition.n_bytes();
+            log.definition = definition;
         }
     }
 
@@ -358,7 +388,8 @@ impl Catalog {
 }
 
 fn log_bytes(log: &LogEntry) -> u64 {
-    BYTES_PER_LOG + log.name.as_str().len() as u64 + log.cursors().map(cursor_bytes).sum::<u64>()
+    let cursors: u64 = log.cursors().map(cursor_bytes).sum();
+    BYTES_PER_LOG + log.name.as_str().len() as u64 + log.definition.n_bytes() + cursors
 }
 
 fn group_bytes(name: &str, state: Option<&Arc<[u8]>>) -> u64 {

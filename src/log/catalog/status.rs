@@ -1,6 +1,7 @@
 //! Logs and cursors as they are listed, from a directory and from a server alike.
 
 use super::cursor::Cursor;
+use super::definition::Definition;
 #[cfg(feature = "directory")]
 use super::entry::LogEntry;
 use super::settings::LogSettings;
@@ -18,6 +19,8 @@ pub struct LogSummary {
     pub id: LogId,
     /// The log's own settings.
     pub settings: LogSettings,
+    /// The definition of the topic whose partition 0 this log is.
+    pub(crate) definition: Definition,
     /// The first offset still kept.
     pub lowest: Offset,
     /// The offset that the next append gets.
@@ -67,6 +70,7 @@ impl LogSummary {
                 .map(|segment| segment.store_bytes + segment.index_bytes)
                 .sum(),
             problem,
+            definition: entry.definition.clone(),
             ..LogSummary::of_new(entry.name.clone(), entry.id, entry.settings)
         }
     }

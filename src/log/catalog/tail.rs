@@ -83,6 +83,8 @@ pub(super) fn apply(
     change: &Change,
     edits: &mut Vec<TailEdit>,
 ) -> Result<Vec<Cursor>, CatalogError> {
+    let had_definition = matches!(change, Change::Configure { name, .. }
+        if catalog.get(name).is_ok_and(|log| !log.definition.is_empty()));
     let cursors = match change {
         Change::All(changes) => return apply_atomically(catalog, changes, edits),
         Change::Group(name, change) => {
@@ -97,8 +99,15 @@ pub(super) fn apply(
             edits.push(TailEdit::Log(LogEdit::Create(name, id, settings)));
         }
         Change::Configure { name, .. } => {
-            let settings = catalog.get(&name)?.settings;
-            edits.push(TailEdit::Log(LogEdit::Configure(name, settings)));
+            let log = catalog.get(&name)?;
+            edits.push(TailEdit::Log(LogEdit::Configure(name.clone(), log.settings)));
+            // The new settings may have outdated some texts.
+            let defined = had_definition.then(|| LogEdit::Define(name, log.definition.clone()));
+            edits.extend(defined.map(TailEdit::Log));
+        }
+        Change::Define { name, .. } => {
+            let definition = catalog.get(&name)?.definition.clone();
+            edits.push(TailEdit::Log(LogEdit::Define(name, definition)));
         }
         Change::Delete { name, .. } => edits.push(TailEdit::Log(LogEdit::Delete(name))),
         Change::Forget(id) => edits.push(TailEdit::Log(LogEdit::Forget(id))),

@@ -1,11 +1,12 @@
-//! Topics: the logs `orders`, `orders~1`, ... up to the first missing one. Nothing is stored about a topic itself, so a
-//! change of a topic is a list of changes of its logs, which are applied all or none.
+//! Topics: the logs `orders`, `orders~1`, ... up to the first missing one. A topic has no entry of its own in the
+//! catalog, so a change of a topic is a list of changes of its logs, which are applied all or none.
 
 #[cfg(feature = "program")]
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::change::Change;
+use super::definition::DefinitionChange;
 use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingsChange};
 use super::state::Catalog;
@@ -25,6 +26,8 @@ pub(crate) struct TopicChange {
     /// An id that one of the topic's logs has to have, so that a retry never reaches a re-created topic.
     pub(crate) id: Option<LogId>,
     pub(crate) action: TopicAction,
+    /// Only Kafka's clients change a topic's definition.
+    pub(crate) definition: DefinitionChange,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +47,12 @@ pub(crate) enum TopicAction {
 
 impl TopicChange {
     pub(crate) fn new(topic: &LogName, action: TopicAction) -> TopicChange {
-        TopicChange { topic: topic.clone(), id: None, action }
+        TopicChange {
+            topic: topic.clone(),
+            id: None,
+            action,
+            definition: DefinitionChange::default(),
+        }
     }
 
     /// The number of partitions that the request asks for.
@@ -119,7 +127,7 @@ impl Catalog {
     ) -> Result<Vec<Change>, CatalogError> {
         let topic = &change.topic;
         topic.check_changeable_topic()?;
-        let plan = match change.action {
+        let mut plan = match change.action {
             TopicAction::Create { .. } if self.get(topic).is_ok() => {
                 return Err(CatalogError::TopicExists { name: topic.to_string() });
             }
@@ -153,7 +161,17 @@ impl Catalog {
                 self.logs_to_change(change)?.into_iter().map(delete).collect()
             }
         };
-        self.clone().apply_all(&plan)?;
+        let mut planned = self.clone();
+        planned.apply_all(&plan)?;
+        // A topic that needs no definition gets no such change, which version 0.1.2 couldn't read.
+        let is_changed =
+            |log: &&LogEntry| log.definition.changed(&change.definition) != log.definition;
+        if let Some(LogEntry { id, .. }) = planned.get(topic).ok().filter(is_changed) {
+            let change = change.definition.clone();
+            let define = Change::Define { name: topic.clone(), id: *id, change };
+            planned.apply(&define)?;
+            plan.push(define);
+        }
         Ok(plan)
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::definition::Definition;
 use super::settings::LogSettings;
 use super::status::LogSummary;
 use super::topic::{count_partitions, describe_hole, first_and_more};
@@ -64,6 +65,11 @@ impl TopicSummary {
     #[must_use]
     pub fn settings(&self) -> LogSettings {
         self.logs.first().map(|log| log.settings).unwrap_or_default()
+    }
+
+    /// What Kafka's clients have said about the topic.
+    pub(crate) fn definition(&self) -> Definition {
+        self.logs.first().map(|log| log.definition.clone()).unwrap_or_default()
     }
 
     /// Describes a hole, logs with other settings than the first, and logs that fail; for people.

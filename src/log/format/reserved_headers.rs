@@ -37,6 +37,13 @@ impl Reserved {
         headers.pop_if(|last| last.name == CREATED_MS);
     }
 
+    /// Whether the last header is the producer's timestamp.
+    #[cfg(feature = "directory")]
+    pub(crate) fn has_created_ms(headers: &[Header]) -> bool {
+        let is_number = |value| str::from_utf8(value).ok().and_then(number::<i64>).is_some();
+        headers.last().is_some_and(|last| last.name == CREATED_MS && is_number(&last.value))
+    }
+
     /// Removes the reserved headers from `headers` and decodes them. `value` is the record's value.
     pub(crate) fn take(value: &[u8], headers: &mut Vec<(&str, &[u8])>) -> Reserved {
         let created_ms = take_last(headers, CREATED_MS, |text, _| number(text));

@@ -124,6 +124,9 @@ impl Replica {
                 // The new settings take effect when the log is reopened.
                 self.close_log(&log, &mut log.exclusive())?;
             }
+            Command::Define(definition) => {
+                self.state().change(|catalog| catalog.put_definition(name, definition.clone()));
+            }
             Command::Delete => {
                 let mut state = self.state();
                 log.mark_deleted();

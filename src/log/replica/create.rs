@@ -85,7 +85,7 @@ impl Replica {
         }
         let checkpoint = Checkpoint {
             n_appended: logs.values().map(|log| log.extent.next.0).fold(0, u64::saturating_add),
-            catalog: Arc::new(catalog.without_marks()),
+            catalog: Arc::new(catalog.for_cluster()),
             logs,
             ..Checkpoint::of_boundary(boundary)
         };

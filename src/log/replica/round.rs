@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated};
-use crate::log::catalog::{Cursor, Extent, LogSettings};
+use crate::log::catalog::{Cursor, Definition, Extent, LogSettings};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
@@ -33,6 +33,7 @@ pub(crate) enum Command<'a> {
     Trim(Offset),
     Create(LogName, LogSettings),
     Configure(LogSettings),
+    Define(Definition),
     Delete,
     SetCursor(Cursor),
     DeleteCursor(String),
@@ -77,9 +78,12 @@ impl<'a> Round<'a> {
 }
 
 impl<'a> Command<'a> {
-    /// Whether the command creates, configures or deletes a log.
+    /// Whether the command creates, configures, defines or deletes a log.
     pub(super) const fn changes_logs(&self) -> bool {
-        matches!(self, Command::Create(..) | Command::Configure(_) | Command::Delete)
+        matches!(
+            self,
+            Command::Create(..) | Command::Configure(_) | Command::Define(_) | Command::Delete
+        )
     }
 
     /// The encoded size of an `Append`, including its log's id; `None` for other commands. Knowing the size in advance
@@ -108,6 +112,9 @@ impl<'a> Command<'a> {
             Command::SetGroup(name, state) => {
                 message.message(9, |message| codec::write_group(message, name, state.as_deref()));
             }
+            Command::Define(definition) => {
+                message.message(10, |message| codec::write_definition(message, definition));
+            }
         }
     }
 
@@ -127,6 +134,7 @@ impl<'a> Command<'a> {
             message
                 .message(9, codec::read_group)?
                 .map(|(name, state)| Command::SetGroup(name, state)),
+            message.message(10, codec::read_definition)?.map(Command::Define),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

@@ -10,7 +10,7 @@ use super::status::status;
 use crate::log::TYPE_LOST;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{Batch, NewRecord, Offset, ServiceError};
+use crate::service::{Batch, LogHandle, NewRecord, Offset, ServiceError};
 use crate::wire::v1;
 
 /// A batch with this many records or bytes is full.
@@ -27,6 +27,7 @@ pub(super) enum NextBatch {
 /// The requests of one `ProduceStream` call.
 pub(super) struct BatchStream {
     requests: Streaming<v1::ProduceRequest>,
+    log: LogHandle,
     max_record_bytes: u64,
     timestamps: TimestampLimit,
     /// The next batch so far, and its size in memory.
@@ -52,12 +53,13 @@ struct StreamRecord {
 impl BatchStream {
     pub(super) fn new(
         requests: Streaming<v1::ProduceRequest>,
-        max_record_bytes: u64,
+        log: LogHandle,
         timestamps: TimestampLimit,
     ) -> BatchStream {
         BatchStream {
             requests,
-            max_record_bytes,
+            max_record_bytes: log.info().max_record_bytes,
+            log,
             timestamps,
             batch: Batch::default(),
             batch_bytes: 0,
@@ -144,7 +146,11 @@ impl BatchStream {
         request: Result<Option<v1::ProduceRequest>, Status>,
     ) -> Result<StreamRecord, Option<Status>> {
         let request = request.map_err(|status| Some(correct_size_code(status)))?.ok_or(None)?;
-        let record = new_record(request.record).map_err(Some)?;
+        let mut record = new_record(request.record).map_err(Some)?;
+        if record.timestamp_us.is_some() {
+            let limit = self.timestamps.of(&self.log);
+            limit.admit(&mut record).map_err(|error| Some(status(&error)))?;
+        }
         let bytes = record.content_bytes();
         let max = self.max_record_bytes;
         if bytes > max {
@@ -154,7 +160,6 @@ impl BatchStream {
             let record_type = record.record_type;
             return Err(Some(status(&ServiceError::ReservedType { record_type })));
         }
-        self.timestamps.check(&record).map_err(|error| Some(status(&error)))?;
         Ok(StreamRecord { record, expected_offset: request.expected_offset.map(Offset) })
     }
 }

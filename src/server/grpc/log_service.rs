@@ -54,11 +54,11 @@ impl LogService {
     async fn append(
         &self,
         (name, log): (&LogName, &LogHandle),
-        batch: Batch,
+        mut batch: Batch,
         producer: Option<Producer>,
     ) -> Result<(Receipt, u64), Status> {
         let max_record_bytes = log.info().max_record_bytes;
-        check_records(&batch.records, max_record_bytes, self.timestamps)
+        check_records(&mut batch.records, max_record_bytes, self.timestamps.of(log))
             .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
         let n_expired = self.logs.count_expired(name, log, &batch.records).await;
         // The memory for the request's message is reserved already.
@@ -131,11 +131,7 @@ impl extended::log_server::Log for LogService {
             logs: Arc::clone(&self.logs),
             limits: Arc::clone(&self.limits),
         };
-        let batches = BatchStream::new(
-            request.into_inner(),
-            target.log.info().max_record_bytes,
-            self.timestamps,
-        );
+        let batches = BatchStream::new(request.into_inner(), target.log.clone(), self.timestamps);
         let acknowledged = produce::stream(target, batches, self.shutdown.clone());
         let acknowledged = acknowledged.enumerate().map(|(n_before, acknowledgement)| {
             acknowledgement.map_err(|status| with_record_number(status, n_before as u64 + 1))

@@ -204,7 +204,10 @@ impl extended::logs_server::Logs for LogService {
         let n_partitions = message.partitions.unwrap_or(1);
         let settings = message.settings.unwrap_or_default().into();
         let action = TopicAction::Create { n_partitions, settings };
-        respond(self.set()?.put_topic(TopicChange { topic, id, action }).await, Into::into)
+        respond(
+            self.set()?.put_topic(TopicChange { id, ..TopicChange::new(&topic, action) }).await,
+            Into::into,
+        )
     }
 
     async fn configure_topic(
@@ -215,7 +218,10 @@ impl extended::logs_server::Logs for LogService {
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
         let settings = settings_change(message.settings, &message.unset)?;
         let action = TopicAction::Configure { n_partitions: message.partitions, settings };
-        respond(self.set()?.put_topic(TopicChange { topic, id, action }).await, Into::into)
+        respond(
+            self.set()?.put_topic(TopicChange { id, ..TopicChange::new(&topic, action) }).await,
+            Into::into,
+        )
     }
 
     async fn delete_topic(
@@ -224,7 +230,7 @@ impl extended::logs_server::Logs for LogService {
     ) -> Responded<extended::DeleteTopicResponse> {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
-        let change = TopicChange { topic, id, action: TopicAction::Delete };
+        let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
         respond(self.set()?.change_topic(change).await, |()| extended::DeleteTopicResponse {})
     }
 

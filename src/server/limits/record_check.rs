@@ -11,23 +11,23 @@ pub(crate) struct InvalidRecord {
     pub(crate) error: ServiceError,
 }
 
-/// Finds the first record that can't be appended.
+/// Finds the first record that can't be appended. `timestamps` may change the others.
 pub(crate) fn check_records(
-    records: &[NewRecord],
+    records: &mut [NewRecord],
     max_record_bytes: u64,
     timestamps: TimestampLimit,
 ) -> Result<(), InvalidRecord> {
-    records.iter().zip(1..).try_for_each(|(record, number)| {
+    records.iter_mut().zip(1..).try_for_each(|(record, number)| {
         check_record(record, max_record_bytes, timestamps)
             .map_err(|error| InvalidRecord { number, error })
     })
 }
 
 fn check_record(
-    record: &NewRecord,
+    record: &mut NewRecord,
     max: u64,
     timestamps: TimestampLimit,
 ) -> Result<(), ServiceError> {
-    record.check(max)?;
-    timestamps.check(record)
+    timestamps.admit(record)?;
+    Ok(record.check(max)?)
 }

@@ -3,34 +3,50 @@
 //! Times never decrease in a log. After one record from the far future all later ones would get its time, and retention
 //! by age would remove none of them.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
+use crate::log::TimeRules;
 use crate::server::ServerConfig;
-use crate::service::{NewRecord, ServiceError};
-use crate::text::time::display_time;
+use crate::service::{LogHandle, NewRecord, ServiceError};
+use crate::text::time::{display_time, now_us};
 use crate::text::unix_time::Unit;
 
 /// How far ahead of the clock a timestamp may be.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimestampLimit {
     max_ahead: Duration,
+    /// Whether a record that is more than an hour ahead gets the time of its append in the log, and keeps its own as
+    /// the producer's timestamp.
+    protects_log: bool,
 }
 
 impl TimestampLimit {
+    /// The server's limit, for logs whose topic has no rules of its own.
     pub(crate) const fn new(config: &ServerConfig) -> TimestampLimit {
-        TimestampLimit { max_ahead: config.max_timestamp_ahead }
+        TimestampLimit { max_ahead: config.max_timestamp_ahead, protects_log: false }
     }
 
-    /// Rejects a record whose timestamp is too far ahead.
-    pub(crate) fn check(self, record: &NewRecord) -> Result<(), ServiceError> {
-        let Some(timestamp_us) = record.timestamp_us else { return Ok(()) };
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let latest = now.saturating_add(self.max_ahead).as_micros();
-        let latest_us = u64::try_from(latest).unwrap_or(u64::MAX);
-        if timestamp_us > latest_us {
-            return Err(ServiceError::TimestampAhead { timestamp_us, latest_us });
+    /// The server's limit for Kafka's clients. They see the producer's timestamp, so the log can always be protected.
+    pub(crate) const fn for_kafka(config: &ServerConfig) -> TimestampLimit {
+        TimestampLimit { max_ahead: config.max_timestamp_ahead, protects_log: true }
+    }
+
+    /// The limit that applies to a log now.
+    pub(crate) fn of(self, log: &LogHandle) -> TimestampLimit {
+        let TimeRules { is_append_time, max_ahead } = log.time_rules();
+        let own = if is_append_time { Some(Duration::MAX) } else { max_ahead };
+        // The log applies these rules, too. But if they are removed before the append, a record that only they allow
+        // would be stored with its time far ahead.
+        own.map_or(self, |max_ahead| TimestampLimit { max_ahead, protects_log: true })
+    }
+
+    /// Rejects a record whose timestamp is too far ahead, and prepares any other for the log.
+    pub(crate) fn admit(self, record: &mut NewRecord) -> Result<(), ServiceError> {
+        match record.timestamp_us {
+            None => Ok(()),
+            Some(_) if self.protects_log => Ok(record.limit_time(self.max_ahead, now_us())?),
+            Some(_) => Ok(record.check_time(self.max_ahead, now_us())?),
         }
-        Ok(())
     }
 }
 
@@ -72,13 +88,14 @@ mod tests {
     }
 
     fn check(max_ahead: Duration, timestamp_us: Option<u64>) -> Result<(), ServiceError> {
-        TimestampLimit { max_ahead }.check(&NewRecord { timestamp_us, ..NewRecord::default() })
+        TimestampLimit { max_ahead, protects_log: false }
+            .admit(&mut NewRecord { timestamp_us, ..NewRecord::default() })
     }
 
     #[test]
     fn only_what_is_too_far_ahead_is_rejected() {
         let hour = Duration::from_secs(3600);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock");
+        let now = Duration::from_micros(now_us());
         let us = |time: Duration| Some(time.as_micros() as u64);
         for timestamp_us in [None, Some(0), Some(1), us(now), us(now + hour)] {
             check(hour, timestamp_us).expect("it may");

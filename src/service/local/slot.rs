@@ -16,7 +16,7 @@ use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, PackOptions,
-    PackStatus, SegmentInfo,
+    PackStatus, SegmentInfo, TimeRules,
 };
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
@@ -33,6 +33,9 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError>;
 
     fn open_logs(&self) -> &OpenLogs<Slot>;
+
+    /// The rules of the log's topic. Unlike the other methods, this one never blocks.
+    fn time_rules(&self, slot: &Slot) -> TimeRules;
 }
 
 /// One log of a server.

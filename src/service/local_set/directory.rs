@@ -9,7 +9,7 @@ use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet, LogSettings,
-    Offset, SyncPolicy,
+    Offset, SyncPolicy, TimeRules,
 };
 use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
@@ -110,5 +110,10 @@ impl SlotOwner for Directory {
 
     fn open_logs(&self) -> &OpenLogs<Slot> {
         &self.open
+    }
+
+    fn time_rules(&self, slot: &Slot) -> TimeRules {
+        let catalog = slot.label().and_then(|_| self.cached());
+        catalog.map(|catalog| catalog.time_rules(&slot.name)).unwrap_or_default()
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use crate::log::{Frames, LogId};
+use crate::log::{Frames, LogId, TimeRules};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Offset,
     PendingAppend, Producer, Record, ScanLimits, ServiceError,
@@ -17,11 +17,25 @@ use crate::service::{
 pub(crate) struct LogHandle {
     pub(crate) id: LogId,
     log: Arc<dyn AnyLog>,
+    /// Looks up the rules of the log's topic. A stream keeps its handle while they change.
+    time_rules: Option<Arc<dyn Fn() -> TimeRules + Send + Sync>>,
 }
 
 impl LogHandle {
     pub(crate) fn new(id: LogId, log: Arc<impl CommitLog>) -> LogHandle {
-        LogHandle { id, log }
+        LogHandle { id, log, time_rules: None }
+    }
+
+    pub(super) fn with_time_rules(
+        self,
+        look_up: impl Fn() -> TimeRules + Send + Sync + 'static,
+    ) -> LogHandle {
+        LogHandle { time_rules: Some(Arc::new(look_up)), ..self }
+    }
+
+    /// The rules of the log's topic, as this server knows them now. Never waits.
+    pub(crate) fn time_rules(&self) -> TimeRules {
+        self.time_rules.as_ref().map(|look_up| look_up()).unwrap_or_default()
     }
 
     /// Submits a batch, which is idempotent if it has a producer.

@@ -57,7 +57,12 @@ impl Logs {
         id: Option<LogId>,
     ) -> Result<LogHandle, ServiceError> {
         let id = self.resolve(name, id).await?;
-        Arc::clone(&self.backend).log(name, id).await
+        let log = Arc::clone(&self.backend).log(name, id).await?;
+        let backend = Arc::clone(&self.backend);
+        let topic = name.topic_name();
+        Ok(log.with_time_rules(move || {
+            backend.cached_catalog().map(|catalog| catalog.time_rules(&topic)).unwrap_or_default()
+        }))
     }
 
     pub(crate) async fn describe(

@@ -21,6 +21,7 @@ use crate::kafka::Connection;
 
 pub(crate) use self::cluster::{describe_cluster, log_dirs};
 pub(crate) use self::offsets::delete_offsets;
+pub(crate) use self::topics::reassign;
 
 /// One API in one version and encoding. The topic with the case's name exists, and has two partitions.
 struct Case<'a> {
@@ -95,6 +96,8 @@ checks! {
     CreatePartitions: topics::create_partitions,
     DeleteGroups: offsets::delete_groups,
     IncrementalAlterConfigs: settings::incremental_alter_configs,
+    AlterPartitionReassignments: topics::alter_partition_reassignments,
+    ListPartitionReassignments: topics::list_partition_reassignments,
     OffsetDelete: offsets::offset_delete,
     DescribeCluster: cluster::cluster_description,
 }

@@ -1,5 +1,8 @@
-//! Metadata, CreateTopics, CreatePartitions and DeleteTopics.
+//! Metadata, CreateTopics, CreatePartitions, DeleteTopics, and the two APIs for reassignments.
 
+use kafka_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };
@@ -105,9 +108,9 @@ fn new_topic(wire: &Wire, name: &str) -> CreatableTopic {
 
 pub(super) fn create_topics(&Case { name, wire, .. }: &Case, client: &mut Connection) {
     let new = &format!("{name}-new");
-    let assignment = message!(wire, CreatableReplicaAssignment { broker_ids: vec![BrokerId(1)] });
+    let assignment = message!(wire, CreatableReplicaAssignment { broker_ids: vec![BrokerId(2)] });
     let topics = vec![
-        new_topic(wire, "assigned").with_assignments(vec![assignment]),
+        new_topic(wire, "assigned").with_num_partitions(-1).with_assignments(vec![assignment]),
         new_topic(wire, "replicated").with_replication_factor(2),
         new_topic(wire, name),
         new_topic(wire, new),
@@ -137,7 +140,7 @@ pub(super) fn create_topics(&Case { name, wire, .. }: &Case, client: &mut Connec
         assert!(wire.version < 7 || validate_only || !created.topic_id.is_nil());
     }
     assert_eq!(client.n_partitions(new), Ok(3));
-    assert_own(client, new, &[("retention.ms", "86400000")]);
+    assert_own(client, new, &[("retention.ms", "86400000"), ("cleanup.policy", "delete")]);
 }
 
 pub(super) fn create_partitions(&Case { name, wire, .. }: &Case, client: &mut Connection) {
@@ -145,8 +148,9 @@ pub(super) fn create_partitions(&Case { name, wire, .. }: &Case, client: &mut Co
         message!(wire, CreatePartitionsTopic { name: text(name), count: 4, assignments: None })
     };
     let assignment = message!(wire, CreatePartitionsAssignment { broker_ids: vec![BrokerId(1)] });
-    let topics =
-        vec![topic(TOPIC).with_assignments(Some(vec![assignment])), topic("absent"), topic(name)];
+    // Two assignments are one too many for a topic that has three partitions.
+    let assigned = |name| topic(name).with_assignments(Some(vec![assignment.clone(); 2]));
+    let topics = vec![assigned(TOPIC), topic("absent"), assigned(name)];
     let request = message!(wire, CreatePartitionsRequest { topics, timeout_ms: 30_000 });
     for (validate_only, n_partitions) in [(true, 2), (false, 4)] {
         let response = wire.call(&request.clone().with_validate_only(validate_only));
@@ -158,6 +162,35 @@ pub(super) fn create_partitions(&Case { name, wire, .. }: &Case, client: &mut Co
         );
         assert_eq!(client.n_partitions(name), Ok(n_partitions));
     }
+}
+
+/// Sends AlterPartitionReassignments, with `None` to cancel one. Returns the error code of each partition.
+pub(crate) fn reassign(wire: &Wire, name: &str, partitions: &[(i32, Option<&[i32]>)]) -> Vec<i16> {
+    let partitions = partitions.iter().map(|&(partition_index, ids)| {
+        let replicas = ids.map(|ids| ids.iter().copied().map(BrokerId).collect());
+        message!(wire, ReassignablePartition { partition_index, replicas })
+    });
+    let topic =
+        message!(wire, ReassignableTopic { name: text(name), partitions: partitions.collect() });
+    let response =
+        wire.call(&message!(wire, AlterPartitionReassignmentsRequest { topics: vec![topic] }));
+    assert_eq!(response.error_code, 0);
+    only(&response.responses).partitions.iter().map(|partition| partition.error_code).collect()
+}
+
+pub(super) fn alter_partition_reassignments(&Case { name, wire, .. }: &Case, _: &mut Connection) {
+    assert_eq!(reassign(wire, name, &[(0, Some(&[1])), (2, Some(&[1]))]), [0, UNKNOWN]);
+    assert_eq!(
+        reassign(wire, name, &[(0, Some(&[2])), (1, None)]),
+        [code::INVALID_REPLICA_ASSIGNMENT, code::NO_REASSIGNMENT_IN_PROGRESS]
+    );
+    assert_eq!(reassign(wire, "absent", &[(0, Some(&[1]))]), [UNKNOWN]);
+}
+
+pub(super) fn list_partition_reassignments(&Case { name, wire, .. }: &Case, _: &mut Connection) {
+    assert_eq!(reassign(wire, name, &[(0, Some(&[1]))]), [0]);
+    let response = wire.call(&message!(wire, ListPartitionReassignmentsRequest { topics: None }));
+    assert_eq!((response.error_code, response.topics), (0, Vec::new()));
 }
 
 pub(super) fn delete_topics(&Case { broker, name, wire }: &Case, client: &mut Connection) {

@@ -177,10 +177,10 @@ impl<'a> AppendLoop<'a> {
                 let time = display_time(timestamp_us);
                 let latest = display_time(latest_us);
                 let reason = format!(
-                    "the time {time} is too far in the future: the server accepts times up to {latest}"
+                    "the time {time} is too far in the future: the log accepts times up to {latest}"
                 );
-                let hint = "correct the clock that it comes from, or start the server with a greater \
-                            --max-timestamp-ahead";
+                let hint = "correct the clock that it comes from, or raise the limit: the topic's \
+                            message.timestamp.after.max.ms if it has one, or else the server's --max-timestamp-ahead";
                 self.bad_input(place, "timestamp_ahead", &reason, Some(hint)).into()
             }
             BatchError::NoKey { first, keyless } => {

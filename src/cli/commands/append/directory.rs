@@ -19,11 +19,12 @@ use crate::cli::system::{log_files, named_log};
 use crate::cli::target::{self, ScanRequest, entry_of};
 use crate::log::{
     Append, Log, LogConfig, LogError, LogName, LogSet, LogSettings, LogSummary,
-    MAX_RECORD_BYTES_LIMIT, Offset,
+    MAX_RECORD_BYTES_LIMIT, Offset, TimeRules,
 };
 use crate::text::NewRecord;
 use crate::text::partitioner::KeyCheck;
-use crate::text::time::micros_ago;
+use crate::text::time::{micros_ago, now_us};
+use crate::text::time_rules;
 
 const MANY_WRITERS: &str =
     "a server takes records from many at once: `proglog serve` and `proglog append --server`";
@@ -96,6 +97,7 @@ fn target<'a>(sink: &'a dyn Sink, config: &LogConfig, raise_limit: &'static str)
 struct OpenLog {
     log: Log,
     settings: LogSettings,
+    time_rules: TimeRules,
 }
 
 impl OpenLog {
@@ -116,11 +118,9 @@ impl OpenLog {
                 _ => Failure::from(&error),
             },
         )?;
-        let settings = match &logs {
-            Some(logs) => logs.list()?.get(&context.log).map_err(LogError::from)?.settings,
-            None => LogSettings::default(),
-        };
-        Ok((OpenLog { log, settings }, logs))
+        let catalog = logs.as_ref().map(LogSet::list).transpose()?.unwrap_or_default();
+        let settings = catalog.get(&context.log).map_err(LogError::from)?.settings;
+        Ok((OpenLog { log, settings, time_rules: catalog.time_rules(&context.log) }, logs))
     }
 
     fn append_part(
@@ -131,6 +131,7 @@ impl OpenLog {
         if self.settings.compact {
             NewRecord::check_keys(records)?;
         }
+        let records = &*time_rules::following(records, self.time_rules, now_us())?;
         // The retention of a server that may be started later is unknown, so only the log's own setting counts.
         let oldest_us = self.settings.retain_age.map_or(0, micros_ago);
         let has_newer = self.log.last_timestamp_us() >= Some(oldest_us);
@@ -197,9 +198,11 @@ impl<'a> TopicLogs<'a> {
         let LogSummary { name, id, settings, .. } = &self.partitions[partition as usize];
         let log = open_soon(|| self.logs.get(name))?;
         // Another process may have deleted the topic and created it again.
-        self.logs.list()?.find(name, Some(*id)).map_err(LogError::from)?;
+        let catalog = self.logs.list()?;
+        catalog.find(name, Some(*id)).map_err(LogError::from)?;
+        let time_rules = catalog.time_rules(name);
         recovery_notes::print(self.context, log.recovery());
-        work(open.entry(partition).or_insert(OpenLog { log, settings: *settings }))
+        work(open.entry(partition).or_insert(OpenLog { log, settings: *settings, time_rules }))
     }
 
     /// Closes all logs, and returns the first failure.

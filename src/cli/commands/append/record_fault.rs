@@ -3,14 +3,16 @@
 
 use serde_json::Value;
 
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::text::time_rules::TooFarAhead;
 
 /// A fault of a single record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordFault {
     /// The record is over the limit.
     TooLarge { bytes: u64, max: u64 },
-    /// The timestamp is further in the future than the server accepts.
+    /// The timestamp is further in the future than the topic or the server accepts.
     TimestampAhead { timestamp_us: u64, latest_us: u64 },
 }
 
@@ -28,6 +30,14 @@ impl RecordFault {
             }),
             _ => None,
         }
+    }
+}
+
+impl From<TooFarAhead> for Failure {
+    fn from(TooFarAhead { timestamp_us, latest_us }: TooFarAhead) -> Failure {
+        Failure::new(Exit::Failed, "timestamp_ahead", "a record's time is too far in the future")
+            .field("timestamp_us", timestamp_us)
+            .field("latest_us", latest_us)
     }
 }
 

@@ -99,6 +99,7 @@ pub(super) struct LocalOpener {
     pub(super) metrics: Arc<Metrics>,
     pub(super) disk: DiskWatch,
     pub(super) limits: LocalLogSetConfig,
+    pub(super) has_kafka: bool,
 }
 
 impl LocalOpener {
@@ -129,6 +130,11 @@ impl LocalOpener {
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
         logs.watch_disk(self.disk)
             .map_err(|error| failed("start the thread for the disk", &error))?;
+        if self.has_kafka
+            && let Err(error) = logs.create_catalog()
+        {
+            tracing::warn!(%error, "Kafka's clients get the cluster id `proglog` while there is no catalog to read");
+        }
         Ok(logs)
     }
 }

@@ -8,6 +8,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::log_rows::{log_row, settings_flags};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
 use crate::log::{LogSummary, TopicSummary};
+use crate::text::printable::printable;
 use crate::text::topic_json::TopicDocument;
 
 /// Prints a table, or one object for each topic.
@@ -54,6 +55,13 @@ pub(super) fn describe(
     };
     let headings = [" PARTITION", "LOG", " LOWEST", " NEXT", " SIZE", "SETTINGS"];
     print_table(out, headings, topic.logs.iter().map(row))?;
+    let definition = topic.definition();
+    if let Some(n_replicas) = definition.n_replicas {
+        writeln!(out, "Kafka's replication factor: {n_replicas}")?;
+    }
+    for (name, value) in definition.texts() {
+        writeln!(out, "Kafka's setting {}={}", printable(name), printable(value))?;
+    }
     note_problem(topic, context);
     Ok(())
 }

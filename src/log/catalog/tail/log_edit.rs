@@ -1,6 +1,7 @@
 //! The result of a change of one log, as the tail stores it.
 
 use crate::log::catalog::codec;
+use crate::log::catalog::definition::Definition;
 use crate::log::catalog::settings::LogSettings;
 use crate::log::catalog::state::Catalog;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
@@ -13,6 +14,7 @@ pub(super) const CONTRADICTION: DecodeError =
 pub(in crate::log::catalog) enum LogEdit {
     Create(LogName, LogId, LogSettings),
     Configure(LogName, LogSettings),
+    Define(LogName, Definition),
     /// Removes the log with its cursors, and marks its id as deleted.
     Delete(LogName),
     /// Drops the mark of a deleted log.
@@ -21,8 +23,10 @@ pub(in crate::log::catalog) enum LogEdit {
 
 impl LogEdit {
     pub(super) fn write(&self, message: &mut MessageWriter) {
-        if let LogEdit::Create(name, ..) | LogEdit::Configure(name, _) | LogEdit::Delete(name) =
-            self
+        if let LogEdit::Create(name, ..)
+        | LogEdit::Configure(name, _)
+        | LogEdit::Define(name, _)
+        | LogEdit::Delete(name) = self
         {
             message.bytes(2, name.as_str().as_bytes());
         }
@@ -36,6 +40,9 @@ impl LogEdit {
             }
             LogEdit::Delete(_) => message.number(12, 1),
             LogEdit::Forget(id) => message.message(13, |message| message.fixed_64(1, id.0)),
+            LogEdit::Define(_, definition) => {
+                message.message(14, |message| codec::write_definition(message, definition));
+            }
         }
     }
 
@@ -50,15 +57,21 @@ impl LogEdit {
         let configured = message.message(11, codec::read_settings)?;
         let is_deleted = message.flag(12)?;
         let forgotten = message.message(13, |message| message.fixed_64(1).map(LogId))?;
-        match (log, created, configured, is_deleted, forgotten) {
-            (_, None, None, false, None) => Err(DecodeError::Newer),
+        let defined = message.message(14, codec::read_definition)?;
+        match (log, created, configured, is_deleted, forgotten, defined) {
+            (_, None, None, false, None, None) => Err(DecodeError::Newer),
             (Some(log), ..) if log.is_default() => Err(MALFORMED),
-            (Some(log), Some((id, settings)), None, false, None) => {
+            (Some(log), Some((id, settings)), None, false, None, None) => {
                 Ok(LogEdit::Create(log, id, settings))
             }
-            (Some(log), None, Some(settings), false, None) => Ok(LogEdit::Configure(log, settings)),
-            (Some(log), None, None, true, None) => Ok(LogEdit::Delete(log)),
-            (None, None, None, false, Some(id)) => Ok(LogEdit::Forget(id)),
+            (Some(log), None, Some(settings), false, None, None) => {
+                Ok(LogEdit::Configure(log, settings))
+            }
+            (Some(log), None, None, true, None, None) => Ok(LogEdit::Delete(log)),
+            (None, None, None, false, Some(id), None) => Ok(LogEdit::Forget(id)),
+            (Some(log), None, None, false, None, Some(definition)) => {
+                Ok(LogEdit::Define(log, definition))
+            }
             _ => Err(MALFORMED),
         }
     }
@@ -73,6 +86,10 @@ impl LogEdit {
             LogEdit::Configure(name, settings) => {
                 catalog.get(&name).map_err(|_| CONTRADICTION)?;
                 catalog.put_settings(&name, settings);
+            }
+            LogEdit::Define(name, definition) => {
+                catalog.get(&name).map_err(|_| CONTRADICTION)?;
+                catalog.put_definition(&name, definition);
             }
             LogEdit::Delete(name) => {
                 let id = catalog.get(&name).map_err(|_| CONTRADICTION)?.id;

@@ -1,11 +1,13 @@
 //! The bytes of a catalog with a tail, compared with a golden file, and what is left of them after a crash or damage.
 
 use super::*;
-use crate::log::catalog::{LogSettings, SettingsChange};
+use crate::log::catalog::definition::DefinitionChange;
+use crate::log::catalog::{Definition, LogSettings, SettingsChange};
 use crate::log::types::{LogId, Offset};
 
 const OF_CURSORS: &str = "catalog-with-tail";
 const OF_LOGS: &str = "catalog-with-tail-of-logs";
+const OF_DEFINITION: &str = "catalog-with-definition";
 
 fn golden(name: &str) -> Vec<u8> {
     let path = format!("{}/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -74,7 +76,7 @@ fn an_item_that_is_cut_short_or_zeroed_is_ignored() {
 
 #[test]
 fn each_flipped_bit_is_damage() {
-    for mut bytes in [OF_CURSORS, OF_LOGS].map(golden) {
+    for mut bytes in [OF_CURSORS, OF_LOGS, OF_DEFINITION].map(golden) {
         for bit in 0..8 * bytes.len() {
             bytes[bit / 8] ^= 1 << (bit % 8);
             assert!(matches!(replay(&bytes), Err(DecodeError::Damage(_))), "bit {bit} is missed");
@@ -125,6 +127,31 @@ fn changes_of_logs_are_written_as_ever_and_replayed_to_the_same_catalog() {
 }
 
 #[test]
+fn a_definition_and_an_id_are_written_and_read_as_ever() {
+    let id = LogId(0xA1);
+    let compressed = |compress| LogSettings { compress: Some(compress), ..LogSettings::default() };
+    let mut catalog = Catalog::default();
+    catalog.cluster_id = Some(0xC1D);
+    catalog.put_log(orders(), id, compressed(true));
+    let lz4 = ("compression.type".to_owned(), "lz4".to_owned());
+    catalog.put_definition(&orders(), Definition::new(Some(2), [lz4]));
+    let mut bytes = codec::encode(&catalog).expect("bytes");
+    let texts = [("message.timestamp.type".to_owned(), Some("LogAppendTime".to_owned()))].into();
+    let change = DefinitionChange { n_replicas: Some(3), texts, is_required: false };
+    // The second change outdates the text `lz4`.
+    for change in [
+        Change::Define { name: orders(), id, change },
+        Change::Configure { name: orders(), id, change: SettingsChange::to(compressed(false)) },
+    ] {
+        let mut edits = Vec::new();
+        apply(&mut catalog, &change, &mut edits).expect("applied");
+        bytes.extend(encode(&edits).expect("bytes"));
+        assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
+    }
+    assert_eq!(bytes, golden(OF_DEFINITION));
+}
+
+#[test]
 fn a_change_that_is_rejected_in_part_leaves_nothing() {
     let [(_, before), ..] = items();
     let [_, create, ..] = changes_of_logs();
@@ -144,6 +171,8 @@ fn a_change_of_logs_that_no_server_makes_is_damage() {
         LogEdit::Create(name("new"), LogId::default(), settings),
         LogEdit::Configure(name("absent"), settings),
         LogEdit::Configure(LogName::default(), settings),
+        LogEdit::Define(name("absent"), Definition::default()),
+        LogEdit::Define(LogName::default(), Definition::default()),
         LogEdit::Delete(name("absent")),
         LogEdit::Delete(LogName::default()),
     ] {

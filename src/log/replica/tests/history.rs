@@ -169,6 +169,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             log.settings = *settings;
         }
         Command::Configure(settings) => log.settings = *settings,
+        Command::Define(_) => unreachable!("no history has a definition"),
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,

@@ -93,9 +93,9 @@ pub(super) fn append(
         };
         let AppendOptions { expected_offset, producer, format } = options;
         let fail = format.failure();
-        let (records, _memory) =
+        let (mut records, _memory) =
             format.read(body, &app.bodies).await.map_err(|error| fail(error.into()))?;
-        check_records(&records, log.info().max_record_bytes, app.timestamps)
+        check_records(&mut records, log.info().max_record_bytes, app.timestamps.of(&log))
             .map_err(|invalid| fail(Problem::of_record(invalid, records.len())))?;
         let n_expired = app.logs.count_expired(context.name(), &log, &records).await;
         let appended = producer::append(&log, Batch { records, expected_offset }, producer).await;

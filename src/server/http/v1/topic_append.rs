@@ -187,7 +187,7 @@ async fn split(
     }
     let n_records = records.len();
     let mut parts = BTreeMap::new();
-    for (record, number) in records.into_iter().zip(1..) {
+    for (mut record, number) in records.into_iter().zip(1..) {
         let invalid = |error| Problem::of_record(InvalidRecord { number, error }, n_records);
         let partition =
             router.partition_of(&record).map_err(|error| invalid(LogError::from(error).into()))?;
@@ -198,7 +198,8 @@ async fn split(
         if part.entry.settings.compact && record.record.key.is_none() {
             return Err(ServiceError::from(LogError::KeyRequired { record: number }).into());
         }
-        check_records(slice::from_ref(&record.record), part.max_record_bytes, app.timestamps)
+        let timestamps = app.timestamps.of(&part.log);
+        check_records(slice::from_mut(&mut record.record), part.max_record_bytes, timestamps)
             .map_err(|rejected| invalid(rejected.error))?;
         part.records.push(record.record);
     }

@@ -2,10 +2,14 @@
 //!
 //! A log stores whether it is compacted, but has no setting for `delete`. A log that isn't compacted always has that
 //! policy. A compacted log has it if the log has a retention limit of its own. If a client asks for `compact,delete`
-//! without a limit, that is recorded as a retention age which is too long ever to apply.
+//! without a limit, that is recorded as a retention age which is too long ever to apply. Under
+//! `compact` alone, a limit is only a text in the topic's definition, and the log gets it once `delete` is added.
 
-use crate::log::SettingKey::{Compact, RetainAge, RetainBytes};
-use crate::log::{LogSettings, SettingsChange};
+use super::settings_table::{number, text};
+use crate::log::SettingKey::{self, Compact, RetainAge, RetainBytes};
+use crate::log::{DefinitionChange, LogEntry, LogSettings, SettingsChange};
+
+const LIMITS: [SettingKey; 2] = [RetainAge, RetainBytes];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CleanupPolicy {
@@ -15,9 +19,7 @@ pub(super) struct CleanupPolicy {
 
 impl CleanupPolicy {
     pub(super) fn of(settings: &LogSettings) -> CleanupPolicy {
-        let is_limit = |key| settings.number(key).is_some_and(|it| it != u64::MAX);
-        let has_retention = is_limit(RetainAge) || is_limit(RetainBytes);
-        CleanupPolicy { compact: settings.compact, delete: !settings.compact || has_retention }
+        CleanupPolicy { compact: settings.compact, delete: settings.has_delete_policy() }
     }
 
     /// Parses a list of policies.
@@ -33,21 +35,6 @@ impl CleanupPolicy {
         Ok(policy)
     }
 
-    pub(super) const fn with(self, other: CleanupPolicy) -> CleanupPolicy {
-        CleanupPolicy {
-            compact: self.compact || other.compact,
-            delete: self.delete || other.delete,
-        }
-    }
-
-    pub(super) fn without(self, other: CleanupPolicy) -> Result<CleanupPolicy, &'static str> {
-        let compact = self.compact && !other.compact;
-        let delete = self.delete && !other.delete;
-        (compact || delete)
-            .then_some(CleanupPolicy { compact, delete })
-            .ok_or("the topic has to keep at least one of delete and compact")
-    }
-
     pub(super) const fn text(self) -> &'static str {
         match (self.compact, self.delete) {
             (true, true) => "compact,delete",
@@ -56,27 +43,51 @@ impl CleanupPolicy {
         }
     }
 
-    /// Adds to `change` whatever is needed so that a log whose settings are `own` ends up with this policy.
-    pub(super) fn apply(self, own: LogSettings, change: &mut SettingsChange) {
-        if self.compact != own.compact || change[Compact].is_some() {
+    /// Adds to the two changes whatever is needed so that the topic whose first log is `own` ends up with this policy.
+    /// `server` has the server's flags.
+    pub(super) fn apply(
+        self,
+        own: &LogEntry,
+        server: LogSettings,
+        change: &mut SettingsChange,
+        definition: &mut DefinitionChange,
+    ) {
+        let old = CleanupPolicy::of(&own.settings);
+        if self.compact != old.compact || change[Compact].is_some() {
             change[Compact] = Some(self.compact.then_some(1));
         }
-        if own.compact && !self.compact {
+        let kept = LIMITS.into_iter().filter(|key| change[*key].is_none());
+        let kept = Vec::from_iter(kept.map(|key| (key, own_limit(own, key))));
+        for (key, text) in kept.iter().filter(|_| self.delete && self != old) {
             // The server's retention limits don't apply to a compacted topic. When compaction is turned off, they must
             // not suddenly delete its records, so a limit that the topic doesn't set becomes "unlimited".
-            for key in [RetainAge, RetainBytes] {
-                let limit = own.number(key).unwrap_or(u64::MAX);
-                change[key].get_or_insert(Some(limit));
-            }
+            let is_exposed = old.compact && !self.compact && server.number(*key).is_some();
+            let given = text.as_deref().and_then(|text| number(*key, text).ok()?);
+            let limit = given.or(is_exposed.then_some(u64::MAX));
+            change[*key] = (limit != own.settings.number(*key)).then_some(limit);
         }
-        if CleanupPolicy::of(&own.changed(*change)) == self {
-            return;
-        }
-        if self.delete {
-            change[RetainAge] = Some(Some(LogSettings::DELETE_WITHOUT_LIMIT_MS));
-        } else {
-            change[RetainAge] = Some(None);
-            change[RetainBytes] = Some(None);
+        self.fit_limits(old, own.settings.changed(*change), change);
+        // The catalog drops the text of a limit that changes, but these limits change only because of the policy.
+        for (key, text) in kept.into_iter().filter(|(key, _)| change[*key].is_some()) {
+            definition.texts.insert(key.kafka_name().to_owned(), text);
         }
     }
+
+    /// Changes the limits so that they express this policy. `new` has the settings with `change` as it is so far.
+    fn fit_limits(self, old: CleanupPolicy, new: LogSettings, change: &mut SettingsChange) {
+        if self.delete && !new.has_delete_policy() {
+            change[RetainAge] = Some(Some(LogSettings::DELETE_WITHOUT_LIMIT_MS));
+        } else if !self.delete && (old.delete || new.has_delete_policy()) {
+            for key in LIMITS.into_iter().filter(|key| new.number(*key) != Some(u64::MAX)) {
+                change[key] = Some(None);
+            }
+        }
+    }
+}
+
+/// The text of a retention limit that the topic has, whether its policy lets the limit apply or not.
+fn own_limit(own: &LogEntry, key: SettingKey) -> Option<String> {
+    let stored = own.settings.number(key).filter(|it| *it != LogSettings::DELETE_WITHOUT_LIMIT_MS);
+    let given = own.definition.text(key.kafka_name()).map(str::to_owned);
+    given.or_else(|| stored.map(|number| text(key, number)))
 }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::nodes::Nodes;
-use super::topic_settings::{Config, DEFAULT, TopicSettings};
+use super::shown_settings::{Config, DEFAULT};
+use super::topic_settings::TopicSettings;
 use super::topics::apply;
-use crate::log::{LogName, LogSettings, SettingsChange, TopicAction, TopicChange};
+use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
@@ -34,7 +35,8 @@ pub(super) async fn describe(
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
         let log = catalog.get(&call.visible_topic(name)?);
-        Ok(table.of_topic(log.map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings))
+        let log = log.map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
+        Ok(table.of_topic(log.settings, &log.definition))
     };
     let resources = resources.into_iter().map(|it| ((it.kind, it.name), it.configs));
     out.throttle(0).array(BTreeMap::from_iter(resources), |out, ((kind, name), wanted)| {
@@ -78,9 +80,9 @@ fn write_config<'a>(out: &'a mut Writer, config: &Config, with_synonyms: bool) -
     out.since(3, |out| out.i8(config.kind as i8).nullable_string(None))
 }
 
-async fn settings_of(call: &Call<'_>, topic: &LogName) -> Result<LogSettings, Failure> {
+async fn first_log(call: &Call<'_>, topic: &LogName) -> Result<LogEntry, Failure> {
     let catalog = call.catalog().await.map_err(of_controller)?;
-    Ok(catalog.get(topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.settings)
+    Ok(catalog.get(topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?.clone())
 }
 
 /// Serves AlterConfigs and IncrementalAlterConfigs. Either all partitions of a topic are changed, or none. A resource
@@ -108,11 +110,24 @@ pub(super) async fn alter(
                 return Err(code::INVALID_REQUEST.because(reason));
             }
             let topic = call.existing_topic(name, Action::Admin)?;
-            let own = if is_incremental { Some(settings_of(call, &topic).await?) } else { None };
-            let settings = table.change_for(configs, own)?;
+            let own = if is_incremental { Some(first_log(call, &topic).await?) } else { None };
+            let accepted = table.accept(configs, own.as_ref())?;
+            let settings = accepted.settings;
             let action = TopicAction::Configure { n_partitions: None, settings };
-            let changes_nothing = settings == SettingsChange::default();
-            apply(call, TopicChange::new(&topic, action), validate_only || changes_nothing).await
+            let definition = accepted.definition.clone();
+            let only_checks = validate_only
+                || (settings == SettingsChange::default()
+                    && definition == DefinitionChange::default());
+            apply(
+                call,
+                TopicChange { definition, ..TopicChange::new(&topic, action) },
+                only_checks,
+            )
+            .await?;
+            if !only_checks {
+                accepted.warn_if_capped(&topic);
+            }
+            Ok(())
         };
         let altered = altered.await;
         write_result(out, key, &altered).end();

@@ -20,7 +20,7 @@ use crate::log::Offset;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::fetched::{write_abort_marker, write_batch};
+use crate::server::kafka::protocol::fetched::{write_abort_marker, write_batches};
 use crate::server::kafka::protocol::reader::Topics;
 use crate::server::kafka::protocol::request::{Fetch, FetchPartition};
 use crate::server::kafka::protocol::writer::Writer;
@@ -163,6 +163,7 @@ async fn read_all(
                 Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
                 log => log.as_ref().map_err(Failure::clone),
             };
+            let watched = log.as_ref().ok().copied();
             let read = async {
                 let log = log?;
                 attempt.read_if_changed(log, request, max_bytes).await
@@ -170,7 +171,10 @@ async fn read_all(
             let read = read.await;
             attempt.is_final |= read.is_err();
             attempt.out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
-            attempt.write(read.ok(), request, fetch.is_read_committed);
+            let has_records = read.as_ref().is_ok_and(|(chunk, _)| !chunk.records.is_empty());
+            let is_append_time =
+                has_records && watched.is_some_and(|(_, log)| log.time_rules().is_append_time);
+            attempt.write(read.ok(), request, fetch.is_read_committed, is_append_time);
         }
         attempt.out.end();
     }
@@ -245,6 +249,7 @@ impl Attempt {
         read: Option<(Chunk, LogInfo)>,
         request: &FetchPartition,
         is_read_committed: bool,
+        is_append_time: bool,
     ) {
         let (chunk, info) = read.unzip();
         let lowest = info.as_ref().map_or(-1, |info| info.lowest.0.cast_signed());
@@ -257,7 +262,7 @@ impl Attempt {
         out.bytes.reserve(records.iter().map(Record::memory_bytes).sum());
         let content_bytes: u64 = records.iter().map(Record::content_bytes).sum();
         self.n_batch_bytes += out.bytes_with(content_bytes as usize, |out| {
-            write_batch(out, records.iter().map(Record::borrowed));
+            write_batches(out, records.iter().map(Record::borrowed), is_append_time);
             // The offsets up to `next` have no records, for example after a repair. An abort marker moves the consumer
             // past them. Without it, the consumer's position would never reach the end of the log.
             if records.is_empty() && next.0 > request.offset.cast_unsigned() {

@@ -101,7 +101,7 @@ async fn search(
     fold(log, from..end, budget, |_, found| is_late(found)).await
 }
 
-/// Finds the first record with the greatest producer's timestamp. No record's timestamp is greater than the log's own
+/// Finds the first record with the greatest producer's timestamp. No record counts with a later time than the log's own
 /// last timestamp, so a record with that time is searched for first. The whole log is read only if there is none.
 async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, ServiceError> {
     let info = log.info();

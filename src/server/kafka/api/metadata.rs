@@ -22,6 +22,8 @@ struct Described {
     /// The topic's id, or 0 if it isn't known.
     id: u128,
     n_partitions: Result<usize, Failure>,
+    /// The replication factor that was asked for, if any.
+    n_replicas: Option<u16>,
 }
 
 impl Described {
@@ -29,7 +31,8 @@ impl Described {
     fn of(catalog: &Catalog, topic: &LogName) -> Option<Described> {
         let logs = partitions(catalog, topic);
         let id = topic_id(logs.first()?);
-        Some(Described { name: topic.to_string(), id, n_partitions: Ok(logs.len()) })
+        let n_replicas = logs[0].definition.n_replicas;
+        Some(Described { name: topic.to_string(), id, n_partitions: Ok(logs.len()), n_replicas })
     }
 }
 
@@ -59,10 +62,12 @@ pub(super) async fn describe(
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =
         if nodes.leader.is_some() { code::NONE } else { code::LEADER_NOT_AVAILABLE };
-    let offline = &nodes.voters - &nodes.available_voters;
     nodes.write_all(out.throttle(3), 1);
     out.since(2, |out| out.string(&nodes.cluster_id)).since(1, |controller| controller.i32(leader));
-    out.array(described, |out, Described { name, id, n_partitions }| {
+    out.array(described, |out, Described { name, id, n_partitions, n_replicas }| {
+        let replicas = nodes.replicas(n_replicas);
+        let (in_sync, offline): (Vec<i32>, Vec<i32>) =
+            replicas.iter().partition(|id| nodes.available_voters.contains(id));
         let has_name = !name.is_empty() || id == 0 || out.version < 12;
         out.outcome(Resource::Topic(&name), &n_partitions)
             .nullable_string(has_name.then_some(&name))
@@ -73,8 +78,7 @@ pub(super) async fn describe(
                 .i32(index as i32)
                 .i32(leader)
                 .since(7, |epoch| epoch.i32(-1));
-            out.values(&nodes.voters, |out, id| out.i32(*id))
-                .values(&nodes.available_voters, |out, id| out.i32(*id));
+            out.values(&replicas, |out, id| out.i32(*id)).values(&in_sync, |out, id| out.i32(*id));
             out.since(5, |out| out.values(&offline, |out, id| out.i32(*id)))
         });
         out.since(8, |out| out.i32(NO_OPERATIONS))
@@ -113,7 +117,12 @@ async fn describe_named(
                 described.ok_or_else(|| code::LEADER_NOT_AVAILABLE.into())
             }
         });
-        described.unwrap_or_else(|failure| Described { name, id, n_partitions: Err(failure) })
+        described.unwrap_or_else(|failure| Described {
+            name,
+            id,
+            n_partitions: Err(failure),
+            n_replicas: None,
+        })
     };
     results.into_iter().map(describe).collect()
 }

@@ -9,6 +9,9 @@ use crate::server::kafka::protocol::writer::Writer;
 /// The id of a standalone server.
 const STANDALONE_ID: i32 = 1;
 
+/// The cluster id of a standalone server whose catalog has no id of its own.
+const SHARED_CLUSTER_ID: &str = "proglog";
+
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
@@ -26,8 +29,10 @@ impl Nodes {
     pub(super) fn of(call: &Call<'_>) -> Nodes {
         let endpoint = &call.client.endpoint;
         let Some((cluster_id, brokers)) = call.set.backend.brokers() else {
+            let id = call.set.backend.cached_catalog().and_then(|catalog| catalog.cluster_id);
             return Nodes {
-                cluster_id: "proglog".to_owned(),
+                cluster_id: id
+                    .map_or_else(|| SHARED_CLUSTER_ID.to_owned(), |id| format!("{id:016x}")),
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
                 leader: Some(STANDALONE_ID),
@@ -57,6 +62,21 @@ impl Nodes {
 
     pub(super) fn quorum(&self) -> usize {
         self.voters.len() / 2 + 1
+    }
+
+    /// The replicas that clients are shown for a topic with this replication factor, or without one: all voters. The
+    /// leader comes first. All nodes have the records, so those that are in sync come before the others.
+    pub(super) fn replicas(&self, factor: Option<u16>) -> Vec<i32> {
+        let mut ids = Vec::from_iter(self.ids.iter().copied());
+        ids.sort_by_key(|id| {
+            (
+                self.leader != Some(*id),
+                !self.available_voters.contains(id),
+                !self.voters.contains(id),
+            )
+        });
+        ids.truncate(factor.map_or(self.voters.len(), usize::from));
+        ids
     }
 
     /// Writes the nodes that the client can reach. `racks_since` is the first version that has their racks.

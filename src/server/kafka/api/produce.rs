@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{LogError, LogName, Offset, ProducerError};
+use crate::log::{Appended, LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
@@ -20,7 +20,9 @@ use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError};
+use crate::service::{
+    Batch, LogHandle, NewRecord, PendingAppend, Producer, ScanLimits, ServiceError,
+};
 
 /// The most bytes of an uncompressed batch. The limit is higher for a log that allows records of about this size or
 /// more. A cluster can replicate any batch within the limit.
@@ -49,6 +51,16 @@ struct Submitted {
     pending: PendingAppend,
     /// True if the producer has an earlier batch for the same log that is still in flight or has failed.
     is_pipelined: bool,
+    /// The log, if its topic has `LogAppendTime`, so that the producer has to be told the time of the append.
+    timed_log: Option<LogHandle>,
+}
+
+/// What a producer is told about a batch that is stored.
+#[derive(Clone, Copy)]
+struct Stored {
+    first_offset: i64,
+    /// The time of the append in Unix milliseconds, or -1 if the records keep their own.
+    append_time: i64,
 }
 
 /// A request whose batches are in flight.
@@ -124,7 +136,7 @@ pub(in crate::server::kafka) async fn submit(
         for (name, partitions) in topics {
             out.string(&name).count(partitions.len());
             for (index, lowest, batch_id, submitted) in partitions {
-                let appended = async { first_offset(submitted?).await }.await;
+                let appended = async { stored(submitted?).await }.await;
                 if let Some(id) = batch_id {
                     unacknowledged.finish(id, appended.is_ok());
                 }
@@ -140,10 +152,11 @@ pub(in crate::server::kafka) async fn submit(
 }
 
 /// Writes the fields of a partition that follow its error code.
-fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64) {
+fn write_offsets(out: &mut Writer, appended: &Result<Stored, Failure>, lowest: i64) {
     let failure = appended.as_ref().err();
     let has_lowest = failure.is_none_or(|failure| WITH_START_OFFSET.contains(&failure.code));
-    out.i64(*appended.as_ref().unwrap_or(&-1)).since(2, |append_time| append_time.i64(-1));
+    let stored = appended.as_ref().unwrap_or(&Stored { first_offset: -1, append_time: -1 });
+    out.i64(stored.first_offset).since(2, |out| out.i64(stored.append_time));
     out.since(5, |out| out.i64(if has_lowest { lowest } else { -1 }));
     out.since(8, |out| {
         let records = failure.map_or(&[][..], |failure| &failure.records);
@@ -152,11 +165,27 @@ fn write_offsets(out: &mut Writer, appended: &Result<i64, Failure>, lowest: i64)
     out.end();
 }
 
-/// Waits for an append, and returns the offset of its first record. If the batch is a retry of one that is stored
-/// already, this is the offset of the stored batch.
-async fn first_offset(Submitted { pending, is_pipelined }: Submitted) -> Result<i64, Failure> {
+/// Reads the time that the log has given to a batch. For a retry, that is the time of its first attempt. Returns `None`
+/// if the records can't be read, for example because retention has removed them.
+async fn append_time(log: &LogHandle, appended: Appended) -> Option<i64> {
+    let end = Some(appended.last_offset.next());
+    let limits = ScanLimits { end, max_records: 1, max_bytes: 0, skips_corrupt: false };
+    let chunk = log.scan(appended.first_offset, limits).await.ok()?;
+    Some((chunk.records.first()?.timestamp_us? / 1000).cast_signed())
+}
+
+/// Waits for an append. If the batch is a retry of one that is stored already, the result describes the stored batch.
+async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
+    let Submitted { pending, is_pipelined, timed_log } = submitted;
     match pending.await {
-        Ok(appended) => Ok(appended.first_offset.0.cast_signed()),
+        Ok(appended) => {
+            let append_time = match &timed_log {
+                Some(log) => append_time(log, appended).await,
+                None => None,
+            };
+            let first_offset = appended.first_offset.0.cast_signed();
+            Ok(Stored { first_offset, append_time: append_time.unwrap_or(-1) })
+        }
         // The batch may have been appended, so it isn't logged as rejected.
         Err(ServiceError::AnswerLost) => Err(code::REQUEST_TIMED_OUT.into()),
         // This code makes clients send the batch again, after the earlier batch that has failed.
@@ -206,16 +235,21 @@ async fn submit_batch(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
-    let batch = Batch { records: batch.decode()?, expected_offset: None };
+    let mut batch = Batch { records: batch.decode()?, expected_offset: None };
+    let timed_log = log.time_rules().is_append_time.then(|| log.clone());
+    if timed_log.is_some() {
+        // The log would do this too, but on a copy of the records.
+        batch.records.iter_mut().for_each(NewRecord::clear_time);
+    }
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
-    let timestamps = TimestampLimit::new(&call.broker.config);
-    check_records(&batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
+    let timestamps = TimestampLimit::for_kafka(&call.broker.config).of(log);
+    check_records(&mut batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
     if is_compacted(call, name) {
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined })
+    Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined, timed_log })
 }
 
 fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use super::cleanup_policy::CleanupPolicy;
 use super::nodes::Nodes;
+use super::replicas;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topic_settings::TopicSettings;
 use crate::log::{
-    LogName, LogSettings, MAX_PARTITIONS, Offset, SettingsChange, TopicAction, TopicChange,
+    Definition, DefinitionChange, LogName, LogSettings, MAX_PARTITIONS, Offset, SettingsChange,
+    TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
@@ -16,12 +18,14 @@ use crate::server::kafka::protocol::error_code::{self as code, Failure};
 use crate::server::kafka::protocol::reader::{Topics, repeated};
 use crate::server::kafka::protocol::request::{NewTopic, TopicRef};
 use crate::server::kafka::protocol::writer::Writer;
+use crate::service::UPGRADE_NEEDED;
 
 /// A topic that was created, or that could be created if the request only validates.
 struct Created {
     topic: LogName,
     n_partitions: u32,
     settings: LogSettings,
+    definition: Definition,
 }
 
 pub(super) async fn create(
@@ -34,17 +38,20 @@ pub(super) async fn create(
     let has_created = !validate_only && results.iter().any(|(_, result)| result.is_ok());
     // The topics exist now, so a failure here only leaves their ids out.
     let catalog = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
-    let id_of = |created: &Created| catalog.as_ref()?.get(&created.topic).ok().map(topic_id);
     let nodes = Nodes::of(call);
     let table = TopicSettings::of(call, &nodes);
     out.throttle(2).array(results, |out, (name, result)| {
         let created = result.as_ref().ok();
-        out.string(name).since(7, |out| out.uuid(created.and_then(id_of).unwrap_or(0)));
+        let log = created.and_then(|created| catalog.as_ref()?.get(&created.topic).ok());
+        out.string(name).since(7, |out| out.uuid(log.map_or(0, topic_id)));
         out.outcome(Resource::Topic(name), &result).message(&result);
         out.since(5, |out| {
             let Some(created) = created else { return out.i32(-1).i16(-1).count(0) };
-            out.i32(created.n_partitions.cast_signed()).i16(nodes.voters.len() as i16);
-            out.array(table.of_topic(created.settings), |out, config| {
+            // A cluster with an older node has left the definition out.
+            let definition = log.map_or(&created.definition, |log| &log.definition);
+            let n_replicas = nodes.replicas(definition.n_replicas).len();
+            out.i32(created.n_partitions.cast_signed()).i16(n_replicas as i16);
+            out.array(table.of_topic(created.settings, definition), |out, config| {
                 let is_sensitive = false;
                 out.string(config.name).string(&config.value).bool(config.is_read_only);
                 out.i8(config.source).bool(is_sensitive)
@@ -83,30 +90,22 @@ async fn create_one(
         return Err(code::TOPIC_ALREADY_EXISTS.because(format!("topic {topic} exists already")));
     }
     let nodes = Nodes::of(call);
+    let (n_partitions, n_replicas) = replicas::of_new_topic(new, &nodes)?;
     let n_partitions =
-        if new.n_partitions == -1 { call.broker.topics.n_partitions } else { new.n_partitions };
-    let n_partitions = check_partitions(new, n_partitions, 0)?;
-    if new.n_replicas != -1 && !(1..=nodes.voters.len()).contains(&(new.n_replicas as usize)) {
-        let message = format!(
-            "the replication factor must be from 1 to {}, the number of voters; \
-             every partition is stored on all of them",
-            nodes.voters.len()
-        );
-        return Err(code::INVALID_REPLICATION_FACTOR.because(message));
+        check_partitions(n_partitions.unwrap_or(call.broker.topics.n_partitions), 0)?;
+    let accepted = TopicSettings::of(call, &nodes).accept(&new.configs, None)?;
+    let settings = accepted.settings.settings();
+    let mut change = TopicChange::new(&topic, TopicAction::Create { n_partitions, settings });
+    change.definition = DefinitionChange { n_replicas, ..accepted.definition.clone() };
+    let definition = Definition::default().changed(&change.definition);
+    apply(call, change, validate_only).await?;
+    if !validate_only {
+        accepted.warn_if_capped(&topic);
     }
-    let settings = TopicSettings::of(call, &nodes).change_for(&new.configs, None)?.settings();
-    let action = TopicAction::Create { n_partitions, settings };
-    apply(call, TopicChange::new(&topic, action), validate_only).await?;
-    Ok(Created { topic, n_partitions, settings })
+    Ok(Created { topic, n_partitions, settings, definition })
 }
 
-fn check_partitions(new: &NewTopic, n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
-    if new.has_assignments {
-        return Err(code::INVALID_REPLICA_ASSIGNMENT.because(
-            "replicas can't be assigned, because every partition is stored on all nodes: \
-             leave out the assignment",
-        ));
-    }
+fn check_partitions(n_partitions: i32, n_existing: u32) -> Result<u32, Failure> {
     let is_valid = |number: &u32| (n_existing + 1..=MAX_PARTITIONS).contains(number);
     u32::try_from(n_partitions).ok().filter(is_valid).ok_or_else(|| {
         let message = match n_existing {
@@ -137,7 +136,9 @@ async fn grow_one(call: &Call<'_>, new: &NewTopic, validate_only: bool) -> Resul
     let catalog = call.catalog().await.map_err(of_controller)?;
     catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
     let n_existing = partitions(&catalog, &topic).len() as u32;
-    let n_partitions = Some(check_partitions(new, new.n_partitions, n_existing)?);
+    let n_partitions = check_partitions(new.n_partitions, n_existing)?;
+    replicas::check_growth(new, n_partitions - n_existing, &Nodes::of(call))?;
+    let n_partitions = Some(n_partitions);
     let action = TopicAction::Configure { n_partitions, settings: SettingsChange::default() };
     apply(call, TopicChange::new(&topic, action), validate_only).await
 }
@@ -152,7 +153,15 @@ pub(super) async fn apply(
         let catalog = call.catalog().await.map_err(of_controller)?;
         return call.set.check_topic_change(&catalog, &change).map_err(of_controller);
     }
-    call.set.change_topic(change).await.map_err(of_controller)
+    let is_required = change.definition.is_required;
+    call.set.change_topic(change).await.map_err(|error| match error.code() {
+        // After any of the controller's codes, the client would retry until it times out.
+        UPGRADE_NEEDED if is_required => code::INVALID_CONFIG.because(format!(
+            "a topic's own rules for timestamps, and reassignments, need proglog 0.1.3 on all nodes; {}",
+            error.hint()
+        )),
+        _ => of_controller(error),
+    })
 }
 
 /// Serves DeleteTopics. A log's cursors are deleted with it, so a topic that is created again has no offsets.
@@ -168,7 +177,8 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
         let deleted = async {
             let id = by_id.clone().transpose()?.map(|log| log.id);
             let topic = call.existing_topic(name, Action::Admin)?;
-            apply(call, TopicChange { topic, id, action: TopicAction::Delete }, false).await
+            apply(call, TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) }, false)
+                .await
         };
         let deleted = deleted.await;
         let first_partition = || catalog.as_ref().ok()?.get(&LogName::new(name).ok()?).ok();

@@ -119,12 +119,20 @@ fn largest(api: ApiKey) -> (Writer, Size) {
                 out.i8(2).string(&format!("{number:x<30000}")).count(0)
             });
         }
+        // This API has only the flexible encoding. The body has ten topics with names of 30,000 bytes.
+        ApiKey::AlterPartitionReassignments => {
+            body.i8(0).i32(0).i8(11);
+            for number in 0..10 {
+                body.raw(b"\xb1\xea\x01").raw(format!("{number:x<30000}").as_bytes()).raw(&[1, 0]);
+            }
+        }
         ApiKey::FindCoordinator
         | ApiKey::JoinGroup
         | ApiKey::Heartbeat
         | ApiKey::LeaveGroup
         | ApiKey::SyncGroup
         | ApiKey::ListGroups
+        | ApiKey::ListPartitionReassignments
         | ApiKey::OffsetDelete
         | ApiKey::DescribeCluster
         | ApiKey::DescribeLogDirs

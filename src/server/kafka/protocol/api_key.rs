@@ -67,9 +67,9 @@ impl ApiKey {
 const NEVER: i16 = 1000;
 
 // Each line has the API's key, its first flexible version, and its versions for each cluster protocol. proglog 0.1.1
-// has protocol 2, and 0.1.2 has protocol 3. A version is offered only once all nodes serve it, so a new version needs a
-// new protocol and a new item in its list. The highest versions are those of Kafka 3.9, except that Fetch stops before
-// the version in which topic ids replace names.
+// has protocol 2, 0.1.2 has protocol 3, and 0.1.3 has protocol 4. A version is offered only once all nodes serve it, so
+// a new version needs a new protocol and a new item in its list. The highest versions are those of Kafka 3.9, except
+// that Fetch stops before the version in which topic ids replace names.
 apis! {
     // Versions 0 to 2 can only carry records in the old formats, which are rejected. They are offered all the same,
     // because librdkafka otherwise turns compression off without saying so.
@@ -99,6 +99,8 @@ apis! {
     CreatePartitions = 37, 2, [2: 0..=1, 3: 0..=3];
     DeleteGroups = 42, 2, [2: 0..=1, 3: 0..=2];
     IncrementalAlterConfigs = 44, 1, [3: 0..=1];
+    AlterPartitionReassignments = 45, 0, [4: 0..=0];
+    ListPartitionReassignments = 46, 0, [4: 0..=0];
     OffsetDelete = 47, NEVER, [3: 0..=0];
     DescribeCluster = 60, 0, [3: 0..=1];
 }

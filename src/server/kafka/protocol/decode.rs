@@ -92,6 +92,8 @@ impl Request {
             },
             ApiKey::AlterConfigs => alter_configs(r, false)?,
             ApiKey::IncrementalAlterConfigs => alter_configs(r, true)?,
+            ApiKey::AlterPartitionReassignments => reassignments(r)?,
+            ApiKey::ListPartitionReassignments => Other::ListPartitionReassignments,
             ApiKey::DescribeCluster => describe_cluster(r)?,
             ApiKey::DescribeLogDirs => Other::DescribeLogDirs(r.partition_numbers()?),
         }))
@@ -239,7 +241,7 @@ fn new_topic(r: &mut Reader) -> Decoded<NewTopic> {
         name: r.string()?,
         n_partitions: r.i32()?,
         n_replicas: r.i16()?,
-        has_assignments: !r.array(|r| Ok((r.i32()?, r.values(Reader::i32)?)))?.is_empty(),
+        assignments: r.array(|r| Ok((r.i32()?, r.values(Reader::i32)?)))?,
         configs: r.array(|r| config_change(r, false))?,
     })
 }
@@ -247,8 +249,8 @@ fn new_topic(r: &mut Reader) -> Decoded<NewTopic> {
 fn new_partitions(r: &mut Reader) -> Decoded<NewTopic> {
     let name = r.string()?;
     let n_partitions = r.i32()?;
-    let has_assignments = !r.array(|r| r.values(Reader::i32))?.is_empty();
-    Ok(NewTopic { name, n_partitions, has_assignments, ..NewTopic::default() })
+    let assignments = r.array(|r| Ok((0, r.values(Reader::i32)?)))?;
+    Ok(NewTopic { name, n_partitions, assignments, ..NewTopic::default() })
 }
 
 fn validate_only(r: &mut Reader) -> Decoded<bool> {
@@ -279,6 +281,12 @@ fn config_change(r: &mut Reader, has_operation: bool) -> Decoded<ConfigChange> {
 fn alter_configs(r: &mut Reader, is_incremental: bool) -> Decoded<Other> {
     let resources = config_resources(r, |r| r.array(|r| config_change(r, is_incremental)))?;
     Ok(Other::AlterConfigs { resources, is_incremental, validate_only: r.bool()? })
+}
+
+fn reassignments(r: &mut Reader) -> Decoded<Other> {
+    let _timeout_ms = r.i32()?;
+    let topics = r.topics(|r| Ok((r.i32()?, r.nullable_values(Reader::i32)?)));
+    topics.map(Other::AlterPartitionReassignments)
 }
 
 fn describe_cluster(r: &mut Reader) -> Decoded<Other> {

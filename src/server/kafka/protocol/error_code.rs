@@ -115,6 +115,7 @@ codes! {
     MEMBER_ID_REQUIRED = 79,
     GROUP_MAX_SIZE_REACHED = 81: "the memory for this group, or for all groups, is used up",
     FENCED_INSTANCE_ID = 82: "another member has joined with the same group.instance.id",
+    NO_REASSIGNMENT_IN_PROGRESS = 85: "there is nothing to cancel, because a reassignment is complete at once",
     GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group still subscribe to the topic: stop them first",
     INVALID_RECORD = 87,
     UNKNOWN_TOPIC_ID = 100: "no topic has this id",

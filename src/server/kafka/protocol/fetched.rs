@@ -1,9 +1,14 @@
 //! Writes the record batches of a fetch response. The producers' batches aren't kept, so new, uncompressed ones are
 //! built from the stored records.
 
+use std::iter::Peekable;
+
 use super::batch::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
 use super::writer::Writer;
 use crate::log::{RecordRef, Reserved, extend_checksum};
+
+/// The attribute of a batch whose records all have its greatest timestamp, as the time of their append.
+const APPEND_TIME_BIT: i16 = 0x08;
 
 /// A stored record as Kafka's clients see it.
 pub(crate) struct FetchedRecord<'a> {
@@ -23,6 +28,13 @@ impl<'a> FetchedRecord<'a> {
     pub(crate) fn timestamp(&self) -> i64 {
         let stored = self.record.timestamp_us.map(|micros| (micros / 1000).cast_signed());
         self.reserved.created_ms.or(stored).unwrap_or(-1)
+    }
+
+    /// The time of the append in a topic with `LogAppendTime`. `None` if the record has a producer's timestamp, because
+    /// it is older than that setting.
+    fn append_time(&self) -> Option<i64> {
+        let stored = self.record.timestamp_us.filter(|_| self.reserved.created_ms.is_none());
+        stored.map(|micros| (micros / 1000).cast_signed())
     }
 
     /// Encodes the record without its length prefix, and passes the bytes to `put` piece by piece.
@@ -54,33 +66,55 @@ fn put_bytes(bytes: Option<&[u8]>, put: &mut impl FnMut(&[u8])) {
     put(bytes.unwrap_or_default());
 }
 
-/// Writes records as one batch. Their offsets may have gaps. If there are no records, nothing is written, because an
-/// empty batch breaks some clients.
-pub(crate) fn write_batch<'a>(out: &mut Writer, records: impl Iterator<Item = RecordRef<'a>>) {
+/// Writes records, whose offsets may have gaps. If there are none, nothing is written, because an empty batch breaks
+/// some clients.
+///
+/// The records normally become one batch. `is_append_time` says that their topic has `LogAppendTime`. Clients give all
+/// records of such a batch the same time, so each millisecond then gets a batch of its own.
+pub(crate) fn write_batches<'a>(
+    out: &mut Writer,
+    records: impl Iterator<Item = RecordRef<'a>>,
+    is_append_time: bool,
+) {
     let mut records = records.map(FetchedRecord::of).peekable();
-    let Some(base) = records.peek().map(|first| (first.record.offset.0, first.timestamp())) else {
-        return;
-    };
+    while records.peek().is_some() {
+        write_batch(out, &mut records, is_append_time);
+    }
+}
+
+/// Writes the next record, and those after it that may share its batch.
+fn write_batch<'a>(
+    out: &mut Writer,
+    records: &mut Peekable<impl Iterator<Item = FetchedRecord<'a>>>,
+    is_append_time: bool,
+) {
+    let Some(first) = records.peek() else { return };
+    let base = (first.record.offset.0, first.timestamp());
+    let append_time_of =
+        |record: &FetchedRecord<'_>| is_append_time.then(|| record.append_time())?;
+    let append_time = append_time_of(first);
     let start = out.bytes.len();
     let mut count = 0;
     let mut last_delta = 0;
     let mut max_timestamp = base.1;
     out.raw(&[0; HEADER_BYTES]);
-    for record in records {
-        // An offset delta has only 32 bits. The batch ends before a wider gap, and the next fetch continues there.
-        let Ok(delta) = i32::try_from(record.record.offset.0 - base.0) else { break };
+    // An offset delta has only 32 bits, so the batch also ends before a wider gap.
+    let belongs = |record: &FetchedRecord<'_>| {
+        append_time_of(record) == append_time && record.record.offset.0 - base.0 <= i32::MAX as u64
+    };
+    while let Some(record) = records.next_if(belongs) {
         let mut length = 0;
         record.encode(base, &mut |part| length += part.len());
         let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
         put_varint(length as i64, put);
         record.encode(base, put);
         count += 1;
-        last_delta = delta;
+        last_delta = (record.record.offset.0 - base.0) as i32;
         max_timestamp = max_timestamp.max(record.timestamp());
     }
     let header = BatchHeader {
         base_offset: base.0,
-        attributes: 0,
+        attributes: if append_time.is_some() { APPEND_TIME_BIT } else { 0 },
         last_delta,
         timestamps: [base.1, max_timestamp],
         producer: -1,

@@ -83,6 +83,8 @@ pub(crate) enum Other {
         is_incremental: bool,
         validate_only: bool,
     },
+    AlterPartitionReassignments(Topics<Reassignment>),
+    ListPartitionReassignments,
     DescribeCluster {
         endpoint_type: i8,
     },
@@ -153,9 +155,13 @@ pub(crate) struct NewTopic {
     pub(crate) name: String,
     pub(crate) n_partitions: i32,
     pub(crate) n_replicas: i16,
-    pub(crate) has_assignments: bool,
+    /// Partitions, each with the ids of its replicas. CreatePartitions names no partitions, so there they are all 0.
+    pub(crate) assignments: Vec<(i32, Vec<i32>)>,
     pub(crate) configs: Vec<ConfigChange>,
 }
+
+/// A partition with the ids of its new replicas. `None` cancels its reassignment.
+pub(crate) type Reassignment = (i32, Option<Vec<i32>>);
 
 /// A topic as a request names it: by its id, or by its name if the id is 0.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

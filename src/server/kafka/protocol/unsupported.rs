@@ -29,8 +29,6 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (40, "ExpireDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
     (41, "DescribeDelegationToken", 3, 2, |_, to| done(to.code().count(0).throttle(0))),
     (43, "ElectLeaders", 2, 2, elect_leaders),
-    (45, "AlterPartitionReassignments", 1, 0, alter_partition_reassignments),
-    (46, "ListPartitionReassignments", 0, 0, |_, to| done(to.explained().count(0))),
     (48, "DescribeClientQuotas", 1, 1, |_, to| done(to.explained().null_array())),
     (49, "AlterClientQuotas", 1, 1, alter_client_quotas),
     (50, "DescribeUserScramCredentials", 0, 0, |_, to| done(to.explained().count(0))),
@@ -237,11 +235,6 @@ fn elect_leaders(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
         0 => to.of_partitions(r.partition_numbers()?, Rejection::code_and_message),
         _ => done(to.after_throttle().count(0)),
     }
-}
-
-fn alter_partition_reassignments(_: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    to.out.throttle(0).since(1, |allows_factor_change| allows_factor_change.bool(true));
-    done(to.code_and_message().count(0))
 }
 
 fn alter_client_quotas(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {

@@ -1,7 +1,8 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
 use crate::log::{
-    Cursor, CursorStatus, LogId, LogName, LogSettings, LogSummary, Offset, SettingKey, TopicSummary,
+    Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset, SettingKey,
+    TopicSummary,
 };
 use crate::wire::{extended, v1};
 
@@ -119,18 +120,26 @@ impl From<LogSummary> for extended::LogSummary {
             clean_to: log.clean_to.0,
             purged_to: log.purged_to.0,
             packs_error: log.packs_error,
+            replication_factor: log.definition.n_replicas.map(u32::from),
+            kafka_settings: log
+                .definition
+                .texts()
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
             problem: log.problem.unwrap_or_default(),
         }
     }
 }
 
 impl extended::LogSummary {
-    /// `None` if the name or the id isn't valid.
+    /// `None` if the name, the id or the replication factor isn't valid.
     pub(crate) fn parse(self) -> Option<LogSummary> {
+        let n_replicas = self.replication_factor.map(u16::try_from).transpose().ok()?;
         Some(LogSummary {
             name: LogName::new(&self.name).ok()?,
             id: LogId::parse(&self.log_id)?,
             settings: self.settings.unwrap_or_default().into(),
+            definition: Definition::new(n_replicas, self.kafka_settings),
             lowest: Offset(self.lowest_offset),
             next: Offset(self.next_offset),
             n_segments: self.n_segments,

@@ -1,0 +1,147 @@
+//! A topic's definition: its replication factor and the text of its settings, as Kafka's clients have given them.
+//!
+//! The log of partition 0 holds the definition for the whole topic, so it takes the same space for any number of
+//! partitions. Most texts are only read back, because [`LogSettings`] has what the server acts on. The exceptions are
+//! the two settings of [`TimeRules`], which are stored nowhere else.
+//!
+//! Invariant: no text contradicts the log's settings. A change of the settings removes the texts that it outdates.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rpds::RedBlackTreeMapSync;
+
+use super::settings::{LogSettings, SettingKey};
+
+/// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
+const OVERHEAD_BYTES: u64 = 12;
+
+/// What Kafka's clients have said about a topic. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Definition {
+    /// The number of replicas that Kafka's clients are shown, at least 1. Every node has all records anyway.
+    pub(crate) n_replicas: Option<u16>,
+    /// The value of each setting, by Kafka's name for it.
+    texts: RedBlackTreeMapSync<String, String>,
+}
+
+/// A change of a [`Definition`]. The default changes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DefinitionChange {
+    /// `None` keeps the number.
+    pub(crate) n_replicas: Option<u16>,
+    /// The new value of each setting that changes. `None` removes the text.
+    pub(crate) texts: BTreeMap<String, Option<String>>,
+    /// Whether the request has to fail in a cluster that can't store definitions yet, because it wouldn't do what it
+    /// says. Otherwise only the definition is left out there.
+    pub(crate) is_required: bool,
+}
+
+/// What a topic does with the timestamps of records that are appended. The default accepts them as they are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TimeRules {
+    /// Whether every record gets the time of its append.
+    pub(crate) is_append_time: bool,
+    /// The topic's own limit on how far in the future a timestamp may be.
+    pub(crate) max_ahead: Option<Duration>,
+}
+
+impl TimeRules {
+    pub(crate) const TYPE_SETTING: &str = "message.timestamp.type";
+    pub(crate) const APPEND_TIME: &str = "LogAppendTime";
+    pub(crate) const AHEAD_SETTING: &str = "message.timestamp.after.max.ms";
+}
+
+impl SettingKey {
+    /// The name of the topic setting that Kafka has for this one.
+    pub(crate) const fn kafka_name(self) -> &'static str {
+        match self {
+            SettingKey::RetainAge => "retention.ms",
+            SettingKey::RetainBytes => "retention.bytes",
+            SettingKey::SegmentBytes => "segment.bytes",
+            SettingKey::MaxRecordBytes => "max.message.bytes",
+            SettingKey::Compact => "cleanup.policy",
+            SettingKey::Compress => "compression.type",
+            SettingKey::CompactMinLag => "min.compaction.lag.ms",
+            SettingKey::CompactMaxLag => "max.compaction.lag.ms",
+            SettingKey::RetainDeletes => "delete.retention.ms",
+        }
+    }
+}
+
+impl LogSettings {
+    /// Whether Kafka's `cleanup.policy` includes `delete`: the log isn't compacted, or has a retention limit.
+    pub(crate) fn has_delete_policy(&self) -> bool {
+        let is_limit = |key| self.number(key).is_some_and(|number| number != u64::MAX);
+        !self.compact || is_limit(SettingKey::RetainAge) || is_limit(SettingKey::RetainBytes)
+    }
+}
+
+impl Definition {
+    pub(crate) fn new(
+        n_replicas: Option<u16>,
+        texts: impl IntoIterator<Item = (String, String)>,
+    ) -> Definition {
+        Definition { n_replicas, texts: texts.into_iter().collect() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.n_replicas.is_none() && self.texts.is_empty()
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.texts.get(name).map(String::as_str)
+    }
+
+    /// The names and values of the settings, sorted by name.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.texts.iter().map(|(name, value)| (&**name, &**value))
+    }
+
+    pub(crate) fn time_rules(&self) -> TimeRules {
+        let max_ahead_ms = self.text(TimeRules::AHEAD_SETTING).and_then(|text| text.parse().ok());
+        let kind = self.text(TimeRules::TYPE_SETTING).unwrap_or_default();
+        TimeRules {
+            is_append_time: kind.eq_ignore_ascii_case(TimeRules::APPEND_TIME),
+            max_ahead: max_ahead_ms.map(Duration::from_millis),
+        }
+    }
+
+    /// This definition after a change.
+    pub(crate) fn changed(&self, change: &DefinitionChange) -> Definition {
+        let mut texts = self.texts.clone();
+        for (name, value) in &change.texts {
+            match value {
+                Some(value) => texts.insert_mut(name.clone(), value.clone()),
+                None => drop(texts.remove_mut(name)),
+            }
+        }
+        Definition { n_replicas: change.n_replicas.or(self.n_replicas), texts }
+    }
+
+    /// This definition without the texts that are outdated once the log's settings change from `old` to `new`.
+    pub(super) fn without_outdated(&self, old: &LogSettings, new: &LogSettings) -> Definition {
+        let has_new_policy = old.has_delete_policy() != new.has_delete_policy();
+        let is_outdated = |key: &SettingKey| match key {
+            _ if old.number(*key) != new.number(*key) => true,
+            SettingKey::Compact => has_new_policy,
+            // Under the policy `compact`, a limit is only a text. Under `delete`, that text would seem to apply.
+            SettingKey::RetainAge | SettingKey::RetainBytes => {
+                has_new_policy && new.number(*key).is_none()
+            }
+            _ => false,
+        };
+        let mut definition = self.clone();
+        for key in SettingKey::ALL.into_iter().filter(is_outdated) {
+            definition.texts.remove_mut(key.kafka_name());
+        }
+        definition
+    }
+
+    /// An upper bound on the size of the encoded definition.
+    pub(super) fn n_bytes(&self) -> u64 {
+        let of_text = |(name, value): (&str, &str)| (name.len() + value.len()) as u64;
+        let texts: u64 = self.texts().map(|text| OVERHEAD_BYTES + of_text(text)).sum();
+        if self.is_empty() { 0 } else { OVERHEAD_BYTES + texts }
+    }
+}

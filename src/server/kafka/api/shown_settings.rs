@@ -1,0 +1,139 @@
+//! The settings of a topic or a broker, as Kafka's clients are shown them.
+
+use super::cleanup_policy::CleanupPolicy;
+use super::settings_table::Kind::{self, Boolean, Int};
+use super::settings_table::Rule::{
+    self, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
+};
+use super::settings_table::{CREATE_TIME, TABLE, text};
+use super::topic_settings::TopicSettings;
+use crate::log::SettingKey::{
+    self, Compact, CompactMaxLag, CompactMinLag, Compress, MaxRecordBytes, RetainAge, RetainBytes,
+    RetainDeletes, SegmentBytes,
+};
+use crate::log::{Definition, LogConfig, LogSettings};
+use crate::server::config::DEFAULT_TIMESTAMP_AHEAD;
+use crate::server::kafka::broker::TopicDefaults;
+
+/// Kafka's codes for where the value of a setting comes from.
+const SET_FOR_TOPIC: i8 = 1;
+const SET_FOR_BROKER: i8 = 4;
+pub(super) const DEFAULT: i8 = 5;
+
+/// A setting as clients are shown it.
+#[derive(Clone)]
+pub(super) struct Config {
+    pub(super) name: &'static str,
+    pub(super) kind: Kind,
+    pub(super) value: String,
+    pub(super) source: i8,
+    pub(super) is_read_only: bool,
+    /// The broker's setting that applies unless the topic has its own.
+    pub(super) fallback: Option<Box<Config>>,
+}
+
+impl Config {
+    fn fixed(name: &'static str, kind: Kind, value: impl ToString, is_default: bool) -> Config {
+        let source = if is_default { DEFAULT } else { SET_FOR_BROKER };
+        Config { name, kind, value: value.to_string(), source, is_read_only: true, fallback: None }
+    }
+
+    /// The topic's setting `name`, which takes its value from this setting of the broker.
+    fn inherited_as(self, name: &'static str) -> Config {
+        Config { name, is_read_only: false, fallback: Some(Box::new(self.clone())), ..self }
+    }
+}
+
+impl TopicSettings {
+    /// The settings of a topic. Its own have the text that a client gave, or else one that describes the log's setting.
+    pub(super) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
+        let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| {
+            let inherited = self.inherited(name, kind, rule, settings);
+            let given = definition.text(name).map(str::to_owned);
+            let Some(value) = given.or_else(|| described(rule, settings, definition)) else {
+                return inherited;
+            };
+            let fallback = inherited.and_then(|config| config.fallback);
+            Some(Config { name, kind, value, source: SET_FOR_TOPIC, is_read_only: false, fallback })
+        };
+        TABLE.iter().filter_map(config).collect()
+    }
+
+    /// A setting of a topic that has no value of its own for it. `None` if the setting is ignored, because no value
+    /// would describe what the server does.
+    fn inherited(
+        &self,
+        name: &'static str,
+        kind: Kind,
+        rule: Rule,
+        own: LogSettings,
+    ) -> Option<Config> {
+        let of_broker = match rule {
+            Honoured(key, of_broker) => self.default_of(key, of_broker, kind, own),
+            TimestampType => Config::fixed("log.message.timestamp.type", kind, CREATE_TIME, true),
+            TimestampAhead => {
+                let is_default = self.max_timestamp_ahead == DEFAULT_TIMESTAMP_AHEAD;
+                let name = "log.message.timestamp.after.max.ms";
+                Config::fixed(name, kind, self.max_ahead_ms(), is_default)
+            }
+            Only(value, _) => return Some(Config::fixed(name, kind, value, true)),
+            UpToQuorum => return Some(Config::fixed(name, kind, self.quorum, true)),
+            Harmless | IfSynced => return None,
+        };
+        Some(of_broker.inherited_as(name))
+    }
+
+    /// The settings of a broker. They are flags of the server, so all are read-only.
+    pub(super) fn of_broker(&self) -> Vec<Config> {
+        let of_logs = self.of_topic(LogSettings::default(), &Definition::default());
+        let mut configs = Vec::from_iter(of_logs.into_iter().filter_map(|it| Some(*it.fallback?)));
+        let TopicDefaults { n_partitions, auto_create, .. } = self.defaults;
+        configs.extend([
+            Config::fixed("num.partitions", Int, n_partitions, n_partitions == 1),
+            Config::fixed("auto.create.topics.enable", Boolean, auto_create, auto_create),
+            Config::fixed("delete.topic.enable", Boolean, true, true),
+            Config::fixed("default.replication.factor", Int, self.n_voters, true),
+            Config::fixed("min.insync.replicas", Int, self.quorum, true),
+        ]);
+        configs
+    }
+
+    /// The default for the setting `key`, which applies to a log with the settings `own` unless that log sets it.
+    fn default_of(
+        &self,
+        key: SettingKey,
+        name: &'static str,
+        kind: Kind,
+        own: LogSettings,
+    ) -> Config {
+        let LogConfig { segment_bytes, max_record_bytes, .. } = LogConfig::default();
+        let flags = self.defaults.settings;
+        let max_lag = flags.max_lag(own.retain_deletes.or(flags.retain_deletes));
+        let max_lag_ms = LogSettings::age_to_ms(max_lag);
+        let built_in = match key {
+            RetainAge | RetainBytes | RetainDeletes => u64::MAX,
+            SegmentBytes => segment_bytes,
+            MaxRecordBytes => max_record_bytes,
+            Compact | Compress | CompactMinLag => 0,
+            CompactMaxLag => max_lag_ms,
+        };
+        let applies = !own.compact || !matches!(key, RetainAge | RetainBytes);
+        let value = flags.number(key).filter(|_| applies).unwrap_or(built_in);
+        Config::fixed(name, kind, text(key, value), value == built_in)
+    }
+}
+
+/// The text for a setting that the log has, but for which no client gave one.
+fn described(rule: Rule, settings: LogSettings, definition: &Definition) -> Option<String> {
+    let Honoured(key, _) = rule else { return None };
+    match (key, settings.number(key)?) {
+        (Compact, _) => Some(CleanupPolicy::of(&settings).text().to_owned()),
+        // This age only records the policy `compact,delete`. The client that gave the policy didn't give an age.
+        (RetainAge, LogSettings::DELETE_WITHOUT_LIMIT_MS)
+            if definition.text(Compact.kafka_name()).is_some() =>
+        {
+            None
+        }
+        (_, number) => Some(text(key, number)),
+    }
+}

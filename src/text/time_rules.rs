@@ -1,0 +1,89 @@
+//! Applies a topic's [`TimeRules`] to a record that is about to be appended.
+//!
+//! Every method here changes nothing when it is called for the same record again. So a server can apply the rules when
+//! a request arrives, where a rejection can name the record, and again where the order of appends is decided.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use super::new_record::NewRecord;
+use crate::log::{Reserved, TimeRules};
+
+/// How far in the future a timestamp may be, and still become the record's time in the log. Times never decrease in a
+/// log, so a later one would become the time of all records that follow, and keep retention from removing them.
+const MAX_STORED_AHEAD: Duration = Duration::from_secs(3600);
+
+/// A timestamp that is further in the future than a limit allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TooFarAhead {
+    pub(crate) timestamp_us: u64,
+    /// The latest timestamp that the limit allows.
+    pub(crate) latest_us: u64,
+}
+
+impl NewRecord {
+    /// Rejects a timestamp that is more than `max_ahead` after `now_us`.
+    pub(crate) fn check_time(&self, max_ahead: Duration, now_us: u64) -> Result<(), TooFarAhead> {
+        let max_ahead_us = u64::try_from(max_ahead.as_micros()).unwrap_or(u64::MAX);
+        let latest_us = now_us.saturating_add(max_ahead_us);
+        let too_late = self.timestamp_us.filter(|timestamp_us| *timestamp_us > latest_us);
+        too_late.map_or(Ok(()), |timestamp_us| Err(TooFarAhead { timestamp_us, latest_us }))
+    }
+
+    /// Like [`NewRecord::check_time`]. An accepted timestamp that is more than an hour ahead is kept as the producer's
+    /// timestamp, and the log gives the record the time of its append.
+    pub(crate) fn limit_time(
+        &mut self,
+        max_ahead: Duration,
+        now_us: u64,
+    ) -> Result<(), TooFarAhead> {
+        self.check_time(max_ahead, now_us)?;
+        if let Err(TooFarAhead { timestamp_us, .. }) = self.check_time(MAX_STORED_AHEAD, now_us) {
+            self.timestamp_us = None;
+            if !Reserved::has_created_ms(&self.headers) {
+                let created_ms = Some((timestamp_us / 1000).cast_signed());
+                Reserved { created_ms, ..Reserved::default() }.append_to(&mut self.headers);
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the record's own times, so that it has only the time of its append.
+    pub(crate) fn clear_time(&mut self) {
+        self.timestamp_us = None;
+        while Reserved::has_created_ms(&self.headers) {
+            self.headers.pop();
+        }
+    }
+
+    /// Whether [`NewRecord::follow`] would neither change nor reject the record.
+    fn follows(&self, rules: TimeRules, now_us: u64) -> bool {
+        if rules.is_append_time {
+            return self.timestamp_us.is_none() && !Reserved::has_created_ms(&self.headers);
+        }
+        let is_near = |max: Duration| self.check_time(max.min(MAX_STORED_AHEAD), now_us).is_ok();
+        rules.max_ahead.is_none_or(is_near)
+    }
+
+    /// Makes the record follow the rules of its topic. As in Kafka, the limit doesn't apply to a timestamp that is
+    /// replaced anyway.
+    fn follow(&mut self, rules: TimeRules, now_us: u64) -> Result<(), TooFarAhead> {
+        if rules.is_append_time {
+            self.clear_time();
+        }
+        rules.max_ahead.map_or(Ok(()), |max_ahead| self.limit_time(max_ahead, now_us))
+    }
+}
+
+/// The records as their topic stores them. They are copied only if one has to change.
+pub(crate) fn following(
+    records: &[NewRecord],
+    rules: TimeRules,
+    now_us: u64,
+) -> Result<Cow<'_, [NewRecord]>, TooFarAhead> {
+    let mut records = Cow::Borrowed(records);
+    if !records.iter().all(|record| record.follows(rules, now_us)) {
+        records.to_mut().iter_mut().try_for_each(|record| record.follow(rules, now_us))?;
+    }
+    Ok(records)
+}
