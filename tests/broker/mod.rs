@@ -9,6 +9,8 @@
 //! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `conformance`: every version of every API against the crate kafka-protocol
 //! - `settings`: changing the settings of topics, and those that are rejected
+//! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
+//! - `times`: a topic's rules for timestamps, through every interface
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
 //! - `requests`: every version of every API, truncated, and with lengths that lie
@@ -23,6 +25,7 @@ mod batches;
 mod commits;
 mod conformance;
 mod coordinator;
+mod definitions;
 mod fetches;
 mod full_groups;
 mod layouts;
@@ -33,6 +36,7 @@ mod restarts;
 mod schema;
 mod settings;
 mod support;
+mod times;
 mod unsupported;
 mod upgrades;
 mod wire;

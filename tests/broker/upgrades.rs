@@ -7,9 +7,12 @@ use std::fs;
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::broker::conformance::settings::Change::Set;
+use crate::broker::conformance::settings::assert_own;
+use crate::broker::definitions::{alter, create, replicas};
 use crate::broker::restarts::start_cluster;
-use crate::broker::support::{block_on, until};
-use crate::kafka::{Connection, Fields, api};
+use crate::broker::support::{TOPIC, block_on, until};
+use crate::kafka::{Connection, Fields, api, code};
 use crate::servers::Servers;
 
 const DOWN: usize = 2;
@@ -73,4 +76,37 @@ fn newer_versions_are_offered_once_the_last_node_is_upgraded() {
     until("all versions are offered", || (offered(&servers, 0) == (9, true)).then_some(()));
     let status = block_on(servers.run(0, "cluster status")).expect("a status");
     assert!(!status.contains("different versions"), "{status}");
+}
+
+#[test]
+fn topics_get_definitions_only_once_the_last_node_can_read_them() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| {
+        release["version"] = "0.1.2".into();
+        release["protocol"] = 3.into();
+    });
+    let address = &servers.kafka[0].clone();
+    let long = "0:1,".repeat(2000);
+    let accepted = [
+        Set("compression.type", "lz4"),
+        Set("message.timestamp.type", "CreateTime"),
+        Set("message.timestamp.after.max.ms", "3600000"),
+        Set("leader.replication.throttled.replicas", &long),
+    ];
+    assert_eq!(alter(address, TOPIC, &accepted), 0);
+    assert_eq!(create(address, "before", 2, &[]), 0);
+    assert_eq!(replicas(address, "before").len(), 3);
+    let append_time = [Set("message.timestamp.type", "LogAppendTime")];
+    for change in [append_time[0], Set("message.timestamp.after.max.ms", "5")] {
+        assert_eq!(
+            alter(address, TOPIC, &[change, Set("retention.ms", "5")]),
+            code::INVALID_CONFIG
+        );
+    }
+    assert_own(&mut Connection::to(address), TOPIC, &[("compression.type", "zstd")]);
+
+    servers.start_one(DOWN);
+    until("the setting is accepted", || (alter(address, TOPIC, &append_time) == 0).then_some(()));
+    assert_eq!(create(address, "after", 2, &[]), 0);
+    assert_eq!(replicas(address, "after").len(), 2);
 }
