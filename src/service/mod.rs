@@ -66,3 +66,5 @@ pub use types::progress::ProgressNote;
 pub use types::record::{Batch, BatchSize, NewRecord, Record};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};
+
+pub(crate) use crate::text::time_rules;

@@ -20,8 +20,7 @@ use crate::log::{
     Catalog, Change, CursorStatus, Edit, GroupChange, LogError, LogId, Offset, SegmentInfo,
     TopicChange, check_batch,
 };
-use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold};
-use crate::text::time_rules;
+use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold, time_rules};
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {

@@ -2,7 +2,7 @@
 
 use super::{
     cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets, produce,
-    replicas, topics,
+    reassignments, topics,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::api_key::ApiKey;
@@ -73,8 +73,10 @@ pub(in crate::server::kafka) async fn respond(
         Other::AlterConfigs { resources, is_incremental, validate_only } => {
             configs::alter(call, &resources, is_incremental, validate_only, out).await
         }
-        Other::AlterPartitionReassignments(topics) => replicas::reassign(call, topics, out).await,
-        Other::ListPartitionReassignments => replicas::list_reassignments(out),
+        Other::AlterPartitionReassignments(topics) => {
+            reassignments::reassign(call, topics, out).await
+        }
+        Other::ListPartitionReassignments => reassignments::list(out),
         Other::DescribeCluster { endpoint_type } => cluster::describe(call, endpoint_type, out),
         Other::DescribeLogDirs(topics) => cluster::describe_log_dirs(call, topics, out).await,
     }

@@ -12,6 +12,7 @@ mod metadata;
 mod nodes;
 mod offsets;
 pub(super) mod produce;
+mod reassignments;
 mod replicas;
 mod settings_table;
 mod shown_settings;
