@@ -68,6 +68,7 @@ impl Interface for Kafka {
             ),
             (Feature::RetryExtensions, "Kafka has only numbered batches"),
             (Feature::CheckedFirstSequences, "as in Kafka, an unknown producer may start anywhere"),
+            (Feature::CheckedRecordLimits, "the limit is accepted and capped; see tests/broker"),
         ]
     }
 

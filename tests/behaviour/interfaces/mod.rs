@@ -51,6 +51,8 @@ pub(crate) enum Feature {
     RetryExtensions,
     /// Rejecting an unknown producer that doesn't start at sequence 0.
     CheckedFirstSequences,
+    /// Rejecting a limit on records that is above the server's own.
+    CheckedRecordLimits,
     /// Listing, describing, resetting and deleting consumer groups.
     Groups,
 }

@@ -86,12 +86,15 @@ pub(super) fn a_bad_name_is_rejected(case: &Case<'_>) {
 
 pub(super) fn bad_settings_create_nothing(case: &Case<'_>) {
     let name = unused_name();
-    for bad in [
-        settings(|settings| settings.segment_bytes = Some(1023)),
-        settings(|settings| settings.max_record_bytes = Some(MAX_RECORD_BYTES as u64 + 1)),
-    ] {
-        case.rejects(case.via.create(&name, bad), "bad_log_settings");
-    }
+    let bad = settings(|settings| settings.segment_bytes = Some(1023));
+    case.rejects(case.via.create(&name, bad), "bad_log_settings");
+    case.rejects(case.via.describe(&name), "no_such_log");
+}
+
+pub(super) fn a_limit_above_the_servers_creates_nothing(case: &Case<'_>) {
+    let name = unused_name();
+    let bad = settings(|settings| settings.max_record_bytes = Some(MAX_RECORD_BYTES as u64 + 1));
+    case.rejects(case.via.create(&name, bad), "bad_log_settings");
     case.rejects(case.via.describe(&name), "no_such_log");
 }
 

@@ -61,6 +61,7 @@ rules! {
         logs::of_concurrent_creations_one_wins;
         logs::a_bad_name_is_rejected;
         logs::bad_settings_create_nothing;
+        logs::a_limit_above_the_servers_creates_nothing: CheckedRecordLimits;
         logs::no_call_creates_a_log;
         logs::each_log_has_its_own_records_and_cursors;
         logs::a_log_has_its_own_limits;
