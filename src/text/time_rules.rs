@@ -48,12 +48,11 @@ impl NewRecord {
         Ok(())
     }
 
-    /// Removes the record's own times, so that it has only the time of its append.
-    pub(crate) fn clear_time(&mut self) {
-        self.timestamp_us = None;
-        while Reserved::has_created_ms(&self.headers) {
-            self.headers.pop();
-        }
+    /// The record's timestamp, unless the rules replace it with the time of the append.
+    pub(crate) fn kept_time(&self, rules: TimeRules, now_us: u64) -> Option<u64> {
+        let is_too_far =
+            rules.max_ahead.is_some() && self.check_time(MAX_STORED_AHEAD, now_us).is_err();
+        self.timestamp_us.filter(|_| !rules.is_append_time && !is_too_far)
     }
 
     /// Whether [`NewRecord::follow`] would neither change nor reject the record.
@@ -69,7 +68,7 @@ impl NewRecord {
     /// replaced anyway.
     fn follow(&mut self, rules: TimeRules, now_us: u64) -> Result<(), TooFarAhead> {
         if rules.is_append_time {
-            self.clear_time();
+            self.forget_times();
         }
         rules.max_ahead.map_or(Ok(()), |max_ahead| self.limit_time(max_ahead, now_us))
     }

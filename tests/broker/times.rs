@@ -228,3 +228,32 @@ fn a_retry_gets_the_time_of_its_first_attempt_also_after_a_failover() {
     assert_eq!(produce(&servers.kafka[leader], &batch), first);
     assert_eq!(fetch_batches(&servers.kafka[leader]), [(true, first.1, 2)]);
 }
+
+#[test]
+fn an_append_to_a_topic_reports_only_the_times_that_the_topic_keeps() {
+    let broker = Broker::start();
+    let dir = broker.0.log_dir(0);
+    let file = dir.with_extension("json").display().to_string();
+    let lines = |times: [i64; 2]| {
+        times.map(|time| format!("{{\"text\":\"a\",\"timestamp\":{time}}}\n")).concat()
+    };
+    let check = |times: [i64; 2], target: &str| {
+        fs::write(&file, lines(times)).expect("written");
+        let command = format!("{target} --format json --output json {file}");
+        let said = block_on(broker.0.run(0, &command)).expect("appended");
+        assert!(!said.contains("older_timestamps") && !said.contains("expired"), "{said}");
+    };
+    assert_eq!(alter(broker.address(), TOPIC, &[Set(AHEAD, "10800000")]), 0);
+    check([now() + 2 * HOUR, now() + 30 * MINUTE], "--log t append");
+
+    let settings = [Set(TYPE, "LogAppendTime"), Set("retention.ms", "86400000")];
+    assert_eq!(alter(broker.address(), TOPIC, &settings), 0);
+    check([LONG_AGO + 5, LONG_AGO], "append --topic t --partition 2");
+    let before = now();
+    let request = "POST /v1/topics/t/records?partition=1";
+    let headers = "Content-Type: application/x-ndjson\r\n";
+    let body = lines([LONG_AGO, before + 48 * HOUR]);
+    let (status, said) = block_on(broker.0.call(0, request, headers, &body)).expect("a response");
+    assert!(status == 201 && !said.contains("warning"), "{said}");
+    assert!((before..=now()).contains(&newest(&broker.0, 0).0));
+}

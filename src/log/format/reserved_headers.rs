@@ -34,11 +34,13 @@ impl Reserved {
     /// Removes the producer's own timestamp from the headers of a record.
     #[cfg(feature = "text")]
     pub(crate) fn remove_created(headers: &mut Vec<Header>) {
-        headers.pop_if(|last| last.name == CREATED_MS);
+        while Reserved::has_created_ms(headers) {
+            headers.pop();
+        }
     }
 
     /// Whether the last header is the producer's timestamp.
-    #[cfg(feature = "directory")]
+    #[cfg(feature = "text")]
     pub(crate) fn has_created_ms(headers: &[Header]) -> bool {
         let is_number = |value| str::from_utf8(value).ok().and_then(number::<i64>).is_some();
         headers.last().is_some_and(|last| last.name == CREATED_MS && is_number(&last.value))

@@ -2,8 +2,10 @@
 //!
 //! A batch has one part for each partition, and so only one for a log. It is full as soon as one part is.
 
+use std::cell::OnceCell;
 use std::io::{self, Write};
 use std::mem::take;
+use std::time::Duration;
 
 use super::batch_error::{BatchError, InputLine, PartialBatch};
 use super::placement::Placement;
@@ -11,7 +13,7 @@ use super::record_fault::{RecordFault, may_be_of_one_record};
 use super::sink::{Part, Sink, Stored};
 use super::tally::Tally;
 use crate::cli::reporting::failure::Failure;
-use crate::log::Offset;
+use crate::log::{Offset, TimeRules};
 use crate::text::time::now_us;
 use crate::text::{NewRecord, TopicRecord};
 
@@ -19,8 +21,8 @@ use crate::text::{NewRecord, TopicRecord};
 /// many partitions should be large; but all of it is in memory.
 const MAX_FULL_PARTS: u64 = 12;
 
-/// The default of `serve --max-timestamp-ahead`, which is one hour.
-const USUAL_AHEAD_US: u64 = 3_600_000_000;
+/// The default of `serve --max-timestamp-ahead`.
+const USUAL_AHEAD: Duration = Duration::from_secs(3600);
 
 /// The size at which a part is full, and the limit of one record.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +67,8 @@ pub(crate) struct Batcher<'a> {
     tally: Tally,
     /// By partition, the timestamp of the newest record, once it is needed.
     newest_us: Vec<Option<u64>>,
+    /// The rules of the sink, once a record with a timestamp needs them.
+    time_rules: OnceCell<TimeRules>,
 }
 
 impl<'a> Batcher<'a> {
@@ -81,6 +85,7 @@ impl<'a> Batcher<'a> {
             pending_bytes: 0,
             tally: Tally::default(),
             newest_us: Vec::new(),
+            time_rules: OnceCell::new(),
         }
     }
 
@@ -128,7 +133,7 @@ impl<'a> Batcher<'a> {
         let fits = own_bytes.saturating_add(n_bytes) <= max_bytes
             && self.pending_bytes.saturating_add(n_bytes)
                 <= max_bytes.saturating_mul(MAX_FULL_PARTS);
-        let goes_alone = self.placement.is_some() && is_far_ahead(&record.record);
+        let goes_alone = self.placement.is_some() && self.is_far_ahead(&record.record);
         if (!fits || goes_alone) && !self.is_empty() {
             self.flush()?;
             partition = self.place(&mut record, line)?;
@@ -146,6 +151,20 @@ impl<'a> Batcher<'a> {
         let is_full = part.records.len() as u64 >= max_records
             || self.n_pending >= max_records.saturating_mul(MAX_FULL_PARTS);
         if is_full || goes_alone { self.flush() } else { Ok(()) }
+    }
+
+    fn time_rules(&self) -> TimeRules {
+        *self.time_rules.get_or_init(|| self.sink.time_rules())
+    }
+
+    /// Whether a record is likely to be rejected for its time. Such a record gets a batch of its own, so that the
+    /// rejection names its line, and all input before it is stored in every partition.
+    fn is_far_ahead(&self, record: &NewRecord) -> bool {
+        record.timestamp_us.is_some() && {
+            let TimeRules { is_append_time, max_ahead } = self.time_rules();
+            !is_append_time
+                && record.check_time(max_ahead.unwrap_or(USUAL_AHEAD), now_us()).is_err()
+        }
     }
 
     /// Finds the partition of a record. For a topic it also checks the record, because a rejection by one partition
@@ -263,12 +282,14 @@ impl<'a> Batcher<'a> {
         if self.expected.is_some() {
             self.expected = Some(appended.last_offset.next());
         }
+        let has_times = slice.records.iter().any(|record| record.timestamp_us.is_some());
+        let rules = if has_times { self.time_rules() } else { TimeRules::default() };
         // A record that is older than one before it gets that record's time.
         let newest_us = self.newest_us[slice.partition as usize].get_or_insert(0);
         for record in slice.records {
-            self.tally.older +=
-                u64::from(record.timestamp_us.is_some_and(|time| time < *newest_us));
-            *newest_us = record.timestamp_us.unwrap_or(now_us).max(*newest_us);
+            let own_us = record.kept_time(rules, now_us);
+            self.tally.older += u64::from(own_us.is_some_and(|time| time < *newest_us));
+            *newest_us = own_us.unwrap_or(now_us).max(*newest_us);
         }
     }
 
@@ -294,12 +315,6 @@ impl<'a> Batcher<'a> {
             result => result.map_err(BatchError::Output),
         }
     }
-}
-
-/// Whether a server is likely to reject a record for its time. Such a record gets a batch of its own, so that the
-/// rejection names its line, and all input before it is stored in every partition.
-fn is_far_ahead(record: &NewRecord) -> bool {
-    record.timestamp_us.is_some_and(|time_us| time_us > now_us().saturating_add(USUAL_AHEAD_US))
 }
 
 impl<'a> Slice<'a> {

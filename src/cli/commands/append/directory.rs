@@ -149,6 +149,10 @@ impl Sink for OpenLog {
     fn newest_time(&self, _: u32) -> Option<u64> {
         self.log.last_timestamp_us()
     }
+
+    fn time_rules(&self) -> TimeRules {
+        self.time_rules
+    }
 }
 
 /// The partitions of a topic, which are opened when they first get records.
@@ -223,6 +227,10 @@ impl Sink for TopicLogs<'_> {
         let log = &self.partitions[partition as usize];
         let newest = || self.with_log(partition, |open| Ok(open.log.last_timestamp_us())).ok()?;
         (log.lowest < log.next).then(newest).flatten()
+    }
+
+    fn time_rules(&self) -> TimeRules {
+        self.partitions.first().map(|log| log.definition.time_rules()).unwrap_or_default()
     }
 }
 

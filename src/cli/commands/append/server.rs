@@ -13,7 +13,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
-use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset};
+use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset, TimeRules};
 use crate::service::Batch;
 use crate::text::partitioner::KeyCheck;
 
@@ -49,7 +49,7 @@ pub(super) fn append(
     };
     let newest_us = status.as_ref().and_then(|status| status.ends.last_timestamp_us);
     let mut target = Target {
-        sink: &ServerLog { server: &server, newest_us },
+        sink: &ServerLog { server: &server, name: &name, newest_us },
         placement: None,
         next_offset: None,
         max_record_bytes: status
@@ -87,6 +87,7 @@ fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure>
 /// The log of a client.
 struct ServerLog<'a> {
     server: &'a BlockingClient,
+    name: &'a LogName,
     newest_us: Option<u64>,
 }
 
@@ -105,6 +106,13 @@ impl Sink for ServerLog<'_> {
 
     fn newest_time(&self, _: u32) -> Option<u64> {
         self.newest_us
+    }
+
+    fn time_rules(&self) -> TimeRules {
+        let topic = self.name.topic_name();
+        let describe = || self.server.call(self.server.client.describe_log(&topic)).ok();
+        let first = (!topic.is_default()).then(describe).flatten();
+        first.map(|log| log.definition.time_rules()).unwrap_or_default()
     }
 }
 
@@ -133,6 +141,10 @@ impl Sink for ServerTopic<'_> {
         let (client, log) = producer.partition(partition);
         let newest = || self.server.call(client.info(&[])).ok()?.ends.last_timestamp_us;
         (log.lowest < log.next).then(newest).flatten()
+    }
+
+    fn time_rules(&self) -> TimeRules {
+        self.producer.borrow().partition(0).1.definition.time_rules()
     }
 }
 

@@ -2,7 +2,7 @@
 //! only partition 0.
 
 use crate::cli::reporting::failure::Failure;
-use crate::log::{Appended, Offset};
+use crate::log::{Appended, Offset, TimeRules};
 use crate::text::NewRecord;
 use crate::text::partitioner::KeyCheck;
 
@@ -19,6 +19,11 @@ pub(crate) trait Sink {
 
     /// The time of a partition's newest record before the command has appended to it, if that is known.
     fn newest_time(&self, partition: u32) -> Option<u64>;
+
+    /// The topic's rules for timestamps, if it has any and they are known.
+    fn time_rules(&self) -> TimeRules {
+        TimeRules::default()
+    }
 }
 
 /// What a topic offers in addition.

@@ -239,7 +239,7 @@ async fn submit_batch(
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
     if timed_log.is_some() {
         // The log would do this too, but on a copy of the records.
-        batch.records.iter_mut().for_each(NewRecord::clear_time);
+        batch.records.iter_mut().for_each(NewRecord::forget_times);
     }
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
