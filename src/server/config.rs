@@ -7,7 +7,7 @@ use crate::security::Guard;
 use crate::security::tls::ServerTls;
 
 /// The default of [`ServerConfig::max_timestamp_ahead`].
-pub(super) const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
+const DEFAULT_TIMESTAMP_AHEAD: Duration = Duration::from_secs(3600);
 
 /// The most records in one request. Small records take more memory than the bytes of their request, so the limit on its
 /// length isn't enough.

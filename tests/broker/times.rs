@@ -177,9 +177,6 @@ fn a_record_far_ahead_keeps_its_timestamp_but_is_searched_by_its_append() {
     let broker = Broker::start();
     let mut client = broker.connect();
     let start = now();
-    let far = batch_at(&[start + 2 * HOUR]).encode();
-    assert_eq!(client.produce(TOPIC, &far), Err(code::INVALID_TIMESTAMP));
-    assert_eq!(alter(broker.address(), TOPIC, &[Set(AHEAD, "9223372036854775807")]), 0);
     let times = [start + 2 * HOUR, i64::MAX, start + 30 * MINUTE];
     assert_eq!(produce(broker.address(), &batch_at(&times)), (0, -1));
     let fetched = client.fetch(TOPIC, 0).expect("records");
@@ -192,6 +189,15 @@ fn a_record_far_ahead_keeps_its_timestamp_but_is_searched_by_its_append() {
     assert_eq!(client.produce(TOPIC, &near), Err(code::INVALID_TIMESTAMP));
     assert_eq!(alter(broker.address(), TOPIC, &[Delete(AHEAD)]), 0);
     assert_eq!(client.produce(TOPIC, &near), Ok(3));
+}
+
+#[test]
+fn the_servers_limit_holds_for_kafkas_clients_if_the_flag_is_given_and_the_topic_has_none() {
+    let broker = Broker::start_with(&["--max-timestamp-ahead", "1h"]);
+    let far = batch_at(&[now() + 2 * HOUR]).encode();
+    assert_eq!(broker.connect().produce(TOPIC, &far), Err(code::INVALID_TIMESTAMP));
+    assert_eq!(alter(broker.address(), TOPIC, &[Set(AHEAD, "9223372036854775807")]), 0);
+    assert_eq!(broker.connect().produce(TOPIC, &far), Ok(0));
 }
 
 #[test]

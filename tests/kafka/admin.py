@@ -115,7 +115,7 @@ def check_what_is_unsupported_fails_at_once() -> None:
     def create(*arguments: object, **config: str) -> Callable[[], object]:
         return lambda: result(admin.create_topics([NewTopic(*arguments, config=config)]))
 
-    with server("--max-record-bytes 1000 --no-kafka-auto-create"):
+    with server("--max-record-bytes 1000 --no-kafka-auto-create --max-timestamp-ahead 1h"):
         admin = admin_client()
         transactional = ck.Producer(settings({"transactional_id": "one"}))
         expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional.init_transactions(WAIT))

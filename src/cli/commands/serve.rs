@@ -226,7 +226,8 @@ async fn serve(
         ProbePort::start(server(config), listener, shutdown.clone())
     });
     let syncs_appends = args.log.fsync == SyncPolicy::Always;
-    let kafka = args.kafka.to_config(ports.kafka, default_settings(args), syncs_appends);
+    let max_ahead = args.limits.max_timestamp_ahead;
+    let kafka = args.kafka.to_config(ports.kafka, default_settings(args), syncs_appends, max_ahead);
     let has_kafka = kafka.is_some();
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
     let serving = Serving::start(server, ports.clients, has_kafka);

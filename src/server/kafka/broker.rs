@@ -56,6 +56,8 @@ pub(crate) struct TopicDefaults {
     pub(crate) settings: LogSettings,
     /// Whether each append is synced before it is acknowledged.
     pub(crate) syncs_appends: bool,
+    /// The value of `--max-timestamp-ahead`, if the flag was given.
+    pub(crate) max_timestamp_ahead: Option<Duration>,
 }
 
 #[derive(Debug)]
@@ -130,6 +132,18 @@ impl Broker {
     pub(super) fn offered_protocol(&self) -> u32 {
         let state = self.logs.set().map(|set| set.backend.watch_state().current());
         state.unwrap_or_default().older_protocol.unwrap_or(u32::MAX)
+    }
+
+    /// Whether another node of the cluster runs a version with an older protocol.
+    pub(super) fn has_older_nodes(&self) -> bool {
+        self.offered_protocol() != u32::MAX
+    }
+
+    /// How far ahead a timestamp may be in a topic without a limit of its own. As in Kafka 3.9, there is none by
+    /// default. But an older node has one, and a change of the leader must not change what is accepted.
+    pub(super) fn max_timestamp_ahead(&self) -> Duration {
+        let of_older_nodes = || self.has_older_nodes().then_some(self.config.max_timestamp_ahead);
+        self.topics.max_timestamp_ahead.or_else(of_older_nodes).unwrap_or(Duration::MAX)
     }
 
     /// Runs the group coordinator. This future has to be polled for as long as the server runs.

@@ -27,8 +27,8 @@ impl TimestampLimit {
     }
 
     /// The server's limit for Kafka's clients. They see the producer's timestamp, so the log can always be protected.
-    pub(crate) const fn for_kafka(config: &ServerConfig) -> TimestampLimit {
-        TimestampLimit { max_ahead: config.max_timestamp_ahead, protects_log: true }
+    pub(crate) const fn for_kafka(max_ahead: Duration) -> TimestampLimit {
+        TimestampLimit { max_ahead, protects_log: true }
     }
 
     /// The limit that applies to a log now.

@@ -97,10 +97,17 @@ impl KafkaArgs {
         listeners: Vec<(TcpListener, Endpoint)>,
         settings: LogSettings,
         syncs_appends: bool,
+        max_timestamp_ahead: Option<Duration>,
     ) -> Option<KafkaConfig> {
         let n_partitions = self.kafka_partitions;
         let auto_create = !self.no_kafka_auto_create;
-        let topics = TopicDefaults { n_partitions, auto_create, settings, syncs_appends };
+        let topics = TopicDefaults {
+            n_partitions,
+            auto_create,
+            settings,
+            syncs_appends,
+            max_timestamp_ahead,
+        };
         let group_retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, group_retention })
     }

@@ -76,10 +76,10 @@ pub(super) struct LimitArgs {
     #[arg(value_parser = parse_duration)]
     write_timeout: Duration,
 
-    /// How far in the future the timestamp of a client's record may be
+    /// How far in the future the timestamp of a client's record may be [default: 1h, but any time for Kafka's clients]
     #[arg(long, env = "PROGLOG_MAX_TIMESTAMP_AHEAD", value_name = "DURATION")]
-    #[arg(default_value = "1h", value_parser = parse_duration)]
-    max_timestamp_ahead: Duration,
+    #[arg(value_parser = parse_duration)]
+    pub(super) max_timestamp_ahead: Option<Duration>,
 
     /// How long a gRPC client may be silent before the server checks whether it is still there
     #[arg(long, env = "PROGLOG_KEEP_ALIVE_INTERVAL", value_name = "DURATION")]
@@ -129,7 +129,7 @@ impl LimitArgs {
             body_read_timeout: self.body_timeout,
             idle_timeout: self.idle_timeout,
             write_stall_timeout: self.write_timeout,
-            max_timestamp_ahead: self.max_timestamp_ahead,
+            max_timestamp_ahead: self.max_timestamp_ahead.unwrap_or(defaults.max_timestamp_ahead),
             keep_alive_interval: self.keep_alive_interval,
             keep_alive_timeout: self.keep_alive_timeout,
             ..defaults

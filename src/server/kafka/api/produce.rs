@@ -243,7 +243,7 @@ async fn submit_batch(
     }
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
-    let timestamps = TimestampLimit::for_kafka(&call.broker.config).of(log);
+    let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
     check_records(&mut batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
     if is_compacted(call, name) {
         check_keys(&batch.records)?;

@@ -12,7 +12,6 @@ use crate::log::SettingKey::{
     RetainDeletes, SegmentBytes,
 };
 use crate::log::{Definition, LogConfig, LogSettings};
-use crate::server::config::DEFAULT_TIMESTAMP_AHEAD;
 use crate::server::kafka::broker::TopicDefaults;
 
 /// Kafka's codes for where the value of a setting comes from.
@@ -72,7 +71,7 @@ impl TopicSettings {
             Honoured(key, of_broker) => self.default_of(key, of_broker, kind, own),
             TimestampType => Config::fixed("log.message.timestamp.type", kind, CREATE_TIME, true),
             TimestampAhead => {
-                let is_default = self.max_timestamp_ahead == DEFAULT_TIMESTAMP_AHEAD;
+                let is_default = self.defaults.max_timestamp_ahead.is_none();
                 let name = "log.message.timestamp.after.max.ms";
                 Config::fixed(name, kind, self.max_ahead_ms(), is_default)
             }

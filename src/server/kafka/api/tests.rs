@@ -142,8 +142,13 @@ async fn a_request_takes_one_read_index() {
         let action = TopicAction::Create { n_partitions: 1, settings };
         set.change_topic(TopicChange::new(&name, action)).await.expect("created");
     }
-    let topics =
-        TopicDefaults { n_partitions: 1, auto_create: true, settings, syncs_appends: true };
+    let topics = TopicDefaults {
+        n_partitions: 1,
+        auto_create: true,
+        settings,
+        syncs_appends: true,
+        max_timestamp_ahead: None,
+    };
     let config = Arc::new(ServerConfig::for_records_of(1000));
     let broker = &Broker::new(registry, config, topics, None, &Metrics::default());
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };

@@ -75,9 +75,9 @@ impl TopicSettings {
             defaults: call.broker.topics,
             n_voters: nodes.voters.len(),
             quorum: nodes.quorum(),
-            max_timestamp_ahead: call.broker.config.max_timestamp_ahead,
+            max_timestamp_ahead: call.broker.max_timestamp_ahead(),
             max_record_bytes: backend.limits().max_record_bytes,
-            has_older_nodes: backend.watch_state().current().older_protocol.is_some(),
+            has_older_nodes: call.broker.has_older_nodes(),
         }
     }
 

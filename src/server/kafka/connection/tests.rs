@@ -36,6 +36,7 @@ impl Server {
         let mut logs = LargeLogs::new().await;
         logs.config.write_stall_timeout = Duration::ZERO;
         let topics = TopicDefaults {
+            max_timestamp_ahead: None,
             n_partitions: 1,
             auto_create: false,
             settings: LogSettings::default(),
