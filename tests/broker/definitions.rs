@@ -248,6 +248,32 @@ fn a_retention_that_was_given_under_compact_applies_while_the_policy_has_delete(
 }
 
 #[test]
+fn our_own_commands_apply_a_retention_that_was_given_under_compact_unless_they_name_it() {
+    let broker = Broker::start_with(&["--retain-age", "7d", "--max-record-bytes", "1000"]);
+    let give = |changes: &[_]| assert_eq!(alter(broker.address(), TOPIC, changes), 0);
+    let set = |flags: &str| {
+        block_on(broker.0.run(0, &format!("topics set {TOPIC} {flags}"))).expect("a change");
+        block_on(broker.0.run(0, "logs list")).expect("a list")
+    };
+    let compact = Set("cleanup.policy", "compact");
+    let month = ("retention.ms", "2592000000");
+    give(&[compact, Set(month.0, month.1)]);
+    let listed = set("--compact=false --partitions 4");
+    assert_eq!(listed.matches("--retain-age 30d").count(), 4, "{listed}");
+    assert_own(&mut broker.connect(), TOPIC, &[month]);
+
+    give(&[Set("cleanup.policy", "compact,delete"), Set(month.0, "-1")]);
+    give(&[compact]);
+    let listed = set("--compact=false");
+    assert_eq!(listed.matches("--retain-age unlimited").count(), 4, "{listed}");
+
+    give(&[compact, Set(month.0, month.1), Set("max.message.bytes", "5000")]);
+    set("--retain-age default --max-record-bytes 1000");
+    let own = [("cleanup.policy", "compact"), ("max.message.bytes", "1000")];
+    assert_own(&mut broker.connect(), TOPIC, &own);
+}
+
+#[test]
 fn a_retention_of_zero_is_one_millisecond_and_only_for_kafkas_clients() {
     let broker = Broker::start();
     assert_eq!(alter(broker.address(), TOPIC, &[Set("retention.ms", "0")]), 0);

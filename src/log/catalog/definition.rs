@@ -11,10 +11,12 @@ use std::time::Duration;
 
 use rpds::RedBlackTreeMapSync;
 
-use super::settings::{LogSettings, SettingKey};
+use super::settings::{LogSettings, SettingKey, SettingsChange};
 
 /// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
 const OVERHEAD_BYTES: u64 = 12;
+
+const RETENTION_LIMITS: [SettingKey; 2] = [SettingKey::RetainAge, SettingKey::RetainBytes];
 
 /// What Kafka's clients have said about a topic. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -119,17 +121,46 @@ impl Definition {
         Definition { n_replicas: change.n_replicas.or(self.n_replicas), texts }
     }
 
-    /// This definition without the texts that are outdated once the log's settings change from `old` to `new`.
-    pub(super) fn without_outdated(&self, old: &LogSettings, new: &LogSettings) -> Definition {
+    /// The settings of one of the topic's logs after a change.
+    ///
+    /// Under the policy `compact`, a retention limit is only a text. It applies once compaction is turned off, unless
+    /// the change names that limit. Otherwise the server's retention would remove records that the topic's limit keeps.
+    pub(super) fn settings_after(
+        &self,
+        old: LogSettings,
+        mut change: SettingsChange,
+    ) -> LogSettings {
+        if old.compact && !old.changed(change).compact {
+            for key in RETENTION_LIMITS.into_iter().filter(|key| old.number(*key).is_none()) {
+                change[key] = change[key].or(self.retention_limit(key).map(Some));
+            }
+        }
+        old.changed(change)
+    }
+
+    /// The number that the text of a retention limit stands for. -1 means no limit, and an age of 0 is stored as 1 ms.
+    fn retention_limit(&self, key: SettingKey) -> Option<u64> {
+        let number: i64 = self.text(key.kafka_name())?.parse().ok()?;
+        Some(u64::try_from(number).map_or(u64::MAX, |number| number.max(1)))
+    }
+
+    /// This definition without the texts that are outdated once `change` has turned the settings `old` into `new`.
+    pub(super) fn without_outdated(
+        &self,
+        old: &LogSettings,
+        change: &SettingsChange,
+        new: &LogSettings,
+    ) -> Definition {
         let has_new_policy = old.has_delete_policy() != new.has_delete_policy();
         let is_outdated = |key: &SettingKey| match key {
-            _ if old.number(*key) != new.number(*key) => true,
-            SettingKey::Compact => has_new_policy,
-            // Under the policy `compact`, a limit is only a text. Under `delete`, that text would seem to apply.
+            // The text of a limit may differ from the setting, so it goes even if the change keeps the number. A limit
+            // that is only a text goes with the policy `compact`, because under `delete` it would seem to apply.
             SettingKey::RetainAge | SettingKey::RetainBytes => {
-                has_new_policy && new.number(*key).is_none()
+                change[*key].is_some() || (has_new_policy && new.number(*key).is_none())
             }
-            _ => false,
+            SettingKey::MaxRecordBytes => change[*key].is_some(),
+            SettingKey::Compact => has_new_policy || old.compact != new.compact,
+            _ => old.number(*key) != new.number(*key),
         };
         let mut definition = self.clone();
         for key in SettingKey::ALL.into_iter().filter(is_outdated) {

@@ -170,8 +170,9 @@ impl Catalog {
             }
             Change::Configure { name, id, change } => {
                 let log = self.find(name, Some(*id))?;
-                let settings = log.settings.changed(*change);
-                let definition = log.definition.without_outdated(&log.settings, &settings);
+                let first = self.logs.get(&name.topic_name()).unwrap_or(log);
+                let settings = first.definition.settings_after(log.settings, *change);
+                let definition = log.definition.without_outdated(&log.settings, change, &settings);
                 self.put_settings(name, settings);
                 self.put_definition(name, definition);
             }

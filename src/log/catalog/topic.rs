@@ -151,7 +151,7 @@ impl Catalog {
                 let mut plan = Vec::from_iter(changed.map(configure));
                 let n_existing = count_partitions(logs.iter().map(|log| &log.name));
                 if let Some(end) = n_partitions.filter(|end| *end != n_existing) {
-                    let settings = logs[0].settings.changed(settings);
+                    let settings = logs[0].definition.settings_after(logs[0].settings, settings);
                     plan.extend(self.plan_growth(topic, n_existing..end, settings, max_logs)?);
                 }
                 plan
