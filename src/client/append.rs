@@ -12,6 +12,7 @@ use super::backoff::Backoff;
 use super::binding::Producers;
 use super::connection::Connection;
 use super::{Client, ClientError, RecordsOptions};
+use crate::log::{Header, Reserved};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
 use crate::wire::extended;
 
@@ -228,36 +229,57 @@ impl<'a> BatchSend<'a> {
             // is taken.
             return Err(self.client.error(failed));
         }
-        if !self.is_stored_at(first, end).await.map_err(unknown)? {
-            return Err(self.client.error(failed));
+        match self.compare(first, end).await.map_err(unknown)? {
+            Likeness::Different => return Err(self.client.error(failed)),
+            Likeness::EarlierTime => return Err(self.final_error(failed)),
+            Likeness::Same => {}
         }
         let last_offset = Offset(end.0 - 1);
         Ok(Some(Appended { first_offset: first, last_offset, durability: status.durability }))
     }
 
-    /// Whether the records from `first` up to `end` are those of this batch.
-    async fn is_stored_at(&self, first: Offset, end: Offset) -> Result<bool, ClientError> {
+    /// Compares the records from `first` up to `end` with those of this batch.
+    async fn compare(&self, first: Offset, end: Offset) -> Result<Likeness, ClientError> {
         let options = RecordsOptions { end: Some(end), ..RecordsOptions::default() };
         let mut stored = self.client.records(first, options);
         let mut own = self.records.iter();
+        let mut least = Likeness::Same;
         while let Some(chunk) = stored.next_chunk().await? {
-            let is_own = |record| own.next().is_some_and(|own| is_stored_as(own, record));
-            if !chunk.records.iter().all(is_own) {
-                return Ok(false);
+            for record in &chunk.records {
+                least =
+                    own.next().map_or(Likeness::Different, |own| likeness(own, record)).min(least);
+            }
+            if least == Likeness::Different {
+                return Ok(least);
             }
         }
-        Ok(own.next().is_none())
+        Ok(if own.next().is_none() { least } else { Likeness::Different })
     }
 }
 
-/// Whether the stored `record` matches the appended `new` one. The stored timestamp may be later, since the log raises
-/// a timestamp that is earlier than the previous record's.
-fn is_stored_as(new: &NewRecord, record: &Record) -> bool {
-    new.value == record.value
+/// How well a stored record matches one that was sent, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Likeness {
+    Different,
+    /// Only the stored timestamp is earlier. Either the topic's rules have replaced it, or this is another writer's
+    /// record.
+    EarlierTime,
+    /// The stored timestamp may be later, since the log raises one that is earlier than the previous record's.
+    Same,
+}
+
+fn likeness(new: &NewRecord, record: &Record) -> Likeness {
+    // The server may add or remove the header with the producer's timestamp.
+    let is_kept = |header: &&Header| !Reserved::may_be_dropped(&header.name);
+    let has_same_content = new.value == record.value
         && new.key == record.key
-        && new.headers == record.headers
-        && new.record_type == record.record_type
-        && new.timestamp_us.is_none_or(|at| record.timestamp_us.is_some_and(|found| found >= at))
+        && new.headers.iter().filter(is_kept).eq(record.headers.iter().filter(is_kept))
+        && new.record_type == record.record_type;
+    match has_same_content {
+        false => Likeness::Different,
+        true if record.timestamp_us < new.timestamp_us => Likeness::EarlierTime,
+        true => Likeness::Same,
+    }
 }
 
 #[cfg(test)]
@@ -279,15 +301,20 @@ mod tests {
     #[test]
     fn a_record_is_recognized_by_all_its_fields() {
         let new = NewRecord::new("value");
-        assert!(is_stored_as(&new, &record("value", 5)));
-        assert!(!is_stored_as(&new, &record("other", 5)));
-        assert!(!is_stored_as(
-            &NewRecord { key: Some("".into()), ..new.clone() },
-            &record("value", 5)
-        ));
+        assert_eq!(likeness(&new, &record("value", 5)), Likeness::Same);
+        assert_eq!(likeness(&new, &record("other", 5)), Likeness::Different);
+        let keyed = NewRecord { key: Some("".into()), ..new.clone() };
+        assert_eq!(likeness(&keyed, &record("value", 5)), Likeness::Different);
         let timed = NewRecord { timestamp_us: Some(5), ..new };
-        assert!(is_stored_as(&timed, &record("value", 5)));
-        assert!(is_stored_as(&timed, &record("value", 6)), "the log raised it");
-        assert!(!is_stored_as(&timed, &record("value", 4)));
+        assert_eq!(likeness(&timed, &record("value", 5)), Likeness::Same);
+        assert_eq!(likeness(&timed, &record("value", 6)), Likeness::Same, "the log raised it");
+    }
+
+    #[test]
+    fn what_a_topics_time_rules_change_does_not_make_a_record_another_one() {
+        let mut new = NewRecord { timestamp_us: Some(5), ..NewRecord::new("value") };
+        Reserved { created_ms: Some(1), ..Reserved::default() }.append_to(&mut new.headers);
+        assert_eq!(likeness(&new, &record("value", 6)), Likeness::Same);
+        assert_eq!(likeness(&new, &record("value", 4)), Likeness::EarlierTime);
     }
 }
