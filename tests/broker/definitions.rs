@@ -274,6 +274,17 @@ fn our_own_commands_apply_a_retention_that_was_given_under_compact_unless_they_n
 }
 
 #[test]
+fn in_a_cluster_a_topic_without_a_retention_gets_none_when_compaction_ends() {
+    let (servers, leader) = start_cluster(&[]);
+    let address = &servers.kafka[leader];
+    for policy in ["compact", "delete"] {
+        assert_eq!(alter(address, TOPIC, &[Set("cleanup.policy", policy)]), 0);
+    }
+    let own = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
+    assert_own(&mut Connection::to(address), TOPIC, &own);
+}
+
+#[test]
 fn a_retention_of_zero_is_one_millisecond_and_only_for_kafkas_clients() {
     let broker = Broker::start();
     assert_eq!(alter(broker.address(), TOPIC, &[Set("retention.ms", "0")]), 0);

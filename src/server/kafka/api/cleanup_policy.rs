@@ -44,11 +44,11 @@ impl CleanupPolicy {
     }
 
     /// Adds to the two changes whatever is needed so that the topic whose first log is `own` ends up with this policy.
-    /// `server` has the server's flags.
+    /// `server` has the flags of a standalone server. It is `None` in a cluster, where any node may become the leader.
     pub(super) fn apply(
         self,
         own: &LogEntry,
-        server: LogSettings,
+        server: Option<LogSettings>,
         change: &mut SettingsChange,
         definition: &mut DefinitionChange,
     ) {
@@ -61,7 +61,8 @@ impl CleanupPolicy {
         for (key, text) in kept.iter().filter(|_| self.delete && self != old) {
             // The server's retention limits don't apply to a compacted topic. When compaction is turned off, they must
             // not suddenly delete its records, so a limit that the topic doesn't set becomes "unlimited".
-            let is_exposed = old.compact && !self.compact && server.number(*key).is_some();
+            let may_be_limited = server.is_none_or(|flags| flags.number(*key).is_some());
+            let is_exposed = old.compact && !self.compact && may_be_limited;
             let given = text.as_deref().and_then(|text| number(*key, text).ok()?);
             let limit = given.or(is_exposed.then_some(u64::MAX));
             change[*key] = (limit != own.settings.number(*key)).then_some(limit);

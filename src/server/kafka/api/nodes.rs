@@ -15,6 +15,7 @@ const SHARED_CLUSTER_ID: &str = "proglog";
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
+    pub(super) is_standalone: bool,
     /// The ids of all members, including learners and nodes that are down.
     pub(super) ids: BTreeSet<i32>,
     /// The addresses, as `HOST:PORT`, of the available nodes that this client can reach.
@@ -33,6 +34,7 @@ impl Nodes {
             return Nodes {
                 cluster_id: id
                     .map_or_else(|| SHARED_CLUSTER_ID.to_owned(), |id| format!("{id:016x}")),
+                is_standalone: true,
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
                 leader: Some(STANDALONE_ID),

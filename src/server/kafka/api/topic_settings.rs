@@ -34,6 +34,7 @@ pub(super) struct TopicSettings {
     pub(super) max_timestamp_ahead: Duration,
     max_record_bytes: u64,
     has_older_nodes: bool,
+    is_standalone: bool,
 }
 
 /// What the settings in a request do to a topic.
@@ -78,6 +79,7 @@ impl TopicSettings {
             max_timestamp_ahead: call.broker.max_timestamp_ahead(),
             max_record_bytes: backend.limits().max_record_bytes,
             has_older_nodes: call.broker.has_older_nodes(),
+            is_standalone: nodes.is_standalone,
         }
     }
 
@@ -103,7 +105,8 @@ impl TopicSettings {
                 code::INVALID_CONFIG.because(format!("{setting} isn't supported: {reason}"))
             })?;
         }
-        policy.apply(own, self.defaults.settings, &mut accepted.settings, &mut accepted.definition);
+        let server = self.is_standalone.then_some(self.defaults.settings);
+        policy.apply(own, server, &mut accepted.settings, &mut accepted.definition);
         Ok(accepted)
     }
 
