@@ -334,6 +334,8 @@ fn metadata_lists_as_many_replicas_as_were_asked_for_or_assigned() {
     assert_eq!(create(address, "assigned", -1, &[(1, &[b, c]), (0, &[c, a])]), 0);
     assert_eq!(Connection::to(address).grow_topic("one", 3), Ok(()));
     assert_eq!(["one", "assigned"].map(|topic| replicas(address, topic).len()), [1, 2]);
+    let shown = |topic| describe(&Wire::new(Connection::to(address), 4), topic);
+    assert_eq!(["one", TOPIC].map(|topic| shown(topic)["min.insync.replicas"].clone()), ["1", "2"]);
     let invalid: [&[(i32, &[i32])]; 6] = [
         &[(0, &[a, 7])],
         &[(0, &[a, a])],

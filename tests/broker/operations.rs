@@ -6,7 +6,7 @@ use kafka_protocol::messages::{DeleteTopicsRequest, MetadataRequest};
 
 use crate::broker::conformance::settings::Change::Set;
 use crate::broker::conformance::settings::{TOPIC_RESOURCE, assert_own, change, codes, replace};
-use crate::broker::conformance::{delete_offsets, describe_cluster, log_dirs};
+use crate::broker::conformance::{delete_offsets, describe_cluster, log_dirs, reassign};
 use crate::broker::support::{Broker, Consumer, GROUP, Guarded, TOPIC, block_on, until};
 use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Commit, Connection, Member, Record, code};
@@ -80,6 +80,17 @@ fn changing_settings_needs_the_permission_admin_on_the_topic() {
         }
         assert_own(&mut root, TOPIC, own);
         assert_own(&mut root, "secret", &[]);
+    }
+}
+
+#[test]
+fn a_reassignment_needs_the_permission_admin_on_the_topic() {
+    let server = guarded();
+    let denied = code::TOPIC_AUTHORIZATION_FAILED;
+    for (who, topic, error) in
+        [("bob", TOPIC, denied), ("ann", "secret", denied), ("ann", TOPIC, 0)]
+    {
+        assert_eq!(reassign(&Wire::new(server.login(who), 0), topic, &[(0, Some(&[1]))]), [error]);
     }
 }
 

@@ -67,16 +67,11 @@ impl Nodes {
     }
 
     /// The replicas that clients are shown for a topic with this replication factor, or without one: all voters. The
-    /// leader comes first. All nodes have the records, so those that are in sync come before the others.
+    /// leader comes first. All nodes have the records, so those that are in sync come before the others. Learners
+    /// are left out, because they would be shown as offline.
     pub(super) fn replicas(&self, factor: Option<u16>) -> Vec<i32> {
-        let mut ids = Vec::from_iter(self.ids.iter().copied());
-        ids.sort_by_key(|id| {
-            (
-                self.leader != Some(*id),
-                !self.available_voters.contains(id),
-                !self.voters.contains(id),
-            )
-        });
+        let mut ids = Vec::from_iter(self.voters.iter().copied());
+        ids.sort_by_key(|id| (self.leader != Some(*id), !self.available_voters.contains(id)));
         ids.truncate(factor.map_or(self.voters.len(), usize::from));
         ids
     }

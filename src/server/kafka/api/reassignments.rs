@@ -21,9 +21,15 @@ pub(super) async fn reassign(call: &Call<'_>, topics: Topics<Reassignment>, out:
         by_name.entry(name).or_default().extend(partitions);
     }
     let nodes = Nodes::of(call);
-    out.throttle(0).error(code::NONE).nullable_string(None).count(by_name.len());
-    for (name, partitions) in by_name {
-        let results = reassign_topic(call, &name, &partitions, &nodes).await;
+    let mut outcomes = Vec::with_capacity(by_name.len());
+    for (name, partitions) in &by_name {
+        outcomes.push(reassign_topic(call, name, partitions, &nodes).await);
+    }
+    // Java's client looks for the controller again only if the whole response has this code.
+    let mut codes = outcomes.iter().filter_map(|outcome| Some(outcome.as_ref().err()?.code));
+    let error = codes.find(|error| *error == code::NOT_CONTROLLER).unwrap_or(code::NONE);
+    out.throttle(0).error(error).nullable_string(None).count(by_name.len());
+    for ((name, partitions), results) in by_name.into_iter().zip(outcomes) {
         let results = results.unwrap_or_else(|failure| vec![Err(failure); partitions.len()]);
         out.string(&name).array(partitions.iter().zip(results), |out, ((index, _), result)| {
             out.i32(*index).outcome(Resource::Partition(&name, *index), &result).message(&result)

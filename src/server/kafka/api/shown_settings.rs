@@ -47,7 +47,7 @@ impl TopicSettings {
     /// The settings of a topic. Its own have the text that a client gave, or else one that describes the log's setting.
     pub(super) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| {
-            let inherited = self.inherited(name, kind, rule, settings);
+            let inherited = self.inherited((name, kind, rule), settings, definition.n_replicas);
             let given = definition.text(name).map(str::to_owned);
             let Some(value) = given.or_else(|| described(rule, settings, definition)) else {
                 return inherited;
@@ -62,10 +62,9 @@ impl TopicSettings {
     /// would describe what the server does.
     fn inherited(
         &self,
-        name: &'static str,
-        kind: Kind,
-        rule: Rule,
+        (name, kind, rule): (&'static str, Kind, Rule),
         own: LogSettings,
+        n_replicas: Option<u16>,
     ) -> Option<Config> {
         let of_broker = match rule {
             Honoured(key, of_broker) => self.default_of(key, of_broker, kind, own),
@@ -76,7 +75,11 @@ impl TopicSettings {
                 Config::fixed(name, kind, self.max_ahead_ms(), is_default)
             }
             Only(value, _) => return Some(Config::fixed(name, kind, value, true)),
-            UpToQuorum => return Some(Config::fixed(name, kind, self.quorum, true)),
+            UpToQuorum => {
+                // Tools raise an alarm if a partition has fewer replicas in sync than this.
+                let n_replicas = n_replicas.map_or(self.quorum, usize::from);
+                return Some(Config::fixed(name, kind, self.quorum.min(n_replicas), true));
+            }
             Harmless | IfSynced => return None,
         };
         Some(of_broker.inherited_as(name))
