@@ -8,10 +8,11 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::broker::conformance::settings::Change::Set;
-use crate::broker::conformance::settings::assert_own;
+use crate::broker::conformance::settings::{self, TOPIC_RESOURCE, assert_own, codes};
 use crate::broker::definitions::{alter, create, replicas};
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{TOPIC, block_on, until};
+use crate::broker::wire::Wire;
 use crate::kafka::{Connection, Fields, api, code};
 use crate::servers::Servers;
 
@@ -102,6 +103,9 @@ fn topics_get_definitions_only_once_the_last_node_can_read_them() {
             alter(address, TOPIC, &[change, Set("retention.ms", "5")]),
             code::INVALID_CONFIG
         );
+        let wire = Wire::new(Connection::to(address), 1);
+        let validated = settings::change(&wire, &[(TOPIC_RESOURCE, TOPIC, &[change])], true);
+        assert_eq!(codes(validated), [code::INVALID_CONFIG]);
     }
     assert_own(&mut Connection::to(address), TOPIC, &[("compression.type", "zstd")]);
 

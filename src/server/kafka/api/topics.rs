@@ -8,8 +8,8 @@ use super::replicas;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topic_settings::TopicSettings;
 use crate::log::{
-    Definition, DefinitionChange, LogName, LogSettings, MAX_PARTITIONS, Offset, SettingsChange,
-    TopicAction, TopicChange,
+    Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, Offset,
+    SettingsChange, TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
@@ -149,12 +149,16 @@ pub(super) async fn apply(
     change: TopicChange,
     validate_only: bool,
 ) -> Result<(), Failure> {
-    if validate_only {
-        let catalog = call.catalog().await.map_err(of_controller)?;
-        return call.set.check_topic_change(&catalog, &change).map_err(of_controller);
-    }
     let is_required = change.definition.is_required;
-    call.set.change_topic(change).await.map_err(|error| match error.code() {
+    let changed = if !validate_only {
+        call.set.change_topic(change).await
+    } else if is_required && call.broker.has_older_nodes() {
+        Err(LogError::UpgradeNeeded.into())
+    } else {
+        let catalog = call.catalog().await.map_err(of_controller)?;
+        call.set.check_topic_change(&catalog, &change)
+    };
+    changed.map_err(|error| match error.code() {
         // After any of the controller's codes, the client would retry until it times out.
         UPGRADE_NEEDED if is_required => code::INVALID_CONFIG.because(format!(
             "a topic's own rules for timestamps, and reassignments, need proglog 0.1.3 on all nodes; {}",
