@@ -54,6 +54,15 @@ impl TimeRules {
     pub(crate) const AHEAD_SETTING: &str = "message.timestamp.after.max.ms";
 }
 
+impl DefinitionChange {
+    /// Whether the change sets nothing but retention limits.
+    pub(super) fn sets_only_retention(&self) -> bool {
+        let is_limit = |name: &str| RETENTION_LIMITS.iter().any(|key| key.kafka_name() == name);
+        self.n_replicas.is_none()
+            && self.texts.iter().all(|(name, value)| value.is_none() || is_limit(name))
+    }
+}
+
 impl SettingKey {
     /// The name of the topic setting that Kafka has for this one.
     pub(crate) const fn kafka_name(self) -> &'static str {
@@ -174,5 +183,28 @@ impl Definition {
         let of_text = |(name, value): (&str, &str)| (name.len() + value.len()) as u64;
         let texts: u64 = self.texts().map(|text| OVERHEAD_BYTES + of_text(text)).sum();
         if self.is_empty() { 0 } else { OVERHEAD_BYTES + texts }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::catalog::change::Change;
+    use crate::log::catalog::state::Catalog;
+    use crate::log::types::{CatalogError, LogId, LogName};
+
+    #[test]
+    fn only_a_retention_limit_may_use_the_reserve_of_the_catalog() {
+        let name = LogName::new("orders").expect("a name");
+        let mut catalog = Catalog::default();
+        catalog.put_log(name.clone(), LogId(1), LogSettings::default());
+        catalog.put_group("large", Some(vec![0; 30 << 20].into()));
+        let mut define = |setting: &str| {
+            let texts = [(setting.to_owned(), Some("5".to_owned()))].into();
+            let change = DefinitionChange { texts, ..DefinitionChange::default() };
+            catalog.apply(&Change::Define { name: name.clone(), id: LogId(1), change })
+        };
+        assert!(matches!(define("segment.ms"), Err(CatalogError::Full { .. })));
+        define("retention.ms").expect("it fits");
     }
 }

@@ -28,7 +28,8 @@ pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
 /// The limit on the size of the catalog, which is written as one item.
 const MAX_BYTES: u64 = 32 << 20;
 
-/// The limit for new groups and new names of cursors. The rest is reserved, so that they never lock out those at work.
+/// The limit for new groups, new names of cursors, and definitions. The rest is reserved, so that they never lock out
+/// the groups and cursors at work.
 const MAX_BYTES_FOR_NEW_NAMES: u64 = MAX_BYTES / 10 * 9;
 
 /// Upper bounds on the encoding of a log and of a cursor, without their text.
@@ -179,7 +180,10 @@ impl Catalog {
             Change::Define { name, id, change } => {
                 let old = &self.find(name, Some(*id))?.definition;
                 let definition = old.changed(change);
-                self.check_size(definition.n_bytes(), old.n_bytes(), MAX_BYTES)?;
+                // A retention may be needed to free the disk, so it may use the reserve.
+                let max =
+                    if change.sets_only_retention() { MAX_BYTES } else { MAX_BYTES_FOR_NEW_NAMES };
+                self.check_size(definition.n_bytes(), old.n_bytes(), max)?;
                 self.put_definition(name, definition);
             }
             Change::Delete { name, id } => {
