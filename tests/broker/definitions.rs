@@ -15,7 +15,7 @@ use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Broker, TOPIC, block_on, until};
 use crate::broker::wire::{Wire, find, message, only, text};
 use crate::kafka::{Batch, Connection, Record, code};
-use crate::servers::{Servers, proglog};
+use crate::servers::{Servers, own_address, proglog};
 
 const MAX: &str = "9223372036854775807";
 
@@ -360,6 +360,37 @@ fn metadata_lists_as_many_replicas_as_were_asked_for_or_assigned() {
     assert_eq!(reassign(&wire, "one", &[(0, Some(&[b, c])), (1, Some(&[c, a]))]), [0, 0]);
     assert_eq!(replicas(address, "one").len(), 2);
     assert_own(&mut Connection::to(address), "one", &[("segment.ms", "5")]);
+}
+
+#[test]
+fn a_topic_keeps_its_factor_when_the_cluster_grows() {
+    let mut servers = block_on(Servers::with_kafka(2, &[]));
+    let address = &servers.kafka[0].clone();
+    for (topic, factor) in [("pair", 2), ("all", -1)] {
+        let exists =
+            || [0, code::TOPIC_ALREADY_EXISTS].contains(&create(address, topic, factor, &[]));
+        until("the topic exists", || exists().then_some(()));
+    }
+    let join = ["--vote", "--peer-addr", &own_address(), "--join", &servers.peers.join(",")];
+    servers.flags[2] = join.map(str::to_owned).to_vec();
+    servers.grpc.push(own_address());
+    servers.start_one(2);
+    block_on(servers.wait_for_status(2, "/readyz", 200));
+    find_coordinator(&servers, None);
+    for address in &servers.kafka {
+        until("three voters", || (replicas(address, "all").len() == 3).then_some(()));
+        assert_eq!(replicas(address, "pair").len(), 2);
+    }
+}
+
+#[test]
+fn a_backup_has_no_cluster_id() {
+    let mut broker = Broker::start();
+    let backup = broker.0.log_dir(0).with_extension("backup");
+    block_on(broker.0.run(0, &format!("backup {}", backup.display()))).expect("a backup");
+    replace_directory(&mut broker, |dir| fs::rename(&backup, dir).expect("moved"));
+    assert_eq!(broker.connect().topics(), [TOPIC]);
+    assert_eq!(describe_cluster(&Wire::new(broker.connect(), 0)).0, "proglog");
 }
 
 #[test]
