@@ -13,6 +13,7 @@ mod json_lines;
 mod kafka;
 mod offset_expression;
 mod open_dir;
+mod passwords;
 #[cfg(test)]
 mod playback;
 mod template;
@@ -26,4 +27,5 @@ pub use json_lines::json_lines;
 pub use kafka::kafka;
 pub use offset_expression::offset_expression;
 pub use open_dir::{open_dir, repair_dir};
+pub use passwords::{scram, users_file};
 pub use template::template;

@@ -78,3 +78,13 @@ fn http_bodies() {
 fn kafka_requests() {
     play_back("kafka", super::kafka);
 }
+
+#[test]
+fn scram_messages() {
+    play_back("scram", super::scram);
+}
+
+#[test]
+fn users_files() {
+    play_back("users_file", super::users_file);
+}

@@ -253,11 +253,14 @@ mod tests {
                 let is_of_one_run = ["append", "truncate"].contains(&command.get_name())
                     && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                         .contains(&long);
+                // A new user mustn't get the password with which the caller logs in.
+                let is_new_password = command.get_name() == "add" && long == "password-file";
                 // Topics and groups are sorted by different columns.
                 if has_none
                     || is_of_one_run
                     || is_reset
                     || long == "sort"
+                    || is_new_password
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)
                 {
                     assert_eq!(arg.get_env(), None, "{} --{long}", command.get_name());

@@ -10,6 +10,7 @@ use super::commands::cluster::{self, ClusterArgs};
 use super::commands::serve::{self, ServeArgs};
 use super::commands::token::{self, TokenArgs};
 use super::commands::top::{self, TopArgs};
+use super::commands::users::{self, UsersArgs};
 use super::parsing::log_target::LogTarget;
 use super::parsing::settings::{ConfigFile, Settings};
 use super::reporting::context::Context;
@@ -26,6 +27,7 @@ pub(crate) enum WatchCommand {
 pub(crate) enum ServerCommand {
     Serve(Box<ServeArgs>),
     Cluster(ClusterArgs),
+    Users(UsersArgs),
     Token(TokenArgs),
     Acl(AclArgs),
     Certs(CertsArgs),
@@ -68,6 +70,7 @@ impl ServerCommand {
         match self {
             ServerCommand::Serve(args) => serve::run(*args, context, out),
             ServerCommand::Cluster(args) => cluster::run(args, context, out),
+            ServerCommand::Users(args) => users::run(args, context, out),
             ServerCommand::Token(args) => token::run(args, context, out),
             ServerCommand::Acl(args) => acl::run(args, context, out),
             ServerCommand::Certs(args) => certs::run(args, context, out),

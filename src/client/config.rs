@@ -12,7 +12,8 @@ use crate::service::Offset;
 pub struct ClientConfig {
     /// TLS, with the client's certificate if it has one. Default none.
     pub tls: Option<Arc<ClientTls>>,
-    /// The token that is sent with each call. Without TLS it is only sent to loopback addresses. Default none.
+    /// The token, or the [user's name and password](Token::password), that is sent with each call. Without TLS it is
+    /// only sent to loopback addresses. Default none.
     pub token: Option<Token>,
     /// The timeout for each address of a server to connect and respond. The DNS lookup has a separate timeout of 30 s.
     /// Default 5 s.

@@ -53,8 +53,10 @@ pub enum ClientError {
         /// The reason why the response is invalid.
         reason: String,
     },
-    /// The token isn't sent, since without TLS others could read it.
-    #[error("a token isn't sent to {address} without TLS: others could read it in transit")]
+    /// The token or password isn't sent, since without TLS others could read it.
+    #[error(
+        "a token or password isn't sent to {address} without TLS: others could read it in transit"
+    )]
     InsecureToken {
         /// The server's address.
         address: String,

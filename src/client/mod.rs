@@ -72,6 +72,7 @@ pub use topic_producer::{
     FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
 };
 
+pub use crate::security::PasswordError;
 pub use crate::text::TopicRecord;
 pub use crate::text::filter::{BadPattern, RecordFilter};
 pub use crate::text::partitioner::Partitioner;

@@ -1,10 +1,13 @@
-//! The bearer token that a client sends with each call.
+//! What a client sends with each call to authenticate: a bearer token, or a user's name and password.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::panic::RefUnwindSafe;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use thiserror::Error;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
@@ -12,20 +15,25 @@ use tonic::{Request, Status};
 
 use crate::encoding::decode;
 use crate::locks::Mutex;
-use crate::security::{FileError, read_secret};
+use crate::security::syntax::users_file::check_user_name;
+use crate::security::{FileError, Password, PasswordError, read_secret};
 use crate::telemetry;
 
-/// How long the contents of a token file are cached.
+/// How long the contents of a file with a token or a password are cached.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// A token that authenticates the client. Cheap to clone. No message and no `Debug` output shows it.
+/// What authenticates the client: a bearer token, or a user's name and password. Cheap to clone. No message and no
+/// `Debug` output shows it.
 #[derive(Clone)]
 pub struct Token(Arc<TokenSource>);
 
 enum TokenSource {
     Fixed(AsciiMetadataValue),
-    File { path: PathBuf, last: Mutex<FileToken> },
+    File { read: Box<ReadFile>, last: Mutex<FileToken> },
 }
+
+/// Reads a file again, and returns the header's value or the reason why there is none.
+type ReadFile = dyn Fn() -> Result<AsciiMetadataValue, String> + Send + Sync + RefUnwindSafe;
 
 /// The token that a file held when it was last read.
 struct FileToken {
@@ -59,22 +67,49 @@ impl Token {
     /// # Errors
     /// [`BadToken`].
     pub fn file(path: &Path) -> Result<Token, BadToken> {
-        let last = Mutex::new(FileToken { value: read(path)?, read_at: Instant::now() });
-        Ok(Token(Arc::new(TokenSource::File { path: path.to_path_buf(), last })))
+        let path = path.to_owned();
+        Token::reloading(move || read(&path))
     }
 
-    /// Returns the value of the `authorization` header for a call that is made now: `Bearer`, and the token.
+    /// Logs in as a user of the server's `--users-file`.
+    ///
+    /// # Errors
+    /// [`PasswordError::Invalid`].
+    pub fn password(user: &str, password: &str) -> Result<Token, PasswordError> {
+        Ok(Token(Arc::new(TokenSource::Fixed(basic(user, &Password::new(password)?)?))))
+    }
+
+    /// Like [`Token::password`], with the only line of a file as the password. The file must be readable only by its
+    /// owner, and is reloaded while the client runs.
+    ///
+    /// # Errors
+    /// [`PasswordError`].
+    pub fn password_file(user: &str, path: &Path) -> Result<Token, PasswordError> {
+        let user = user.to_owned();
+        let path = path.to_owned();
+        Token::reloading(move || basic(&user, &Password::read(&path)?))
+    }
+
+    fn reloading<E: fmt::Display>(
+        read: impl Fn() -> Result<AsciiMetadataValue, E> + Send + Sync + RefUnwindSafe + 'static,
+    ) -> Result<Token, E> {
+        let last = Mutex::new(FileToken { value: read()?, read_at: Instant::now() });
+        let read = Box::new(move || read().map_err(|error| error.to_string()));
+        Ok(Token(Arc::new(TokenSource::File { read, last })))
+    }
+
+    /// Returns the value of the `authorization` header for a call that is made now.
     pub(crate) fn current(&self) -> AsciiMetadataValue {
         match &*self.0 {
             TokenSource::Fixed(value) => value.clone(),
-            TokenSource::File { path, last } => {
+            TokenSource::File { read, last } => {
                 let mut last = last.lock();
                 if last.read_at.elapsed() >= MAX_AGE {
                     last.read_at = Instant::now();
-                    match read(path) {
+                    match read() {
                         Ok(value) => last.value = value,
                         Err(error) => {
-                            tracing::warn!(%error, "the token file can't be used; the old token is sent")
+                            tracing::warn!(%error, "the file can't be used; the old token or password is sent")
                         }
                     }
                 }
@@ -107,6 +142,16 @@ fn value(token: &str) -> Result<AsciiMetadataValue, BadToken> {
     Ok(value)
 }
 
+/// The header's value for Basic authentication (RFC 7617).
+fn basic(user: &str, password: &Password) -> Result<AsciiMetadataValue, PasswordError> {
+    check_user_name(user).map_err(PasswordError::Invalid)?;
+    let encoded = STANDARD.encode([user.as_bytes(), b":", password.expose()].concat());
+    let mut value: AsciiMetadataValue =
+        format!("Basic {encoded}").parse().expect("base64 is ASCII");
+    value.set_sensitive(true);
+    Ok(value)
+}
+
 /// Adds the token and the caller's trace to the headers of each call, if there are any.
 #[derive(Clone, Debug)]
 pub(crate) struct CallHeaders(pub(super) Option<Token>);
@@ -134,6 +179,14 @@ mod tests {
         for bad in ["", " ", "a b", "a\nb", "Bearer a", "ä"] {
             assert!(Token::fixed(bad).is_err(), "{bad:?}");
         }
+    }
+
+    #[test]
+    fn a_password_is_sent_as_rfc_7617_says() {
+        let token = Token::password("test", "123\u{a3}").expect("a password");
+        assert_eq!(token.current(), "Basic dGVzdDoxMjPCow==");
+        assert!(token.current().is_sensitive());
+        assert!(Token::password("a:b", "c").is_err() && Token::password("a", "").is_err());
     }
 
     #[test]

@@ -9,7 +9,7 @@ use rustix::fs::{Mode, OFlags};
 use thiserror::Error;
 
 /// The longest file that is read. A key has some hundred bytes, and a bundle of all public CAs some hundred thousand.
-const MAX_BYTES: u64 = 1 << 20;
+pub(crate) const MAX_BYTES: u64 = 1 << 20;
 
 /// A file that can't be used.
 #[derive(Debug, Error)]

@@ -6,9 +6,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use thiserror::Error;
 
 use super::acl::{AccessList, Action};
+use super::login::Passwords;
 use super::reload::Reload;
 use super::subject::{BadSubject, Subject, check_subject};
 use super::token::{TokenError, Verifier};
+use super::users::{LoginError, Session, Users};
 
 /// The credentials that came with a request.
 #[derive(Clone, Copy, Default)]
@@ -39,6 +41,7 @@ pub struct GuardConfig {
 #[derive(Debug)]
 pub struct Guard {
     verifier: Option<Verifier>,
+    users: Option<Users>,
     access_list: Option<AccessList>,
     log_name: String,
     demands_identity: bool,
@@ -56,7 +59,7 @@ pub struct Unauthenticated {
 
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 enum Reason {
-    #[error("neither a certificate nor a token was given")]
+    #[error("no certificate, token or password was given")]
     NoCredentials,
     #[error(transparent)]
     Token(#[from] TokenError),
@@ -68,6 +71,10 @@ enum Reason {
     CertificateExpired,
     #[error("the certificate and the token are for different subjects")]
     SubjectMismatch,
+    #[error(transparent)]
+    Login(#[from] LoginError),
+    #[error("the certificate isn't that of the user")]
+    UserMismatch,
 }
 
 /// The error for an unauthorized caller. The message is for the caller.
@@ -94,7 +101,30 @@ impl Guard {
         let demands_identity = verifier.is_some() || access_list.is_some() || has_client_ca;
         let n_unauthenticated = AtomicU64::new(0);
         let n_denied = AtomicU64::new(0);
-        Guard { verifier, access_list, log_name, demands_identity, n_unauthenticated, n_denied }
+        let users = None;
+        Guard {
+            verifier,
+            users,
+            access_list,
+            log_name,
+            demands_identity,
+            n_unauthenticated,
+            n_denied,
+        }
+    }
+
+    /// Also accepts the names and passwords of these users. Callers then have to authenticate.
+    #[must_use]
+    pub fn with_users(self, users: Users) -> Guard {
+        Guard { users: Some(users), demands_identity: true, ..self }
+    }
+
+    pub(crate) const fn passwords(&self) -> Passwords<'_> {
+        Passwords { users: self.users.as_ref(), has_token_keys: self.verifier.is_some() }
+    }
+
+    pub(crate) const fn has_acl(&self) -> bool {
+        self.access_list.is_some()
     }
 
     /// Authenticates and authorizes the caller. Rejections are counted and logged.
@@ -121,6 +151,23 @@ impl Guard {
         action: Option<Action>,
     ) -> Result<Subject, Refusal> {
         self.authenticate(credentials).map_err(|error| self.unauthenticated(error, action))
+    }
+
+    /// Like [`Guard::require_known_for`], for a caller that has tried to log in as a user. A certificate among the
+    /// credentials has to be that user's.
+    pub(crate) fn require_user(
+        &self,
+        credentials: &Credentials<'_>,
+        login: &Result<Session, LoginError>,
+        action: Option<Action>,
+    ) -> Result<Subject, Refusal> {
+        identify_user(credentials, login)
+            .map_err(|reason| self.unauthenticated(Unauthenticated { reason }, action))
+    }
+
+    /// Counts, logs and returns the rejection of a request in flight whose session was revoked.
+    pub(crate) fn reject_revoked(&self) -> Refusal {
+        self.unauthenticated(Unauthenticated { reason: LoginError::Revoked.into() }, None)
     }
 
     /// The name of the default log in the ACL.
@@ -185,11 +232,8 @@ impl Guard {
         if !self.demands_identity {
             return Ok(Subject::Anonymous);
         }
-        credentials.certificate.map(check_subject).transpose()?;
+        check_certificate(credentials, now_s)?;
         let certificate_expires_at_s = credentials.certificate_expires_at_s;
-        if certificate_expires_at_s.is_some_and(|expires_at_s| now_s > expires_at_s) {
-            return Err(Reason::CertificateExpired);
-        }
         let Some(token) = credentials.bearer else {
             let name = credentials.certificate.ok_or(Reason::NoCredentials)?.to_owned();
             return Ok(Subject::Named { name, expires_at_s: certificate_expires_at_s });
@@ -277,6 +321,32 @@ impl Guard {
         let rules = self.access_list.as_ref().map(AccessList::reload_if_changed);
         [keys, rules].map(|reload| reload.unwrap_or(Reload::Unchanged))
     }
+
+    /// Reloads the users if their file changed, and ends the connections and streams of those who were removed or have
+    /// another password. It blocks on the disk, so async code must not call it.
+    pub fn reload_users_if_changed(&self) -> Reload {
+        self.users.as_ref().map_or(Reload::Unchanged, Users::reload_if_changed)
+    }
+}
+
+fn check_certificate(credentials: &Credentials<'_>, now_s: u64) -> Result<(), Reason> {
+    credentials.certificate.map(check_subject).transpose()?;
+    if credentials.certificate_expires_at_s.is_some_and(|expires_at_s| now_s > expires_at_s) {
+        return Err(Reason::CertificateExpired);
+    }
+    Ok(())
+}
+
+fn identify_user(
+    credentials: &Credentials<'_>,
+    login: &Result<Session, LoginError>,
+) -> Result<Subject, Reason> {
+    check_certificate(credentials, now_s())?;
+    let name = login.as_ref().map_err(|error| *error)?.name();
+    if credentials.certificate.is_some_and(|certified| certified != name) {
+        return Err(Reason::UserMismatch);
+    }
+    Ok(Subject::Named { name: name.to_owned(), expires_at_s: credentials.certificate_expires_at_s })
 }
 
 impl Unauthenticated {

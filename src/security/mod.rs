@@ -1,9 +1,9 @@
 //! Authentication, authorization and TLS: who is calling, and what they may do.
 //!
 //! [`Guard`] makes every decision. HTTP and gRPC pass it the caller's credentials and the action that the caller wants,
-//! and get back a subject or a rejection. Below it, `token` verifies bearer tokens and `acl` evaluates the ACL. [`tls`]
-//! does handshakes and reads the subject of verified certificates. Keys, certificates and policies are reloaded when
-//! their files change.
+//! and get back a subject or a rejection. Below it, `token` verifies bearer tokens, `users` verifies passwords, and
+//! `acl` evaluates the ACL. [`tls`] does handshakes and reads the subject of verified certificates. Keys, certificates,
+//! users and policies are reloaded when their files change.
 //!
 //! This layer imports no other layer of this crate, only leaf modules such as `encoding`.
 //!
@@ -15,28 +15,39 @@
 //! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
 //!   ACL, everything that no rule allows is denied.
 //! - A failed reload changes nothing: the previous configuration stays in use.
-//! - Callers are told that they were rejected, never why. The log says why, but holds no token and no key.
+//! - Callers are told that they were rejected, never why. The log says why, but holds no token, password or key.
 
 mod acl;
 mod exposure;
 mod file;
 mod guard;
+mod login;
 mod reload;
 mod secret;
 mod subject;
+pub(crate) mod syntax;
 #[cfg(test)]
 mod testing;
 mod text;
 pub mod tls;
 mod token;
+mod users;
 
 pub(crate) use acl::object_of;
 pub use acl::{AccessList, AccessListConfig, AccessListError};
 pub use file::FileError;
+pub(crate) use file::MAX_BYTES as MAX_FILE_BYTES;
 pub use guard::{Guard, GuardConfig};
+pub(crate) use login::Login;
 pub use reload::Reload;
+pub(crate) use reload::reload_every;
 pub(crate) use text::clean_pem;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
+pub(crate) use users::{
+    LoginError, MAX_PASSWORD_BYTES, Password, ScramExchange, Session, new_user, random,
+    read_users_file,
+};
+pub use users::{PasswordError, Users, UsersError};
 
 // Internals of the program, which were released as public.
 #[doc(hidden)]

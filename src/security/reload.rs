@@ -150,7 +150,7 @@ impl<C: PartialEq> History<C> {
 
 /// Calls `reload` each `period`, on a thread that may wait for a disk. Ends with the runtime, or when it is
 /// dropped.
-pub(super) async fn reload_every<T: Send + 'static>(
+pub(crate) async fn reload_every<T: Send + 'static>(
     period: Duration,
     reload: impl Fn() -> T + Clone + Send + 'static,
 ) {

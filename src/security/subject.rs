@@ -14,7 +14,7 @@ pub enum Subject {
     Anonymous,
     /// A caller whose name was verified.
     Named {
-        /// The certificate's common name, or the token's `sub`.
+        /// The certificate's common name, the token's `sub`, or the user's name.
         name: String,
         /// The time when the certificate or the token expires, in seconds since 1970. A token's expiry includes the
         /// leeway for clock skew.

@@ -1,26 +1,24 @@
 //! Authenticates and authorizes requests, for all protocols alike.
 //!
-//! The guard decides by the request's credentials. While records are being streamed, the permission is checked again,
-//! and the stream ends when it is revoked.
+//! The guard decides by the request's credentials. A request that lasts gets a [`Lease`], which ends it when its
+//! permission is revoked.
 
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
 
-use axum::body::{Body, Bytes, HttpBody};
+use axum::body::Body;
 use axum::response::Response;
-use hyper::body::{Frame, SizeHint};
+use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
+use super::lease::{Lease, LeasedBody, RejectionTrailers};
 use crate::log::{CatalogError, LogError, LogName};
-use crate::security::{Credentials, Guard, Refusal, Subject, bearer_token, object_of};
+use crate::security::{
+    Credentials, Guard, Login, LoginError, Refusal, Session, Subject, Users, bearer_token,
+    object_of,
+};
 use crate::service::{GroupAccess, ServiceError};
 
 pub(super) use crate::security::Action;
-
-/// How often the permission for a stream is checked again.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const LOG_ACTIONS: [Action; 3] = [Action::Produce, Action::Consume, Action::Admin];
 
@@ -58,6 +56,8 @@ pub(super) enum Denial {
     Refused(Refusal),
     /// The log that it names can't exist.
     BadName(ServiceError),
+    /// Its password wasn't checked, because too many others are waiting for that.
+    Busy,
 }
 
 impl From<Refusal> for Denial {
@@ -78,7 +78,7 @@ impl Admission {
     }
 
     /// `None` if everybody is allowed everything.
-    fn active_guard(&self) -> Option<&Arc<Guard>> {
+    pub(super) fn active_guard(&self) -> Option<&Arc<Guard>> {
         self.guard.as_ref().filter(|guard| guard.demands_identity())
     }
 
@@ -87,19 +87,31 @@ impl Admission {
         self.active_guard().is_some()
     }
 
+    pub(super) fn users(&self) -> Option<&Users> {
+        self.guard.as_ref()?.passwords().users
+    }
+
+    pub(super) fn has_acl(&self) -> bool {
+        self.guard.as_ref().is_some_and(|guard| guard.has_acl())
+    }
+
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
-    /// default log. Whether that log exists is for those with the permission to find out.
-    pub(super) fn admit(
+    /// default log. Whether that log exists is for those with the permission to find out. A password counts
+    /// only if `basic_auth` has attached the result of its check to the request.
+    pub(super) fn admit<B>(
         &self,
         access: Access,
         log: Option<&str>,
         certificate: Option<&Certificate>,
-        headers: &HeaderMap,
+        request: &Request<B>,
     ) -> Result<Caller, Denial> {
         let action = if let Access::Needs(action) = access { Some(action) } else { None };
         let mut caller = Caller::default();
         if self.is_guarded() && access != Access::Open {
-            caller = self.authenticate(certificate, bearer(headers), action)?;
+            caller = match request.extensions().get() {
+                Some(login) => self.log_in(certificate, login, action)?,
+                None => self.authenticate(certificate, bearer(request.headers()), action)?,
+            };
         }
         if let Some(log) = log {
             caller.log = self.log_name(log).map_err(Denial::BadName)?;
@@ -119,13 +131,31 @@ impl Admission {
         action: Option<Action>,
     ) -> Result<Caller, Refusal> {
         let Some(guard) = self.active_guard() else { return Ok(Caller::default()) };
-        let credentials = Credentials {
-            certificate: certificate.map(|certificate| &*certificate.subject),
-            certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
-            bearer,
-        };
+        let credentials = credentials(certificate, bearer);
         let identity = Some((Arc::clone(guard), guard.require_known_for(&credentials, action)?));
         Ok(Caller { identity, ..Caller::default() })
+    }
+
+    /// Like [`Admission::authenticate`], for a caller that has sent a password.
+    pub(super) fn log_in(
+        &self,
+        certificate: Option<&Certificate>,
+        login: &Login,
+        action: Option<Action>,
+    ) -> Result<Caller, Denial> {
+        let Some(guard) = self.active_guard() else { return Ok(Caller::default()) };
+        match login {
+            Login::Token(token) => Ok(self.authenticate(certificate, Some(token), action)?),
+            Login::User(login) => {
+                // A password that wasn't checked is counted and logged, too, so that a flood shows in full.
+                let subject = guard.require_user(&credentials(certificate, None), login, action);
+                if matches!(login, Err(LoginError::Busy)) {
+                    return Err(Denial::Busy);
+                }
+                let identity = Some((Arc::clone(guard), subject?));
+                Ok(Caller { identity, session: login.clone().ok(), ..Caller::default() })
+            }
+        }
     }
 
     /// Checks the name of a log. The ACL couldn't tell a named log from the default one if both had the same name.
@@ -146,10 +176,25 @@ impl Admission {
 /// The bearer token of a request. One that can't be parsed becomes an empty token, which is invalid: otherwise the
 /// caller's certificate would count instead.
 fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let token = || authorization(headers).and_then(bearer_token).unwrap_or_default();
+    headers.contains_key(AUTHORIZATION).then(token)
+}
+
+/// The value of the header `Authorization`, if there is exactly one.
+pub(super) fn authorization(headers: &HeaderMap) -> Option<&[u8]> {
     let mut fields = headers.get_all(AUTHORIZATION).iter();
-    let first = fields.next()?;
-    let token = bearer_token(first.as_bytes()).filter(|_| fields.next().is_none());
-    Some(token.unwrap_or_default())
+    fields.next().filter(|_| fields.next().is_none()).map(|field| field.as_bytes())
+}
+
+fn credentials<'a>(
+    certificate: Option<&'a Certificate>,
+    bearer: Option<&'a str>,
+) -> Credentials<'a> {
+    Credentials {
+        certificate: certificate.map(|certificate| &*certificate.subject),
+        certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
+        bearer,
+    }
 }
 
 /// The caller of an admitted request, and the log that it names.
@@ -157,31 +202,11 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
 pub(super) struct Caller {
     /// `None` if the request needs no credentials.
     identity: Option<(Arc<Guard>, Subject)>,
+    /// `None` unless it has logged in as a user.
+    session: Option<Session>,
     pub(super) log: LogName,
     /// `None` if the request needs no permission.
     action: Option<Action>,
-}
-
-/// A permission that has to be renewed while a request is in flight.
-#[derive(Clone, Debug)]
-pub(super) struct Lease {
-    caller: Caller,
-    checked: Instant,
-}
-
-impl Lease {
-    /// Checks the permission again, unless the last check was within [`RECHECK_INTERVAL`].
-    pub(super) fn renew(&mut self) -> Result<(), Refusal> {
-        let Caller { identity: Some((guard, subject)), log, action: Some(action) } = &self.caller
-        else {
-            return Ok(());
-        };
-        if self.checked.elapsed() < RECHECK_INTERVAL {
-            return Ok(());
-        }
-        self.checked = Instant::now();
-        guard.require_still_for(subject, object(guard, log), *action)
-    }
 }
 
 /// The name of a log in the ACL.
@@ -192,6 +217,10 @@ fn object<'a>(guard: &'a Guard, log: &'a LogName) -> &'a str {
 impl Caller {
     pub(super) const fn has_identity(&self) -> bool {
         self.identity.is_some()
+    }
+
+    pub(super) const fn session(&self) -> Option<&Session> {
+        self.session.as_ref()
     }
 
     /// Whether it has no credentials and names no log.
@@ -252,8 +281,10 @@ impl Caller {
 
     /// The permission to renew while the caller sends.
     pub(super) fn lease(&self) -> Option<Lease> {
-        let needs_one = self.identity.is_some() && self.action.is_some();
-        needs_one.then(|| Lease { caller: self.clone(), checked: Instant::now() })
+        let permission = self.action.map(|action| (self.log.clone(), action));
+        let identity =
+            self.identity.as_ref().filter(|_| permission.is_some() || self.session.is_some())?;
+        Some(Lease::new(identity.clone(), self.session.clone(), permission))
     }
 
     /// Attaches the caller's name to the response. While records are being streamed, checks the permission again each
@@ -266,7 +297,7 @@ impl Caller {
             response.extensions_mut().insert(subject);
         }
         let Some(lease) = lease else { return response };
-        response.map(|body| Body::new(LeasedBody { body, lease, end, is_over: false }))
+        response.map(|body| Body::new(LeasedBody::new(body, lease, end)))
     }
 }
 
@@ -283,51 +314,6 @@ impl GroupAccess for Caller {
 /// The name of the caller that a response is for, if its request needed credentials.
 pub(super) fn subject_of(response: &Response) -> Option<&str> {
     response.extensions().get::<Subject>().and_then(Subject::name)
-}
-
-/// Makes the trailers that end a body after a rejection; without trailers, the body ends with an error.
-pub(super) type RejectionTrailers = fn(&Refusal) -> Option<HeaderMap>;
-
-/// A body that ends when its caller loses the permission to read it.
-struct LeasedBody {
-    body: Body,
-    lease: Lease,
-    end: RejectionTrailers,
-    is_over: bool,
-}
-
-impl HttpBody for LeasedBody {
-    type Data = Bytes;
-    type Error = axum::BoxError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::BoxError>>> {
-        if self.is_over {
-            return Poll::Ready(None);
-        }
-        let frame = std::task::ready!(Pin::new(&mut self.body).poll_frame(context));
-        let has_data = matches!(&frame, Some(Ok(frame)) if frame.is_data());
-        if has_data && let Err(refusal) = self.lease.renew() {
-            self.is_over = true;
-            // Drops the source of the records now, not when the client has read the end.
-            self.body = Body::empty();
-            return Poll::Ready(Some(match (self.end)(&refusal) {
-                Some(trailers) => Ok(Frame::trailers(trailers)),
-                None => Err(refusal.into()),
-            }));
-        }
-        Poll::Ready(frame.map(|frame| frame.map_err(Into::into)))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.is_over || self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }
 
 #[cfg(test)]

@@ -21,11 +21,13 @@
 
 mod addresses;
 mod admission;
+mod basic_auth;
 mod config;
 mod connection;
 mod grpc;
 mod http;
 pub(crate) mod kafka;
+mod lease;
 mod limits;
 mod listen;
 mod rejection_log;

@@ -25,7 +25,8 @@ use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 
-use super::admission::Certificate;
+use super::admission::{Admission, Certificate};
+use super::basic_auth::check_password;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
@@ -92,10 +93,19 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
     let client = &client;
     let slots = &*slots;
     let stream = ResettingStream::new(stream, progress.clone());
+    let admission = &Admission::by(config.protection.guard.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         let open = (tracker.begin(!request.is_end_stream()), slots.requests.begin());
         let version = request.version();
-        router.respond(request.map(axum::body::Body::new), client).map(move |mut response| {
+        let mut request = request.map(axum::body::Body::new);
+        let responding = match check_password(admission, &mut request) {
+            None => router.respond(request, client).left_future(),
+            Some(login) => {
+                let respond = move |request| router.respond(request, client);
+                login.complete(request).then(respond).boxed().right_future()
+            }
+        };
+        responding.map(move |mut response| {
             slots.close_if_needed(version, &mut response);
             Ok::<_, Infallible>(hold_until_sent(open, response).map(|body| progress.track(body)))
         })
@@ -194,9 +204,24 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         grpc::Client { address, certificate, long_calls, overflow_limit: OverflowLimit::default() };
     let coalescer = Coalescer::default();
     let bodies = coalescer.clone();
+    let admission = Admission::by(config.protection.guard.clone());
+    // A connection has one password checked at a time, or its calls alone could fill the queue for hashing.
+    let login_turn = Arc::new(tokio::sync::Mutex::new(()));
     let service = service_fn(move |request: Request<Incoming>| {
         let open = call_counter.begin();
-        let responding = calls.respond(bodies.request(request), &client);
+        let mut request = bodies.request(request);
+        let responding = match check_password(&admission, &mut request) {
+            None => calls.respond(request, &client).left_future(),
+            Some(login) => {
+                let calls = Arc::clone(&calls);
+                let client = client.clone();
+                let respond = move |request| calls.respond(request, &client);
+                let turn = Arc::clone(&login_turn).lock_owned();
+                let checked =
+                    turn.then(move |turn| login.complete(request).inspect(|_| drop(turn)));
+                checked.then(respond).boxed().right_future()
+            }
+        };
         responding.map(move |response| Ok::<_, Infallible>(hold_until_sent(open, response)))
     });
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));

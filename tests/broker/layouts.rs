@@ -70,6 +70,18 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
     ),
     (InitProducerId, "transaction:string=null | timeout:i32=30000 id:i64@3=-1 epoch:i16@3=-1"),
     (
+        DescribeAcls,
+        "| type:i8=2 name:string=t pattern:i8@1=3 principal:string=ann host:string=* operation:i8=3 allow:i8=3",
+    ),
+    (
+        CreateAcls,
+        "rules:[ type:i8=2 name:string=t pattern:i8@1=3 principal:string=ann host:string=* operation:i8=3 allow:i8=3 ]",
+    ),
+    (
+        DeleteAcls,
+        "filters:[ type:i8=2 name:string=t pattern:i8@1=3 principal:string=ann host:string=* operation:i8 allow:i8 ]",
+    ),
+    (
         DescribeConfigs,
         "resources:[ type:i8=2 name:string=t keys:( key:string=cleanup.policy ) ] synonyms:i8@1 | docs:i8@3",
     ),

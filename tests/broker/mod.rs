@@ -13,6 +13,7 @@
 //! - `times`: a topic's rules for timestamps, through every interface
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
+//! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
 //! - `batches`: record batches with each codec, and damaged ones
@@ -30,6 +31,7 @@ mod fetches;
 mod full_groups;
 mod layouts;
 mod leaders;
+mod logins;
 mod operations;
 mod requests;
 mod restarts;

@@ -76,7 +76,7 @@ pub(crate) struct Guarded {
 }
 
 /// Writes a file that only its owner may read, and returns its path.
-fn write_private(dir: &TempDir, name: &str, text: &str) -> String {
+pub(crate) fn write_private(dir: &TempDir, name: &str, text: &str) -> String {
     let path = dir.path().join(name);
     fs::write(&path, text).expect("written");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("private");

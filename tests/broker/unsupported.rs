@@ -8,7 +8,7 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable};
 
 use crate::broker::conformance::offered;
-use crate::broker::support::{Broker, TOPIC};
+use crate::broker::support::{Broker, Guarded, TOPIC};
 use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Record, code};
 
@@ -42,7 +42,6 @@ fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
         AddPartitionsToTxn, 4: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
         AddOffsetsToTxn, 0: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
         EndTxn, 0: EndTxnRequest => EndTxnResponse,
-        DescribeAcls, 0: DescribeAclsRequest => DescribeAclsResponse,
         CreateDelegationToken, 0: CreateDelegationTokenRequest => CreateDelegationTokenResponse,
         RenewDelegationToken, 0: RenewDelegationTokenRequest => RenewDelegationTokenResponse,
         ExpireDelegationToken, 0: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse,
@@ -171,19 +170,11 @@ fn transactions_and_new_groups_get_an_error_for_each_element() {
 }
 
 #[test]
-fn acls_quotas_and_credentials_get_an_error_for_each_element() {
+fn quotas_and_credentials_get_an_error_for_each_element() {
     use alter_client_quotas_request::{EntityData, EntryData, OpData};
     use alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
 
     let broker = &Broker::start();
-    check::<CreateAclsResponse, _>(broker, CreateAcls, 3, "offer CreateAcls", |wire| {
-        let rule = message!(wire, create_acls_request::AclCreation { principal: text("User:ann") });
-        message!(wire, CreateAclsRequest { creations: vec![rule; 2] })
-    });
-    check::<DeleteAclsResponse, _>(broker, DeleteAcls, 3, "offer DeleteAcls", |wire| {
-        let filter = message!(wire, delete_acls_request::DeleteAclsFilter { host_filter: None });
-        message!(wire, DeleteAclsRequest { filters: vec![filter; 2] })
-    });
     check::<AlterClientQuotasResponse, _>(broker, AlterClientQuotas, 1, NAME, |wire| {
         let entity =
             message!(wire, EntityData { entity_type: text("user"), entity_name: Some(text(NAME)) });
@@ -202,6 +193,16 @@ fn acls_quotas_and_credentials_get_an_error_for_each_element() {
             message!(wire, AlterUserScramCredentialsRequest { deletions, upsertions })
         },
     );
+}
+
+#[test]
+fn a_server_with_an_acl_does_not_claim_that_security_is_disabled() {
+    let server = Guarded::start("p, root, *, admin\n");
+    let wire = Wire::new(server.login("root"), 1);
+    let listed = wire.call(&ApiVersionsRequest::default()).api_keys;
+    let acls = DescribeAcls as i16..=DeleteAcls as i16;
+    assert!(!listed.iter().any(|api| acls.contains(&api.api_key)), "{listed:?}");
+    assert_eq!(wire.call(&DescribeAclsRequest::default()).error_code, code::UNSUPPORTED_VERSION);
 }
 
 #[test]

@@ -24,6 +24,7 @@
 //! - `cluster`: the directory of a stopped node
 //! - `exposure`: what `serve` demands before other machines can connect
 //! - `token`: tokens, and keys that nobody else may read
+//! - `users`: the file of users, and logins with `--user`
 //! - `top` and `terminal`: metrics as lines, and what is drawn on a terminal
 //! - `deploy`: the files of `deploy/` fit the program
 //!
@@ -62,6 +63,7 @@ mod topic_hints;
 mod topic_routes;
 mod topics;
 mod truncate;
+mod users;
 
 #[test]
 fn cases() {

@@ -8,10 +8,10 @@ use prost_types::FileDescriptorSet;
 use tonic::Code;
 
 use crate::callers::Callers;
-use crate::security::server::{Caller, Mode, Server};
+use crate::security::server::{Caller, Mode, Server, basic};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\np, root, log, admin\n\
-                      p, root, log, metrics\np, reader, log, consume\n";
+                      p, root, log, metrics\np, reader, log, consume\np, gone, *, consume\n";
 
 /// The permission that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -192,7 +192,8 @@ fn with_tokens(callers: &Callers, certificate: Option<&IdentityFiles>) -> Vec<Ki
         kind("right", bearer(callers.token("root")), Identity::Root),
         kind("of a reader", bearer(callers.token("reader")), other(Identity::Reader)),
         kind("without permission", bearer(callers.token("stranger")), other(Identity::Stranger)),
-        kind("another scheme", Some("Basic cm9vdDpyb290".to_owned()), Identity::Unknown),
+        kind("as a password", Some(basic("any", &callers.token("root"))), Identity::Root),
+        kind("a password that is none", Some(basic("root", "root")), Identity::Unknown),
     ];
     for (name, token) in callers.bad_tokens() {
         kinds.push(kind(name, bearer(token), Identity::Unknown));
@@ -270,9 +271,13 @@ async fn try_all(
 async fn try_everybody(mode: Mode, kinds: impl FnOnce(&Callers) -> Vec<Kind>) {
     let callers = Callers::new();
     let server = Server::start(&callers, mode, POLICY).await;
+    try_kinds(&server, &callers, kinds(&callers)).await;
+}
+
+async fn try_kinds(server: &Server, callers: &Callers, kinds: Vec<Kind>) {
     let mut said = BTreeMap::new();
-    for kind in kinds(&callers) {
-        try_all(&server, &callers, &kind, &mut said).await;
+    for kind in kinds {
+        try_all(server, callers, &kind, &mut said).await;
     }
     // The message of a rejection is the same for all callers and requests, so it reveals nothing.
     let rejections: Vec<_> = said.keys().map(String::as_str).collect();
@@ -281,13 +286,13 @@ async fn try_everybody(mode: Mode, kinds: impl FnOnce(&Callers) -> Vec<Kind>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_over_tls() {
-    let mode = Mode { certificates: false, tokens: true };
+    let mode = Mode { certificates: false, tokens: true, users: false };
     try_everybody(mode, |callers| with_tokens(callers, None)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates() {
-    let mode = Mode { certificates: true, tokens: false };
+    let mode = Mode { certificates: true, tokens: false, users: false };
     try_everybody(mode, |callers| {
         let mut kinds = with_certificates(callers);
         // Where tokens aren't accepted, a request with a token is rejected, even if it has a good certificate.
@@ -300,7 +305,7 @@ async fn certificates() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_and_tokens() {
-    let mode = Mode { certificates: true, tokens: true };
+    let mode = Mode { certificates: true, tokens: true, users: false };
     try_everybody(mode, |callers| {
         let mut kinds = with_certificates(callers);
         kinds.extend(with_tokens(callers, Some(&callers.client("root"))));
@@ -310,9 +315,48 @@ async fn certificates_and_tokens() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn passwords_and_tokens() {
+    let callers = Callers::new();
+    let mode = Mode { certificates: false, tokens: true, users: true };
+    let server = Server::start(&callers, mode, POLICY).await;
+    for name in ["root", "reader", "gone"] {
+        server.edit_users(&format!("add {name}"), "right");
+    }
+    // This user logs in before the removal, so the server remembers the password.
+    let gone = Caller::new(&server, &callers, None, Some(&basic("gone", "right")));
+    assert_eq!(gone.http("GET", "/v1/log").await.expect("a response").0, 200);
+    server.edit_users("remove gone", "");
+    let kinds = [
+        ("right password", basic("root", "right"), Identity::Root),
+        ("password of a reader", basic("reader", "right"), Identity::Reader),
+        ("wrong password", basic("root", "wrong"), Identity::Unknown),
+        ("unknown user", basic("Root", "right"), Identity::Unknown),
+        ("removed user", basic("gone", "right"), Identity::Unknown),
+        ("token as a password", basic("root", &callers.token("reader")), Identity::Reader),
+    ];
+    let kinds = kinds.map(|(name, header, is)| (name.to_owned(), None, Some(header), is));
+    try_kinds(&server, &callers, kinds.into()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_does_not_replace_the_subject_of_a_certificate() {
+    let callers = Callers::new();
+    let mode = Mode { certificates: true, tokens: false, users: true };
+    let server = Server::start(&callers, mode, POLICY).await;
+    server.edit_users("add root", "right");
+    for (certified, password, status) in
+        [("root", "right", 200), ("root", "wrong", 401), ("reader", "right", 401)]
+    {
+        let login = basic("root", password);
+        let caller = Caller::new(&server, &callers, Some(callers.client(certified)), Some(&login));
+        assert_eq!(caller.http("GET", "/v1/log").await.expect("a response").0, status);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_missing_from_the_lists() {
     let callers = Callers::new();
-    let mode = Mode { certificates: false, tokens: true };
+    let mode = Mode { certificates: false, tokens: true, users: false };
     let server = Server::start(&callers, mode, POLICY).await;
     let token = format!("Bearer {}", callers.token("root"));
     let caller = Caller::new(&server, &callers, None, Some(&token));

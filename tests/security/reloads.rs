@@ -15,7 +15,7 @@ const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_fails_while_files_are_swapped() {
     let callers = Callers::new();
-    let mode = Mode { certificates: true, tokens: false };
+    let mode = Mode { certificates: true, tokens: false, users: false };
     let server = Server::start(&callers, mode, POLICY).await;
     let done = Arc::new(AtomicBool::new(false));
     let n_responses = AtomicU64::new(0);
@@ -55,7 +55,7 @@ async fn nothing_fails_while_files_are_swapped() {
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_can_not_be_used_change_nothing() {
     let callers = Callers::new();
-    let mode = Mode { certificates: true, tokens: false };
+    let mode = Mode { certificates: true, tokens: false, users: false };
     let server = Server::start(&callers, mode, POLICY).await;
     let caller = Caller::new(&server, &callers, Some(callers.client("root")), None);
     write(&callers.path("server.pem"), "nonsense");

@@ -1,15 +1,18 @@
 //! A protected server within the test's process, and its callers.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use proglog::log::{Log, LogConfig};
 use proglog::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles, ServerTls, TlsFiles};
 use proglog::security::{
-    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Verifier,
+    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, Reload, TokenConfig, Users,
+    Verifier,
 };
 use proglog::server::{self, Listeners, Protection, ServerConfig, ShutdownTrigger};
 use proglog::service::{Batch, CommitLog, LocalLog, LocalLogConfig, NewRecord};
@@ -21,13 +24,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 use tower::ServiceExt;
 
-use crate::callers::{AUDIENCE, Callers};
+use crate::callers::{AUDIENCE, Callers, write};
 use crate::raw::Raw;
 
 /// The time after which a test fails, whatever it waits for.
@@ -38,6 +42,13 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct Mode {
     pub(crate) certificates: bool,
     pub(crate) tokens: bool,
+    /// The server starts without any user; see [`Server::edit_users`].
+    pub(crate) users: bool,
+}
+
+/// The value of the header `Authorization` for a password.
+pub(crate) fn basic(name: &str, password: &str) -> String {
+    format!("Basic {}", STANDARD.encode(format!("{name}:{password}")))
 }
 
 pub(crate) struct Server {
@@ -45,6 +56,7 @@ pub(crate) struct Server {
     pub(crate) grpc: SocketAddr,
     pub(crate) protection: Protection,
     pub(crate) log: Arc<LocalLog>,
+    users_file: PathBuf,
     _dir: TempDir,
     _trigger: ShutdownTrigger,
 }
@@ -65,12 +77,16 @@ impl Server {
         });
         let policy_file = callers.policy(policy);
         let list = AccessListConfig { policy_file, model_file: None };
-        let guard = Guard::new(GuardConfig {
+        let mut guard = Guard::new(GuardConfig {
             verifier,
             access_list: Some(AccessList::open(list).expect("a policy")),
             log_name: "log".to_owned(),
             has_client_ca: mode.certificates,
         });
+        let users_file = write(&callers.path("users"), "");
+        if mode.users {
+            guard = guard.with_users(Users::open(&users_file).expect("users"));
+        }
         let protection = Protection { tls: Some(Arc::new(tls)), guard: Some(Arc::new(guard)) };
         let dir = tempfile::tempdir().expect("a directory");
         let config = LogConfig::default();
@@ -89,7 +105,16 @@ impl Server {
         let (trigger, shutdown) = server::shutdown();
         tokio::spawn(server::run(listeners, Arc::clone(&log), limits, shutdown));
         let (http, grpc) = addresses;
-        Server { http, grpc, protection, log, _dir: dir, _trigger: trigger }
+        Server { http, grpc, protection, log, users_file, _dir: dir, _trigger: trigger }
+    }
+
+    /// Runs `proglog users` with these words and this input, and reloads the file.
+    pub(crate) fn edit_users(&self, words: &str, password: &str) {
+        let mut command = assert_cmd::Command::new(env!("CARGO_BIN_EXE_proglog"));
+        command.arg("users").args(words.split(' ')).env("PROGLOG_USERS_FILE", &self.users_file);
+        command.write_stdin(password).assert().success();
+        let guard = self.protection.guard.as_ref().expect("a guard");
+        assert_eq!(guard.reload_users_if_changed(), Reload::Reloaded);
     }
 }
 
@@ -121,18 +146,29 @@ impl<'a> Caller<'a> {
         response.expect("a response, or the end of the connection")
     }
 
-    async fn http_in_time(&self, method: &str, path: &str) -> Option<(u16, String)> {
+    /// Sends a request with these further lines of its header, on a new connection.
+    pub(crate) async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &str,
+    ) -> Option<TlsStream<TcpStream>> {
         let stream = TcpStream::connect(self.server.http).await.expect("connected");
         stream.set_nodelay(true).expect("a socket");
         let name = ServerName::try_from("localhost").expect("a name");
         let mut stream = self.https.connect(name, stream).await.ok()?;
         let token = self.token.as_ref().map(|token| format!("Authorization: {token}\r\n"));
         let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{}Content-Length: 0\r\n\
+            "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{}{headers}Content-Length: 0\r\n\
              Connection: close\r\n\r\n",
             token.unwrap_or_default()
         );
         stream.write_all(head.as_bytes()).await.ok()?;
+        Some(stream)
+    }
+
+    async fn http_in_time(&self, method: &str, path: &str) -> Option<(u16, String)> {
+        let mut stream = self.send(method, path, "").await?;
         let mut response = Vec::new();
         let read = stream.read_to_end(&mut response).await;
         let response = String::from_utf8(response).expect("text");
@@ -145,15 +181,19 @@ impl<'a> Caller<'a> {
         Some((status.expect("a status"), body.to_owned()))
     }
 
-    /// Calls a gRPC method with an empty message, and returns the code and message of its status; `Err` if the
-    /// connection is rejected.
-    pub(crate) async fn grpc(&self, path: &str) -> Result<(Code, String), String> {
+    /// Connects for gRPC.
+    pub(crate) async fn channel(&self) -> Result<Channel, String> {
         let endpoint =
             Endpoint::from_shared(format!("https://localhost:{}", self.server.grpc.port()));
         let endpoint = endpoint.expect("an address");
         let channel = endpoint.connect_with_connector(self.tls.connector(PATIENCE)).await;
-        let channel = channel.map_err(|error| format!("{error:?}"))?;
-        let mut client = for_one_call(channel);
+        channel.map_err(|error| format!("{error:?}"))
+    }
+
+    /// Calls a gRPC method with an empty message, and returns the code and message of its status; `Err` if the
+    /// connection is rejected.
+    pub(crate) async fn grpc(&self, path: &str) -> Result<(Code, String), String> {
+        let mut client = for_one_call(self.channel().await?);
         let mut request = Request::new(Bytes::new());
         if let Some(token) = &self.token {
             request.metadata_mut().insert("authorization", token.parse().expect("a header"));

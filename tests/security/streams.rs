@@ -10,7 +10,7 @@ use crate::callers::{Callers, now_s, write};
 use crate::security::server::{Caller, Mode, PATIENCE, Server};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\n";
-const TOKENS: Mode = Mode { certificates: false, tokens: true };
+const TOKENS: Mode = Mode { certificates: false, tokens: true, users: false };
 
 async fn client(server: &Server, callers: &Callers, token: &str) -> Client {
     let tls = Some(Caller::new(server, callers, None, None).tls);

@@ -2,7 +2,7 @@
 //!
 //! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `backup`, `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
-//! - Servers: `serve`, `cluster`, and for security `token`, `acl`, `certs`.
+//! - Servers: `serve`, `cluster`, and for security `users`, `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
 
 pub(super) mod append;
@@ -35,3 +35,5 @@ pub(super) mod serve;
 pub(super) mod token;
 #[cfg(feature = "program")]
 pub(super) mod top;
+#[cfg(feature = "program")]
+pub(super) mod users;

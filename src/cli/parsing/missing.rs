@@ -6,9 +6,10 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 12] = [
+const OF_PROGRAM: [&str; 15] = [
     "top",
     "serve",
+    "users",
     "token",
     "acl",
     "certs",
@@ -19,6 +20,8 @@ const OF_PROGRAM: [&str; 12] = [
     "--client-key",
     "--tls-server-name",
     "--token-file",
+    "--user",
+    "--password-file",
 ];
 
 /// Whether other builds know this subcommand or flag, but not this one.

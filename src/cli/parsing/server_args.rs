@@ -80,6 +80,14 @@ pub(crate) struct AuthArgs {
     /// A file with a bearer token, readable only by its owner [default: the token in PROGLOG_TOKEN]
     #[arg(long, env = "PROGLOG_TOKEN_FILE", value_name = "FILE")]
     token_file: Option<PathBuf>,
+
+    /// Log in as this user, with the password from --password-file or PROGLOG_PASSWORD
+    #[arg(long, env = "PROGLOG_USER", value_name = "NAME")]
+    user: Option<String>,
+
+    /// A file with the user's password, readable only by its owner
+    #[arg(long, env = "PROGLOG_PASSWORD_FILE", value_name = "FILE")]
+    password_file: Option<PathBuf>,
 }
 
 impl AuthArgs {
@@ -104,14 +112,39 @@ impl AuthArgs {
     }
 
     fn token(&self) -> Result<Option<Token>, Failure> {
-        let variable = std::env::var("PROGLOG_TOKEN").ok().filter(|token| !token.is_empty());
-        let token = match (&self.token_file, variable) {
+        let has_file = self.password_file.is_some();
+        flag_requirements::check(&[("--password-file", has_file, "--user", self.user.is_some())])?;
+        if let Some(user) = &self.user {
+            return self.password(user).map(Some);
+        }
+        let token = match (&self.token_file, variable("PROGLOG_TOKEN")) {
             (Some(path), _) => Token::file(path),
             (None, Some(token)) => Token::fixed(&token),
             (None, None) => return Ok(None),
         };
         token.map(Some).map_err(|error| Failure::new(Exit::Usage, "token", error.to_string()))
     }
+
+    fn password(&self, user: &str) -> Result<Token, Failure> {
+        if self.token_file.is_some() {
+            let message = "--user and --token-file both say who is calling";
+            return Err(Failure::usage(message).hint("leave one out"));
+        }
+        let password = match (&self.password_file, variable("PROGLOG_PASSWORD")) {
+            (Some(path), _) => Token::password_file(user, path),
+            (None, Some(password)) => Token::password(user, &password),
+            (None, None) => {
+                let hint = "add --password-file, or set PROGLOG_PASSWORD";
+                return Err(Failure::usage("--user needs a password").hint(hint));
+            }
+        };
+        password.map_err(|error| Failure::new(Exit::Usage, "password", error.to_string()))
+    }
+}
+
+/// The value of a variable that has no flag, because it is a secret.
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 impl AuthArgs {

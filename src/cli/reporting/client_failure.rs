@@ -11,7 +11,7 @@ pub(crate) const UNAUTHENTICATED: &str = "unauthenticated";
 
 /// The hint for an unauthenticated client.
 pub(crate) const AUTH_HINT: &str =
-    "use a token with --token-file, or a certificate with --client-cert";
+    "use a password with --user, a token with --token-file, or a certificate with --client-cert";
 
 impl From<&ClientError> for Failure {
     fn from(error: &ClientError) -> Failure {

@@ -3,6 +3,7 @@
 //! - `signals` handles SIGINT and SIGTERM, `stop` ends a copy at one, and `file_limit` raises the limit on open files.
 //! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
+//! - `temporary_file` writes files of keys and users, so that they appear whole.
 
 pub(super) mod file_limit;
 pub(super) mod log_dir;
@@ -13,3 +14,5 @@ pub(super) mod stop;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;
+#[cfg(feature = "program")]
+pub(super) mod temporary_file;

@@ -55,7 +55,7 @@ fn each_part_of_a_configuration_demands_that_callers_say_who_they_are() {
     ] {
         let guard = Guard::new(config);
         assert!(guard.demands_identity());
-        assert_eq!(reason(&guard, None, None), "neither a certificate nor a token was given");
+        assert_eq!(reason(&guard, None, None), "no certificate, token or password was given");
         let rejected =
             guard.require(&Credentials::default(), Action::Metrics).expect_err("rejected");
         assert_eq!(rejected.to_string(), "not authenticated");

@@ -24,6 +24,7 @@ pub use config::{DEFAULT_LEEWAY, MAX_LEEWAY, MAX_TOKEN_BYTES, TokenConfig};
 pub use error::{KeyError, TokenError};
 pub use issue::{NewToken, issue};
 pub use parts::Unverified;
+pub(super) use parts::has_token_form;
 pub use signing_key::SigningKey;
 pub use verifier::Verifier;
 

@@ -56,6 +56,11 @@ impl TokenParts<'_> {
     }
 }
 
+/// Whether a text has the parts and the header of a token, which no password has by chance.
+pub(in crate::security) fn has_token_form(text: &str) -> bool {
+    TokenParts::of(text).is_ok()
+}
+
 /// Header and claims of a token that was not verified: anybody can have written them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Unverified {

@@ -66,7 +66,8 @@ pub(super) fn status(refusal: &Refusal) -> Status {
     let message = refusal.to_string();
     match refusal {
         Refusal::Unauthenticated(_) => {
-            let hint = "send a token, as `authorization: Bearer …`, or use a client certificate";
+            let hint = "send a password, as `authorization: Basic …`, or a token, as `authorization: Bearer …`, \
+                        or use a client certificate";
             with_code(Code::Unauthenticated, "unauthenticated", &message, hint)
         }
         Refusal::Denied(_) => {

@@ -28,7 +28,7 @@ use super::long_calls::LongCalls;
 use super::messages::{MessageLimits, MessageMemory};
 use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
-use super::status::status;
+use super::status::{status, too_many_logins};
 use crate::server::admission::{
     Access, Action, Admission, Caller, Certificate, Denial, subject_of,
 };
@@ -64,7 +64,7 @@ pub(in crate::server) struct Calls {
 }
 
 /// The client of a connection: its address, certificate and limits.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::server) struct Client {
     pub(in crate::server) address: Option<ClientAddress>,
     pub(in crate::server) certificate: Option<Certificate>,
@@ -197,10 +197,11 @@ impl Calls {
         // Only callers with valid credentials learn which methods don't exist.
         let needed = access.unwrap_or(Access::Known);
         let certificate = client.certificate.as_ref();
-        let caller = self.admission.admit(needed, name.as_deref(), certificate, headers);
+        let caller = self.admission.admit(needed, name.as_deref(), certificate, request);
         let caller = caller.map_err(|denial| match denial {
             Denial::Refused(refusal) => reject(access::status(&refusal)),
             Denial::BadName(error) => reject(status(&error)),
+            Denial::Busy => reject(too_many_logins()),
         })?;
         let unknown = || {
             reject(Status::unimplemented("there is no such method; reflection lists all methods"))

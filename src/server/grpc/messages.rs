@@ -20,7 +20,8 @@ use super::access;
 use super::status::{status, too_long, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
-use crate::server::admission::{Access, Lease};
+use crate::server::admission::Access;
+use crate::server::lease::Lease;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::ServiceError;
 
@@ -201,8 +202,13 @@ impl<B> LimitedBody<B> {
         matches!(self.state, FrameState::Prefix { n_bytes: 0, .. }) && self.is_stream
     }
 
-    /// Called when no bytes have arrived. Returns an error if they are late.
+    /// Called when no bytes have arrived. Returns an error if they are late, or the caller's session is revoked.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<Status> {
+        if let Some(lease) = &mut self.lease
+            && let Poll::Ready(refusal) = lease.poll_revoked(context)
+        {
+            return Poll::Ready(access::status(&refusal));
+        }
         if self.may_be_silent() {
             return Poll::Pending;
         }

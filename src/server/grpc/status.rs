@@ -48,6 +48,14 @@ pub(super) fn too_slow(limit: Duration) -> Status {
     with_code(Code::DeadlineExceeded, "too_slow", &message, "send it all at once")
 }
 
+/// The status of a call whose password wasn't checked. Clients retry it.
+pub(super) fn too_many_logins() -> Status {
+    let message = "too many passwords are waiting to be checked: nothing was done";
+    let mut details = details("busy", HashMap::new(), message, "retry shortly");
+    details.set_retry_info(Some(Duration::from_secs(1)));
+    Status::with_error_details(Code::ResourceExhausted, message, details)
+}
+
 /// The status of a message that is too long for its method.
 pub(super) fn too_long(n_bytes: usize, max: usize) -> Status {
     let message =

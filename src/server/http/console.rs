@@ -41,6 +41,7 @@ pub(super) fn resources() -> Vec<Resource> {
         "links.js",
         "list.js",
         "log.js",
+        "login.js",
         "main.js",
         "merge.js",
         "overview.js",

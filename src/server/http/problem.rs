@@ -142,6 +142,14 @@ impl Problem {
         problem
     }
 
+    /// Offers Basic authentication, too, if this problem asks for credentials. Some clients send a password only then.
+    pub(super) fn offer_basic(&mut self) {
+        if self.status == StatusCode::UNAUTHORIZED {
+            let challenges = r#"Basic realm="proglog", charset="UTF-8", Bearer"#;
+            self.header = Some((WWW_AUTHENTICATE, HeaderValue::from_static(challenges)));
+        }
+    }
+
     /// Removes the details, for callers without credentials.
     pub(super) fn brief(mut self) -> Problem {
         self.detail = "not ready".to_owned();
@@ -187,7 +195,9 @@ impl From<RequestError> for Problem {
             RequestError::Unauthenticated => {
                 Some((WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")))
             }
-            RequestError::Busy => Some((RETRY_AFTER, HeaderValue::from(1))),
+            RequestError::Busy | RequestError::TooManyLogins => {
+                Some((RETRY_AFTER, HeaderValue::from(1)))
+            }
             RequestError::RangeNotSatisfiable { length } => {
                 let range = HeaderValue::try_from(format!("bytes */{length}")).ok();
                 range.map(|range| (CONTENT_RANGE, range))
@@ -212,6 +222,7 @@ impl From<Denial> for Problem {
         match denial {
             Denial::Refused(refusal) => refusal.into(),
             Denial::BadName(error) => error.into(),
+            Denial::Busy => RequestError::TooManyLogins.into(),
         }
     }
 }

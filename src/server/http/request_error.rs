@@ -20,6 +20,9 @@ pub(super) enum RequestError {
     /// The bodies of other requests use all the memory for bodies.
     #[error("the memory for requests is full: nothing was appended")]
     Busy,
+    /// The request's password wasn't checked.
+    #[error("too many passwords are waiting to be checked: nothing was done")]
+    TooManyLogins,
     /// The path exists, but doesn't support the method.
     #[error("{path} doesn't support the method {method}")]
     MethodNotAllowed { method: String, path: String, allow: String },
@@ -82,7 +85,7 @@ impl RequestError {
             RequestError::BodyTooLarge { .. } => "body_too_large",
             RequestError::BodyTooSlow => "body_too_slow",
             RequestError::BodyBroken => "body_broken",
-            RequestError::Busy => "busy",
+            RequestError::Busy | RequestError::TooManyLogins => "busy",
             RequestError::MethodNotAllowed { .. } => "method_not_allowed",
             RequestError::NoSuchPath { .. } | RequestError::NotForProbes { .. } => "no_such_path",
             RequestError::UnknownParameter { .. } => "unknown_parameter",
@@ -118,7 +121,7 @@ impl RequestError {
             RequestError::RangeNotSatisfiable { .. } => StatusCode::RANGE_NOT_SATISFIABLE,
             RequestError::LogReplaced { .. } => StatusCode::CONFLICT,
             RequestError::BodyTooSlow => StatusCode::REQUEST_TIMEOUT,
-            RequestError::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            RequestError::Busy | RequestError::TooManyLogins => StatusCode::SERVICE_UNAVAILABLE,
             RequestError::MethodNotAllowed { .. } => StatusCode::METHOD_NOT_ALLOWED,
             RequestError::NoSuchPath { .. } | RequestError::NotForProbes { .. } => {
                 StatusCode::NOT_FOUND
@@ -139,7 +142,7 @@ impl RequestError {
             }
             RequestError::BodyTooSlow => "retry, and send it without pauses".into(),
             RequestError::BodyBroken => "send it again, with the length that its header announces".into(),
-            RequestError::Busy => "retry shortly".into(),
+            RequestError::Busy | RequestError::TooManyLogins => "retry shortly".into(),
             RequestError::MethodNotAllowed { allow, .. } => format!("use {allow}"),
             RequestError::NoSuchPath { .. } => {
                 "/v1/records appends and reads records, /v1/log describes the log, /openapi.json describes all paths".into()
@@ -161,7 +164,8 @@ impl RequestError {
                 "use the server's address or localhost, or start the server with --http-name for this name".into()
             }
             RequestError::Unauthenticated => {
-                "send a token, as `Authorization: Bearer …`, or use a client certificate".into()
+                "send a password, as `Authorization: Basic …`, or a token, as `Authorization: Bearer …`, \
+                 or use a client certificate".into()
             }
             RequestError::PermissionDenied => "ask the administrator of the server for this permission".into(),
             RequestError::TooManyRecords { .. } | RequestError::TooManyHeaders { .. } => "append the records in several batches".into(),

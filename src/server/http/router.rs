@@ -23,6 +23,7 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{cors, path, response_memory, welcome};
+use crate::security::Session;
 use crate::server::admission::{Access, Action, Caller, Certificate, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
@@ -120,9 +121,19 @@ impl Router {
         match admit(&self.app, operation.access, &request, client) {
             Ok(context) => {
                 let caller = context.caller.has_identity().then(|| context.caller.clone());
-                ((operation.handler)(context, request), caller)
+                // Only reads may wait for long. The caller of a change has to learn its outcome.
+                let is_read = request.method() == Method::GET;
+                let session = context.caller.session().filter(|_| is_read).cloned();
+                let responding = (operation.handler)(context, request);
+                match session {
+                    Some(session) => (unless_revoked(responding, session).boxed(), caller),
+                    None => (responding, caller),
+                }
             }
-            Err(problem) => {
+            Err(mut problem) => {
+                if self.app.admission.users().is_some() && !is_from_browser(&request) {
+                    problem.offer_basic();
+                }
                 let app = Arc::clone(&self.app);
                 (
                     async move { app.bodies.reject(request, problem).await.into_response() }
@@ -132,6 +143,21 @@ impl Router {
             }
         }
     }
+}
+
+/// Waits for a response, but rejects the request as soon as its user is removed or has another password.
+async fn unless_revoked(responding: BoxFuture<'static, Response>, session: Session) -> Response {
+    tokio::select! {
+        biased;
+        () = session.revoked() => Problem::from(RequestError::Unauthenticated).into_response(),
+        response = responding => response,
+    }
+}
+
+/// Whether the client would show a dialog if it were offered Basic authentication. That dialog would cover the
+/// console's own form, and the browser would keep sending the password after the user has signed out.
+fn is_from_browser(request: &Request) -> bool {
+    request.headers().contains_key("x-requested-with") || accept::is_browser(request.headers())
 }
 
 /// Checks the origin of a request, its caller's permission on its log, and whether the logs are open.
@@ -145,12 +171,7 @@ fn admit(
     // The welcome page has no data, and leads to the console's login.
     let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
-    let caller = app.admission.admit(
-        access,
-        name.as_deref(),
-        client.certificate.as_ref(),
-        request.headers(),
-    );
+    let caller = app.admission.admit(access, name.as_deref(), client.certificate.as_ref(), request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;
     if access.uses_log()

@@ -35,13 +35,14 @@ use super::broker::{Broker, method_name};
 use super::call::{Call, Client};
 use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
-use super::login::Login;
+use super::login::{Busy, Login, Reply};
 use super::protocol::api_key::ApiKey;
-use super::protocol::error_code::{BROKER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR, NONE};
+use super::protocol::error_code::{BROKER_NOT_AVAILABLE, Failure, KAFKA_STORAGE_ERROR, NONE};
 use super::protocol::request::{Header, Other, Request};
 use super::protocol::writer::Writer;
 use super::unacknowledged::Unacknowledged;
 use super::watched::Watched;
+use crate::security::LoginError;
 use crate::server::Shutdown;
 use crate::server::connection::open_calls::OpenCall;
 use crate::server::connection::slot_holder::SlotHolder;
@@ -188,6 +189,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 },
                 _ = ending.next() => Err(End::Quiet),
                 () = &mut expired => Err(End::Quiet),
+                () = self.login.revoked() => Err(End::Quiet),
             };
             if let Err(end) = step {
                 return end;
@@ -268,7 +270,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     async fn serve(&mut self, (bytes, mut reservation): Frame) -> Result<(), End> {
         let started = Instant::now();
-        if self.shutdown.is_requested() || started >= self.login.deadline {
+        if self.shutdown.is_requested() || started >= self.login.deadline || self.login.is_revoked()
+        {
             return Err(End::Quiet);
         }
         // A node of an older version has appeared since the client asked for the API versions. Closing the connection
@@ -276,7 +279,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if self.offered_protocol.is_some_and(|offered| offered > self.broker.offered_protocol()) {
             return Err(End::Quiet);
         }
-        if self.login.expects_bare_token {
+        if self.login.expects_bare_message() {
             return self.authenticate_bare(&bytes).await;
         }
         let (DecodedRequest { request, .. }, mut element_memory) = self.admit(bytes).await?;
@@ -302,11 +305,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         match request {
             Request::ApiVersions => {
                 let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
-                api::versions(self.header.version, protocol, &mut out);
+                let has_acl = self.broker.admission.has_acl();
+                api::versions(self.header.version, protocol, has_acl, &mut out);
             }
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
-                is_last = !self.authenticate(&message, &mut out).await
+                let reply = self.authenticate(&message).await?;
+                is_last = reply.is_err();
+                write_reply(reply, &mut out);
             }
             Request::Produce(request) => {
                 let wants_response = request.acks != 0;
@@ -352,13 +358,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             // A producer with `acks=0` may close the connection right after sending, and its batches still count.
             () = self.frames.closed(&mut self.stream), if api != Some(ApiKey::Produce) => return Err(End::Quiet),
             () = self.shutdown.requested() => return Err(End::Quiet),
+            () = self.login.revoked() => return Err(End::Quiet),
         };
         let decoded = DecodedRequest::of(bytes, &mut self.header).map_err(End::Violation)?;
         Ok((decoded.limit_wait(budget, started.elapsed()), memory))
     }
 
     /// Serves a request other than Produce, ApiVersions and those of SASL. A request that may wait for long is
-    /// abandoned if the client disconnects, the server stops or the login expires. Others run to completion.
+    /// abandoned if the client disconnects, the server stops or the login ends. Others run to completion.
     async fn respond(
         &mut self,
         request: Other,
@@ -384,33 +391,39 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),
             () = sleep_until(self.login.deadline), if may_wait && self.broker.admission.is_guarded() => Err(End::Quiet),
+            () = self.login.revoked(), if may_wait => Err(End::Quiet),
         }
     }
 
-    /// Serves SaslAuthenticate, and returns whether the login has succeeded.
-    async fn authenticate(&mut self, message: &[u8], out: &mut Writer) -> bool {
-        let lifetime = self.login.authenticate(message);
-        if lifetime.is_err() {
+    /// Passes a SASL message to the login. If the server is too busy to check it, the connection is closed, so that the
+    /// client tries again.
+    async fn authenticate(&mut self, message: &[u8]) -> Result<Result<Reply, Failure>, End> {
+        if message.len() > BUFFER_BYTES {
+            return Err(End::Violation(format!(
+                "a SASL message has more than {BUFFER_BYTES} bytes"
+            )));
+        }
+        let reply = Box::pin(self.login.authenticate(message)).await;
+        if !matches!(reply, Ok(Ok(_))) {
             sleep(REJECTION_DELAY).await;
         }
-        let lifetime_ms =
-            lifetime.clone().ok().flatten().map_or(0, |time| time.as_millis().max(1) as i64);
-        out.outcome("login", &lifetime)
-            .message(&lifetime)
-            .bytes(&[])
-            .since(1, |out| out.i64(lifetime_ms));
-        lifetime.is_ok()
+        reply.map_err(|Busy| End::Violation(LoginError::Busy.to_string()))
     }
 
-    /// Checks a token that came as raw bytes. Success is reported by an empty response, and failure by closing the
-    /// connection.
+    /// Serves a SASL message that came as raw bytes. The reply has the same form, and a failure is reported by closing
+    /// the connection.
     async fn authenticate_bare(&mut self, message: &[u8]) -> Result<(), End> {
-        if !self.authenticate(message, &mut Writer::bare()).await {
-            return Err(End::Quiet);
-        }
-        self.stream.write_all(&[0; 4]).await?;
+        let reply = self.authenticate(message).await?.map_err(|_| End::Quiet)?;
+        self.stream.write_all(&Writer::bare().bytes(reply.message.as_bytes()).bytes).await?;
         Ok(self.stream.flush().await?)
     }
+}
+
+/// Writes the response to SaslAuthenticate.
+fn write_reply(reply: Result<Reply, Failure>, out: &mut Writer) {
+    out.outcome("login", &reply).message(&reply);
+    let Reply { message, lifetime_ms } = reply.unwrap_or_default();
+    out.bytes(message.as_bytes()).since(1, |out| out.i64(lifetime_ms));
 }
 
 /// Builds the context of a request. This fails while the server is still opening its logs, which closes the connection
@@ -435,7 +448,8 @@ fn call<'a>(
 
 fn no_login() -> End {
     End::Violation(
-        "the client hasn't logged in: it needs SASL with a token, or a certificate".into(),
+        "the client hasn't logged in: it needs SASL with a password or a token, or a certificate"
+            .into(),
     )
 }
 

@@ -1,4 +1,4 @@
-//! Authenticates the client of a connection, by its TLS certificate or by a token that it sends with SASL.
+//! Authenticates the client of a connection: by its TLS certificate, or with SASL by a password or a token.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -6,36 +6,49 @@ use tokio::time::Instant;
 
 use super::protocol::error_code::{self as code, Failure};
 use super::protocol::writer::Writer;
-use crate::server::admission::{Admission, Caller, Certificate};
+use crate::security::syntax::credential::ScramHash;
+use crate::security::syntax::scram::OTHER_IDENTITY;
+use crate::security::{self, LoginError, ScramExchange, Session, bearer_token};
+use crate::server::admission::{Admission, Caller, Certificate, Denial};
 
 /// Stands for "no deadline". Longer times are cut to this one, so that adding them to an `Instant` can't overflow.
 const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);
+
+/// The longest lifetime that a login announces. Node's timers fire at once if their milliseconds need more than 31
+/// bits, and its clients would then log in again in a busy loop.
+const MAX_ANNOUNCED_LIFETIME: Duration = Duration::from_secs(24 * 24 * 60 * 60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mechanism {
     Plain,
     OAuthBearer,
+    Scram(ScramHash),
 }
 
-const MECHANISMS: [(&str, Mechanism); 2] =
-    [("PLAIN", Mechanism::Plain), ("OAUTHBEARER", Mechanism::OAuthBearer)];
+/// A server without users offers only the first two.
+const MECHANISMS: [(&str, Mechanism); 4] = [
+    ("PLAIN", Mechanism::Plain),
+    ("OAUTHBEARER", Mechanism::OAuthBearer),
+    (ScramHash::Sha256.mechanism(), Mechanism::Scram(ScramHash::Sha256)),
+    (ScramHash::Sha512.mechanism(), Mechanism::Scram(ScramHash::Sha512)),
+];
 
-impl Mechanism {
-    fn token(self, message: &[u8]) -> Option<&str> {
-        let message = str::from_utf8(message).ok()?;
-        match self {
-            // RFC 4616: two user names precede the password. They are ignored, because the password is a token, which
-            // identifies the client.
-            Mechanism::Plain => message.splitn(3, '\0').nth(2).map(str::trim_ascii),
-            // RFC 7628.
-            Mechanism::OAuthBearer => {
-                let authorization =
-                    message.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?;
-                crate::security::bearer_token(authorization.as_bytes())
-            }
-        }
-    }
+/// The SASL message that the client has to send next.
+enum Expected {
+    First(Mechanism),
+    ScramFinal(Box<ScramExchange>),
 }
+
+/// The response to a SASL message that wasn't rejected.
+#[derive(Default)]
+pub(super) struct Reply {
+    pub(super) message: String,
+    /// The time within which the client has to log in again. It is 0 if there is none, or the login isn't complete.
+    pub(super) lifetime_ms: i64,
+}
+
+/// The server can't check the client's password now. Kafka has no error for that which clients would retry.
+pub(super) struct Busy;
 
 pub(super) struct Login<'a> {
     admission: &'a Admission,
@@ -45,11 +58,11 @@ pub(super) struct Login<'a> {
     /// When the connection ends: before a login, at the timeout for logging in, and afterwards, when the credentials
     /// expire.
     pub(super) deadline: Instant,
-    /// The mechanism that SaslHandshake has chosen, until the client sends its token.
-    mechanism: Option<Mechanism>,
-    /// True if the token will come as raw bytes instead of in a SaslAuthenticate request, as it does after version 0 of
+    /// `None` unless a login is under way.
+    expected: Option<Expected>,
+    /// True if SASL messages come as raw bytes instead of in SaslAuthenticate requests, as they do after version 0 of
     /// SaslHandshake.
-    pub(super) expects_bare_token: bool,
+    is_bare: bool,
 }
 
 impl<'a> Login<'a> {
@@ -64,8 +77,8 @@ impl<'a> Login<'a> {
             certificate,
             caller: None,
             deadline,
-            mechanism: None,
-            expects_bare_token: false,
+            expected: None,
+            is_bare: false,
         };
         if (certificate.is_some() || !admission.is_guarded())
             && let Ok(caller) = admission.authenticate(certificate, None, None)
@@ -75,40 +88,129 @@ impl<'a> Login<'a> {
         login
     }
 
-    /// Logs the caller in. Returns how long its credentials remain valid, or `None` if they don't expire.
-    fn accept(&mut self, caller: Caller) -> Option<Duration> {
+    /// Logs the caller in. Returns the lifetime to announce, as in [`Reply::lifetime_ms`].
+    fn accept(&mut self, caller: Caller) -> i64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let lifetime = caller
             .expires_at_s()
             .map(|at| Duration::from_secs(at).saturating_sub(now).min(FOREVER));
         self.caller = Some(caller);
         self.deadline = Instant::now() + lifetime.unwrap_or(FOREVER);
-        lifetime
+        lifetime.map_or(0, |time| time.min(MAX_ANNOUNCED_LIFETIME).as_millis().max(1) as i64)
+    }
+
+    /// Whether the client's next frame is a SASL message without a request around it.
+    pub(super) const fn expects_bare_message(&self) -> bool {
+        self.is_bare && self.expected.is_some()
+    }
+
+    fn session(&self) -> Option<&Session> {
+        self.caller.as_ref()?.session()
+    }
+
+    /// Whether the client has logged in as a user who was then removed, or given another password.
+    pub(super) fn is_revoked(&self) -> bool {
+        self.session().is_some_and(Session::is_revoked)
+    }
+
+    /// Waits until [`Login::is_revoked`] is true.
+    pub(super) async fn revoked(&self) {
+        match self.session() {
+            Some(session) => session.revoked().await,
+            None => std::future::pending().await,
+        }
     }
 
     pub(super) fn handshake(&mut self, name: &str, out: &mut Writer) {
-        self.mechanism =
-            MECHANISMS.iter().find(|(known, _)| *known == name).map(|(_, mechanism)| *mechanism);
-        self.expects_bare_token = self.mechanism.is_some() && out.version == 0;
-        let offered = self.mechanism.ok_or_else(|| code::UNSUPPORTED_SASL_MECHANISM.into());
-        out.outcome(format_args!("mechanism {name}"), &offered);
-        out.values(MECHANISMS, |out, (name, _)| out.string(name));
+        let has_users = self.admission.users().is_some();
+        let (offered, hint) = match has_users {
+            true => (&MECHANISMS[..], "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER"),
+            false => (&MECHANISMS[..2], "use PLAIN or OAUTHBEARER; SCRAM needs --users-file"),
+        };
+        let chosen = offered.iter().find(|(known, _)| *known == name);
+        self.expected = chosen.map(|(_, mechanism)| Expected::First(*mechanism));
+        self.is_bare = out.version == 0;
+        let chosen = chosen.ok_or_else(|| code::UNSUPPORTED_SASL_MECHANISM.because(hint));
+        out.outcome(format_args!("mechanism {name}"), &chosen);
+        out.values(offered, |out, (name, _)| out.string(name));
     }
 
-    /// Checks the token of a first login or of a re-authentication, which must be for the same subject. Returns how
-    /// long the token remains valid, or `None` if it doesn't expire.
-    pub(super) fn authenticate(&mut self, message: &[u8]) -> Result<Option<Duration>, Failure> {
-        self.expects_bare_token = false;
-        let mechanism = self.mechanism.take().ok_or(
-            code::ILLEGAL_SASL_STATE.because("send SaslHandshake before SaslAuthenticate"),
-        )?;
-        let token = mechanism.token(message).unwrap_or_default();
-        let caller = self.admission.authenticate(self.certificate, Some(token), None).ok();
+    /// Takes a SASL message of a first login or of a re-authentication, which must be for the same subject.
+    pub(super) async fn authenticate(
+        &mut self,
+        message: &[u8],
+    ) -> Result<Result<Reply, Failure>, Busy> {
+        let mut reply = Reply::default();
+        let login = match self.expected.take() {
+            None => {
+                let reason = "send SaslHandshake before SaslAuthenticate";
+                return Ok(Err(code::ILLEGAL_SASL_STATE.because(reason)));
+            }
+            Some(Expected::First(Mechanism::Plain)) => self.plain(message).await,
+            Some(Expected::First(Mechanism::OAuthBearer)) => {
+                security::Login::Token(oauth_token(message).unwrap_or_default().to_owned())
+            }
+            Some(Expected::First(Mechanism::Scram(hash))) => match self.challenge(hash, message) {
+                Ok(message) => return Ok(Ok(Reply { message, ..reply })),
+                Err(error) => security::Login::User(Err(error)),
+            },
+            Some(Expected::ScramFinal(exchange)) => {
+                security::Login::User(exchange.finish(message).map(|(session, signature)| {
+                    reply.message = signature;
+                    session
+                }))
+            }
+        };
+        Ok(self.conclude(&login)?.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
+    }
+
+    /// Checks a message of RFC 4616, which has the identity to act as, the user's name and the password.
+    async fn plain(&self, message: &[u8]) -> security::Login {
+        let malformed = |reason| security::Login::User(Err(LoginError::Malformed(reason)));
+        let parts = Vec::from_iter(str::from_utf8(message).unwrap_or_default().splitn(3, '\0'));
+        let [identity, name, password] = parts[..] else {
+            return malformed("a PLAIN message is malformed");
+        };
+        let Some(guard) = self.admission.active_guard() else {
+            return security::Login::User(Err(LoginError::NoUsers));
+        };
+        match guard.passwords().check(name, password).await {
+            security::Login::User(Ok(_)) if !identity.is_empty() && identity != name => {
+                malformed(OTHER_IDENTITY)
+            }
+            login => login,
+        }
+    }
+
+    fn challenge(&mut self, hash: ScramHash, message: &[u8]) -> Result<String, LoginError> {
+        let users = self.admission.users().ok_or(LoginError::NoUsers)?;
+        let (exchange, challenge) = users.challenge(hash, message)?;
+        self.expected = Some(Expected::ScramFinal(Box::new(exchange)));
+        Ok(challenge)
+    }
+
+    /// Lets the guard decide about a login. Returns the lifetime to announce.
+    fn conclude(&mut self, login: &security::Login) -> Result<Result<i64, Failure>, Busy> {
+        let caller = match self.admission.log_in(self.certificate, login, None) {
+            Err(Denial::Busy) => return Err(Busy),
+            caller => caller.ok(),
+        };
         let is_same =
             |new: &Caller| self.caller.as_ref().is_none_or(|old| old.name() == new.name());
-        let message = "not authenticated: the password has to be a valid token; the server's log has the reason";
-        Ok(self.accept(
-            caller.filter(is_same).ok_or(code::SASL_AUTHENTICATION_FAILED.because(message))?,
-        ))
+        if let Some(caller) = caller.filter(is_same) {
+            return Ok(Ok(self.accept(caller)));
+        }
+        let mistake = match self.admission.users() {
+            Some(_) => "the user's name, the password or the token is wrong",
+            None => "the password has to be a valid token",
+        };
+        let message = format!("not authenticated: {mistake}; the server's log has the reason");
+        Ok(Err(code::SASL_AUTHENTICATION_FAILED.because(message)))
     }
+}
+
+/// The token in a message of RFC 7628.
+fn oauth_token(message: &[u8]) -> Option<&str> {
+    let mut pairs = str::from_utf8(message).ok()?.split('\x01');
+    bearer_token(pairs.find_map(|pair| pair.strip_prefix("auth="))?.as_bytes())
 }

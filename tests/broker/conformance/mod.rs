@@ -3,6 +3,7 @@
 //! The crate encodes each request, with and without unknown tagged fields, and decodes the response. The small client
 //! in `kafka` sets the scene and observes the effects, in versions of its own.
 
+mod acls;
 mod cluster;
 mod groups;
 mod offsets;
@@ -89,6 +90,9 @@ checks! {
     DeleteTopics: topics::delete_topics,
     DeleteRecords: records::delete_records,
     InitProducerId: records::init_producer_id,
+    DescribeAcls: acls::describe_acls,
+    CreateAcls: acls::create_acls,
+    DeleteAcls: acls::delete_acls,
     DescribeConfigs: settings::describe_configs,
     AlterConfigs: settings::alter_configs,
     DescribeLogDirs: cluster::describe_log_dirs,

@@ -1,14 +1,13 @@
 //! The files of a certificate and its key. They are written completely or not at all, and replace others only on
 //! request.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::temporary_file::TemporaryFile;
 
 const MODE_OF_CERTIFICATES: u32 = 0o644;
 const MODE_OF_KEYS: u32 = 0o600;
@@ -55,8 +54,8 @@ impl CertificateFiles {
         let key = TemporaryFile::write(&self.key, key, MODE_OF_KEYS)?;
         let certificate =
             TemporaryFile::write(&self.certificate, certificate, MODE_OF_CERTIFICATES)?;
-        key.publish(&self.key, self.replace)?;
-        if let Err(failure) = certificate.publish(&self.certificate, self.replace) {
+        publish(key, &self.key, self.replace)?;
+        if let Err(failure) = publish(certificate, &self.certificate, self.replace) {
             if !self.replace {
                 // The key is useless alone, and would be in the way of the next attempt.
                 let _ = fs::remove_file(&self.key);
@@ -68,40 +67,14 @@ impl CertificateFiles {
     }
 }
 
-/// A file with a temporary name, which is removed when this value is dropped.
-struct TemporaryFile(PathBuf);
-
-impl TemporaryFile {
-    fn write(path: &Path, text: &str, mode: u32) -> Result<TemporaryFile, Failure> {
-        let mut name = std::ffi::OsString::from(".");
-        name.push(path.file_name().unwrap_or_default());
-        name.push(format!(".{}", process::id()));
-        let staged = path.with_file_name(name);
-        let failed = |error| Failure::io("write", path, &error);
-        // A new file is created. This never opens another one, not even through a link.
-        let mut options = OpenOptions::new();
-        let opened = options.write(true).create_new(true).mode(mode).open(&staged);
-        let mut file = opened.map_err(failed)?;
-        let staged = TemporaryFile(staged);
-        file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(failed)?;
-        Ok(staged)
-    }
-
-    /// Gives the file its own name. A hard link fails if there is such a file already, whereas a rename replaces it.
-    fn publish(self, path: &Path, replace: bool) -> Result<(), Failure> {
-        let done = if replace { fs::rename(&self.0, path) } else { fs::hard_link(&self.0, path) };
-        done.map_err(|error| match error.kind() {
-            io::ErrorKind::AlreadyExists => exists(path),
-            _ => Failure::io("write", path, &error),
-        })
-    }
-}
-
-impl Drop for TemporaryFile {
-    fn drop(&mut self) {
-        // After a rename there is nothing left to remove.
-        let _ = fs::remove_file(&self.0);
-    }
+/// Gives a file its own name. A hard link fails if there is such a file already, whereas a rename replaces it.
+fn publish(file: TemporaryFile, path: &Path, replace: bool) -> Result<(), Failure> {
+    let done =
+        if replace { fs::rename(file.path(), path) } else { fs::hard_link(file.path(), path) };
+    done.map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => exists(path),
+        _ => Failure::io("write", path, &error),
+    })
 }
 
 fn exists(path: &Path) -> Failure {

@@ -116,8 +116,8 @@ fn allow_public(name: &ListenAddress, exposure: Exposure) -> Result<(), Failure>
                  append: encryption or authentication is missing"
             );
             return Err(Failure::usage(message).hint(
-                "add --tls-cert and --tls-key, and --tls-client-ca or --token-key; or listen on 127.0.0.1 behind a \
-                 proxy that has both; or use --insecure if the network is trusted",
+                "add --tls-cert and --tls-key, and --users-file, --token-key or --tls-client-ca; or listen on \
+                 127.0.0.1 behind a proxy that has both; or use --insecure if the network is trusted",
             ));
         }
     }

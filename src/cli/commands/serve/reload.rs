@@ -1,21 +1,30 @@
-//! Loads the files of keys, certificates and policies again when they have changed. It checks every second, and at once
-//! after SIGHUP.
+//! Loads the files of keys, certificates, users and policies again when they have changed. It checks the users four
+//! times a second, and the others every second and at once after SIGHUP.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::service_manager::Notifier;
+use crate::security::{Guard, reload_every};
 use crate::server::Protection;
 
 const PERIOD: Duration = Duration::from_secs(1);
+
+/// The users are checked more often, so that a removed user's connections have ended within a second.
+const USERS_PERIOD: Duration = Duration::from_millis(250);
 
 /// Starts the checks. They end with the runtime.
 pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()> {
     // Catch the signal even if there are no such files, because by default it would end the process.
     let mut asked = signal(SignalKind::hangup())?;
+    let has_users = |guard: &Arc<Guard>| guard.passwords().users.is_some();
+    if let Some(guard) = protection.guard.clone().filter(has_users) {
+        tokio::spawn(reload_every(USERS_PERIOD, move || guard.reload_users_if_changed()));
+    }
     tokio::spawn(async move {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -11,7 +11,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 use crate::security::{
-    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Verifier,
+    AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
 
@@ -30,6 +30,10 @@ pub(super) struct SecurityArgs {
     /// Accept only clients with a certificate from these CAs (PEM): mutual TLS
     #[arg(long, env = "PROGLOG_TLS_CLIENT_CA", value_name = "FILE")]
     tls_client_ca: Option<PathBuf>,
+
+    /// Accept the names and passwords of the users in this file, which `proglog users` edits
+    #[arg(long, env = "PROGLOG_USERS_FILE", value_name = "FILE")]
+    users_file: Option<PathBuf>,
 
     /// Accept bearer tokens (JWT) that this key verifies: PEM, JWKS or a secret; repeatable
     #[arg(long, env = "PROGLOG_TOKEN_KEY", value_name = "FILE")]
@@ -75,7 +79,7 @@ impl SecurityArgs {
     }
 
     fn knows_callers(&self) -> bool {
-        self.tls_client_ca.is_some() || !self.token_key.is_empty()
+        self.tls_client_ca.is_some() || self.users_file.is_some() || !self.token_key.is_empty()
     }
 
     fn check_pairs(&self) -> Result<(), Failure> {
@@ -94,20 +98,25 @@ impl SecurityArgs {
         ])
     }
 
-    /// Loads the files of certificates, keys and policies.
+    /// Loads the files of certificates, keys, users and policies.
     pub(super) fn load(&self) -> Result<Protection, Failure> {
         self.check_pairs()?;
         if self.acl_policy_file.is_some() && !self.knows_callers() {
             let message =
                 "--acl-policy-file alone lets nobody in, because no client can authenticate";
-            return Err(Failure::usage(message).hint("add --tls-client-ca or --token-key"));
+            return Err(
+                Failure::usage(message).hint("add --users-file, --token-key or --tls-client-ca")
+            );
         }
-        let guard = Guard::new(GuardConfig {
+        let mut guard = Guard::new(GuardConfig {
             verifier: self.verifier()?,
             access_list: self.access_list()?,
             log_name: self.log_name.clone(),
             has_client_ca: self.tls_client_ca.is_some(),
         });
+        if let Some(path) = &self.users_file {
+            guard = guard.with_users(Users::open(path).map_err(|error| unusable("users", &error))?);
+        }
         Ok(Protection { tls: self.tls()?.map(Arc::new), guard: Some(Arc::new(guard)) })
     }
 
@@ -192,6 +201,8 @@ mod tests {
             assert!(failure.message.ends_with(&format!(" needs {missing}")), "{failure}");
         }
         assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());
+        assert!(parse("--tls-cert a --tls-key b --users-file u").is_protected());
+        assert!(!parse("--users-file u").is_protected());
     }
 
     #[test]

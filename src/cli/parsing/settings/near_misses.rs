@@ -8,7 +8,7 @@ use clap::Command;
 const PREFIX: &str = "PROGLOG_";
 
 /// Variables that are read without a flag.
-const WITHOUT_FLAG: [&str; 1] = ["TOKEN"];
+const WITHOUT_FLAG: [&str; 2] = ["TOKEN", "PASSWORD"];
 
 /// Logs a warning for each near miss in the environment.
 pub(crate) fn warn_of_near_misses(command: impl FnOnce() -> Command) {

@@ -32,7 +32,7 @@ import { hex } from "./format.js";
 
 export const DEFAULT_LOG = "@default";
 
-const TOKEN = "proglog-token";
+const LOGIN = "proglog-login";
 const POLL_MS = 2000;
 const MAX_POLL_MS = 10_000;
 
@@ -84,15 +84,15 @@ export function errorView(error, consequence) {
   );
 }
 
-export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
+export const hasLogin = () => sessionStorage.getItem(LOGIN) !== null;
 
 /**
- * The token lasts as long as the tab, and is never part of a link.
- * @param {string | null} token
+ * The login lasts as long as the tab, and is never part of a link.
+ * @param {string | null} authorization the value of the header
  */
-export function setToken(token) {
-  if (token) sessionStorage.setItem(TOKEN, token);
-  else sessionStorage.removeItem(TOKEN);
+export function setLogin(authorization) {
+  if (authorization) sessionStorage.setItem(LOGIN, authorization);
+  else sessionStorage.removeItem(LOGIN);
 }
 
 /**
@@ -134,8 +134,9 @@ export function parse(json) {
  * @returns {Promise<any>}
  */
 export async function request(path, { method = "GET", query = {}, body, more, signal } = {}) {
-  const headers = new Headers({ Accept: "application/json", ...more });
-  if (hasToken()) headers.set("Authorization", `Bearer ${sessionStorage.getItem(TOKEN)}`);
+  // With the second header, the server doesn't offer Basic authentication, for which the browser would show a dialog.
+  const headers = new Headers({ Accept: "application/json", "X-Requested-With": "fetch", ...more });
+  if (hasLogin()) headers.set("Authorization", `${sessionStorage.getItem(LOGIN)}`);
   if (body) headers.set("Content-Type", "application/json");
   const limit = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(signal ? [signal] : [])]);
   let response, content;

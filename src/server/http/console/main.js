@@ -1,11 +1,11 @@
-// Shows the view that the address names, or asks for a token.
+// Shows the view that the address names, or asks for a login.
 
-import { errorView, hasToken, setToken } from "./api.js";
-import { card, element, field, problem, valuesOf } from "./dom.js";
+import { errorView, hasLogin, setLogin } from "./api.js";
 import { groupView } from "./group.js";
 import { groupsPage } from "./groups.js";
 import { currentLink } from "./links.js";
 import { logView } from "./log.js";
+import { loginView } from "./login.js";
 import { overview } from "./overview.js";
 import { topicView } from "./topic.js";
 
@@ -22,7 +22,7 @@ function begin(title) {
   view.abort();
   view = new AbortController();
   document.title = `${title} · proglog`;
-  signOut.hidden = !hasToken();
+  signOut.hidden = !hasLogin();
   return view.signal;
 }
 
@@ -52,30 +52,11 @@ async function navigate() {
 }
 
 function signIn() {
-  const rejected = hasToken() && problem("The token is invalid, or has expired");
-  setToken(null);
+  const wasRejected = hasLogin();
+  setLogin(null);
   begin("Sign in");
   document.querySelector("dialog")?.close();
-  const form = element(
-    "form",
-    { class: "stack" },
-    element("h1", {}, "Sign in"),
-    rejected,
-    field("Token", { id: "token", name: "token", type: "password", required: true, pattern: "\\s*[!-~]+\\s*" }),
-    element(
-      "p",
-      { class: "muted" },
-      element("code", {}, "proglog token issue"),
-      " makes one. It is kept until you close this tab.",
-    ),
-    element("button", { class: "primary" }, "Sign in"),
-  );
-  form.addEventListener("submit", (event) => {
-    event.preventDefault();
-    setToken(valuesOf(form).token.trim());
-    navigate();
-  });
-  replace([element("div", { class: "narrow" }, card(form))], "token");
+  replace([loginView(wasRejected, navigate)], "user");
 }
 
 addEventListener("hashchange", navigate);
@@ -86,5 +67,5 @@ addEventListener("keydown", (event) => {
   event.preventDefault();
   document.getElementById("search")?.focus();
 });
-signOut.addEventListener("click", () => (setToken(null), navigate()));
+signOut.addEventListener("click", () => (setLogin(null), navigate()));
 navigate();

@@ -1,8 +1,8 @@
 //! Which APIs are offered, and which handler serves each.
 
 use super::{
-    cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets, produce,
-    reassignments, topics,
+    acls, cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets,
+    produce, reassignments, topics,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::protocol::api_key::ApiKey;
@@ -14,9 +14,15 @@ use crate::server::limits::response_budget::ResponseReservation;
 
 /// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
 /// cluster protocol `protocol` serve.
-pub(in crate::server::kafka) fn versions(version: i16, protocol: u32, out: &mut Writer) {
+pub(in crate::server::kafka) fn versions(
+    version: i16,
+    protocol: u32,
+    has_acl: bool,
+    out: &mut Writer,
+) {
     out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
-    let offered = ApiKey::ALL.iter().filter_map(|api| Some((api, api.versions_in(protocol)?)));
+    let apis = ApiKey::ALL.iter().filter(|api| !has_acl || !acls::APIS.contains(api));
+    let offered = apis.filter_map(|api| Some((api, api.versions_in(protocol)?)));
     out.array(Vec::from_iter(offered), |out, (api, versions)| {
         out.i16(api.number()).i16(*versions.start()).i16(*versions.end())
     });
@@ -67,6 +73,9 @@ pub(in crate::server::kafka) async fn respond(
         }
         Other::DeleteTopics(topics) => topics::delete(call, topics, out).await,
         Other::DeleteRecords(topics) => topics::delete_records(call, topics, out).await,
+        Other::DescribeAcls => acls::describe(call, out),
+        Other::CreateAcls { n_rules } => acls::create(call, n_rules, out),
+        Other::DeleteAcls { n_filters } => acls::delete(call, n_filters, out),
         Other::DescribeConfigs { resources, with_synonyms } => {
             configs::describe(call, resources, with_synonyms, out).await
         }

@@ -1,5 +1,6 @@
 //! The handlers of the requests. Each writes its response field by field, in the order of Kafka's specification.
 
+mod acls;
 mod cleanup_policy;
 mod cluster;
 mod configs;

@@ -9,7 +9,6 @@ use super::*;
 use crate::log::{LogError, LogSettings};
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
-use crate::server::kafka::protocol::error_code::Failure;
 use crate::server::kafka::protocol::request::FetchPartition;
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
@@ -128,6 +127,9 @@ fn largest(api: ApiKey) -> (Writer, Size) {
             }
         }
         ApiKey::FindCoordinator
+        | ApiKey::DescribeAcls
+        | ApiKey::CreateAcls
+        | ApiKey::DeleteAcls
         | ApiKey::JoinGroup
         | ApiKey::Heartbeat
         | ApiKey::LeaveGroup

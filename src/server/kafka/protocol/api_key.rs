@@ -92,6 +92,9 @@ apis! {
     DeleteTopics = 20, 4, [2: 1..=3, 3: 1..=6];
     DeleteRecords = 21, 2, [2: 0..=1, 3: 0..=2];
     InitProducerId = 22, 2, [2: 0..=1, 3: 0..=5];
+    DescribeAcls = 29, 2, [4: 0..=3];
+    CreateAcls = 30, 2, [4: 0..=3];
+    DeleteAcls = 31, 2, [4: 0..=3];
     DescribeConfigs = 32, 4, [2: 0..=2, 3: 0..=4];
     AlterConfigs = 33, 2, [3: 0..=2];
     DescribeLogDirs = 35, 2, [3: 0..=4];

@@ -72,6 +72,13 @@ pub(crate) enum Other {
     DeleteTopics(BTreeSet<TopicRef>),
     /// Partitions, each with an offset.
     DeleteRecords(Topics<(i32, i64)>),
+    DescribeAcls,
+    CreateAcls {
+        n_rules: usize,
+    },
+    DeleteAcls {
+        n_filters: usize,
+    },
     DescribeConfigs {
         /// Each resource has the names of the settings to show. An empty list asks for all settings.
         resources: Vec<ConfigResource<String>>,

@@ -20,9 +20,6 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (26, "EndTxn", 5, 3, |_, to| done(to.after_throttle().since(5, |out| out.i64(-1).i16(-1)))),
     (27, "WriteTxnMarkers", 1, 1, write_txn_markers),
     (28, "TxnOffsetCommit", 5, 3, txn_offset_commit),
-    (29, "DescribeAcls", 3, 2, |_, to| done(to.explained().count(0))),
-    (30, "CreateAcls", 3, 2, |r, to| acls(r, to, |out| out)),
-    (31, "DeleteAcls", 3, 2, |r, to| acls(r, to, |matches| matches.count(0))),
     (34, "AlterReplicaLogDirs", 2, 2, alter_replica_log_dirs),
     (38, "CreateDelegationToken", 3, 2, create_delegation_token),
     (39, "RenewDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
@@ -207,17 +204,6 @@ fn txn_offset_commit(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let commit: &[Skipped] = if r.version < 2 { &[I64, Text] } else { &[I64, I32, Text] };
     let topics = r.topics(|r| key(r.i32()?, r, commit))?;
     to.of_partitions(Some(topics), Rejection::code)
-}
-
-fn acls(r: &mut Reader, to: &mut Rejection, rest: fn(&mut Writer) -> &mut Writer) -> Decoded<()> {
-    let rules = r.array(|r| {
-        skip(r, &[I8, Text])?;
-        let _pattern_type = r.since(1, Reader::i8)?;
-        skip(r, &[Text, Text, I8, I8])
-    })?;
-    to.out.throttle(0);
-    to.each(rules, |to, ()| rest(to.code_and_message()));
-    Ok(())
 }
 
 fn alter_replica_log_dirs(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {

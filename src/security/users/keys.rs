@@ -1,0 +1,75 @@
+//! SCRAM's cryptography (RFC 5802, section 3): derives credentials, and checks passwords and proofs against them.
+
+use std::num::NonZeroU32;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use aws_lc_rs::{digest, hmac, pbkdf2, rand};
+
+use super::password::Password;
+use crate::security::secret::Secret;
+use crate::security::syntax::credential::{Credential, ITERATIONS, SALT_BYTES, ScramHash};
+use crate::security::syntax::users_file::User;
+
+const fn algorithms(hash: ScramHash) -> (hmac::Algorithm, pbkdf2::Algorithm) {
+    match hash {
+        ScramHash::Sha256 => (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
+        ScramHash::Sha512 => (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
+    }
+}
+
+pub(super) fn sign(hash: ScramHash, key: &[u8], message: &[u8]) -> hmac::Tag {
+    hmac::sign(&hmac::Key::new(algorithms(hash).0, key), message)
+}
+
+fn stored_key(hash: ScramHash, client_key: &[u8]) -> digest::Digest {
+    digest::digest(algorithms(hash).0.digest_algorithm(), client_key)
+}
+
+/// Compares in constant time.
+pub(super) fn are_equal(one: &[u8], other: &[u8]) -> bool {
+    verify_slices_are_equal(one, other).is_ok()
+}
+
+pub(crate) fn random<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    rand::fill(&mut bytes).expect("AWS-LC aborts the process if it has no entropy");
+    bytes
+}
+
+/// Hashes a password. This is slow on purpose, so async code must not call it.
+pub(super) fn derive(hash: ScramHash, password: &[u8], salt: [u8; SALT_BYTES]) -> Credential {
+    let iterations = const { NonZeroU32::new(ITERATIONS).expect("it isn't zero") };
+    let mut salted = vec![0; hash.n_bytes()];
+    pbkdf2::derive(algorithms(hash).1, iterations, &salt, password, &mut salted);
+    let salted = Secret::from(salted);
+    let client_key = sign(hash, salted.expose(), b"Client Key");
+    Credential {
+        hash,
+        salt,
+        stored_key: stored_key(hash, client_key.as_ref()).as_ref().to_vec(),
+        server_key: sign(hash, salted.expose(), b"Server Key").as_ref().to_vec(),
+    }
+}
+
+/// Makes a user's credentials, with new salts.
+pub(crate) fn new_user(name: &str, password: &Password) -> User {
+    let credential = |hash| derive(hash, password.expose(), random());
+    let [sha256, sha512] = [ScramHash::Sha256, ScramHash::Sha512].map(credential);
+    User { name: name.to_owned(), sha256, sha512 }
+}
+
+/// Whether the credential is that of this password. This is as slow as [`derive`].
+pub(super) fn is_password(credential: &Credential, password: &[u8]) -> bool {
+    let derived = derive(credential.hash, password, credential.salt);
+    // HMAC pads its key with zeros, so the right password followed by zero bytes would match, too.
+    are_equal(&derived.stored_key, &credential.stored_key) && !password.contains(&0)
+}
+
+/// Whether a client has computed this proof of `message` from the credential's password.
+pub(super) fn is_proof(credential: &Credential, message: &[u8], proof: &[u8]) -> bool {
+    let signature = sign(credential.hash, &credential.stored_key, message);
+    let client_key = proof.iter().zip(signature.as_ref()).map(|(one, other)| one ^ other);
+    let client_key = Secret::from(Vec::from_iter(client_key));
+    let stored = stored_key(credential.hash, client_key.expose());
+    proof.len() == credential.hash.n_bytes() && are_equal(stored.as_ref(), &credential.stored_key)
+}

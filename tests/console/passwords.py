@@ -1,0 +1,39 @@
+"""The console's login with a name and a password."""
+
+from browser import CONSOLE, look, press, visit
+from playwright.sync_api import Page, expect
+from programs import run, server
+
+PASSWORD = " pä:ß 🦀"
+
+
+def sign_in(page: Page, password: str) -> None:
+    page.get_by_label("User name").fill("zoë")
+    page.get_by_label("Password").fill(password)
+    page.keyboard.press("Enter")
+
+
+def check_login_by_password() -> None:
+    run("proglog users add zoë --users-file users", PASSWORD)
+    run("proglog -d data logs create orders")
+    with server("--users-file users"), visit(CONSOLE) as page:
+        # A headless browser shows no dialog, so the check looks for the challenge that would cause one.
+        challenges = set()
+        page.on("response", lambda response: challenges.add(response.headers.get("www-authenticate")))
+        sign_in(page, "wrong")
+        expect(page.get_by_role("alert")).to_contain_text("invalid")
+        look(page, "login-password")
+        sign_in(page, PASSWORD)
+        expect(page.get_by_role("link", name="orders")).to_be_visible()
+        page.reload()
+        expect(page.get_by_role("link", name="orders")).to_be_visible()
+
+        press(page, "Sign out")
+        expect(page.get_by_label("User name")).to_be_focused()
+        assert page.evaluate("Object.values(sessionStorage).filter((value) => value.startsWith('Basic'))") == []
+
+        sign_in(page, PASSWORD)
+        expect(page.get_by_role("link", name="orders")).to_be_visible()
+        run("proglog users remove zoë --users-file users")
+        expect(page.get_by_role("heading", name="Sign in")).to_be_visible()
+        assert challenges == {None, "Bearer"}, challenges
