@@ -55,13 +55,17 @@ peerTls:
   # Lets cert-manager create that CA and the secret.
   certManager: false
 
-# Authentication by bearer tokens, and an ACL.
+# Authentication by passwords or bearer tokens, and an ACL.
 auth:
+  # A secret with `users`, the file that `proglog users` edits.
+  usersSecret: ""
   # A secret with the keys that verify tokens.
   tokenSecret: ""
   tokenKeys: [token.pub]
   # A secret with policy.csv.
   policySecret: ""
+  # Whether that secret also has model.conf, a custom model such as deploy/acl/model.conf.
+  policyModel: false
 
 # The service for clients inside Kubernetes.
 service:
@@ -118,11 +122,16 @@ backup:
   # Continues after retention has removed records before they were copied.
   acceptLoss: false
   # Credentials with the permission `consume`, as for `test`.
+  user: ""
+  passwordSecret: ""
   tokenSecret: ""
   certificateSecret: ""
 
 # The credentials of `helm test`.
 test:
+  # A user's name, and a secret with `password`.
+  user: ""
+  passwordSecret: ""
   # A secret with `token`.
   tokenSecret: ""
   # A secret with tls.crt and tls.key.

@@ -21,7 +21,18 @@
 {{- fail "tls.issuer has no name" -}}
 {{- end -}}
 {{- if and .Values.auth.policySecret (not (include "proglog.authenticates" .)) -}}
-{{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.tokenSecret or tls.clientCertificates" -}}
+{{- fail "auth.policySecret alone lets nobody in, because no client can authenticate: set auth.usersSecret, auth.tokenSecret or tls.clientCertificates" -}}
+{{- end -}}
+{{- if and .Values.auth.policyModel (not .Values.auth.policySecret) -}}
+{{- fail "auth.policyModel needs auth.policySecret" -}}
+{{- end -}}
+{{- range $name, $credentials := dict "backup" .Values.backup "test" .Values.test -}}
+{{- if ne (empty $credentials.user) (empty $credentials.passwordSecret) -}}
+{{- fail (printf "%s.user and %s.passwordSecret need each other" $name $name) -}}
+{{- end -}}
+{{- if and $credentials.user $credentials.tokenSecret -}}
+{{- fail (printf "%s.user and %s.tokenSecret both say who is calling: leave one out" $name $name) -}}
+{{- end -}}
 {{- end -}}
 {{- if .Values.external.enabled -}}
 {{- if not .Values.external.domain -}}
@@ -52,7 +63,7 @@
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $installed := toJson .spec.template.spec.containers -}}
 {{- $losesTls := and (contains "--tls-cert" $installed) (not (include "proglog.tlsSecret" $)) -}}
-{{- $losesAuthentication := and (regexMatch "--token-key|--tls-client-ca" $installed) (not (include "proglog.authenticates" $)) -}}
+{{- $losesAuthentication := and (regexMatch "--users-file|--token-key|--tls-client-ca" $installed) (not (include "proglog.authenticates" $)) -}}
 {{- if or $losesTls $losesAuthentication -}}
 {{- fail (printf "tls, auth: these values turn off TLS or authentication: for that, uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
 {{- end -}}

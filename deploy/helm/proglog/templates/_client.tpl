@@ -8,6 +8,10 @@
 - {name: PROGLOG_CLIENT_CERT, value: /client/tls.crt}
 - {name: PROGLOG_CLIENT_KEY, value: /client/tls.key}
 {{- end }}
+{{- with .credentials.user }}
+- {name: PROGLOG_USER, value: {{ quote . }}}
+- {name: PROGLOG_PASSWORD_FILE, value: /password/password}
+{{- end }}
 {{- if .credentials.tokenSecret }}
 - {name: PROGLOG_TOKEN_FILE, value: /token/token}
 {{- end }}
@@ -19,6 +23,9 @@
 {{- end }}
 {{- if .credentials.certificateSecret }}
 - {name: client, mountPath: /client, readOnly: true}
+{{- end }}
+{{- if .credentials.passwordSecret }}
+- {name: password, mountPath: /password, readOnly: true}
 {{- end }}
 {{- if .credentials.tokenSecret }}
 - {name: token, mountPath: /token, readOnly: true}
@@ -32,6 +39,10 @@
 {{- end }}
 {{- with .credentials.certificateSecret }}
 - name: client
+  secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
+{{- end }}
+{{- with .credentials.passwordSecret }}
+- name: password
   secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
 {{- end }}
 {{- with .credentials.tokenSecret }}

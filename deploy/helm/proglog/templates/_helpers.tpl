@@ -69,7 +69,7 @@ domain is left out, since it varies. */}}
 
 {{/* Whether clients must authenticate; empty if not. */}}
 {{- define "proglog.authenticates" -}}
-{{- if or .Values.tls.clientCertificates .Values.auth.tokenSecret }}yes{{ end -}}
+{{- if or .Values.tls.clientCertificates .Values.auth.usersSecret .Values.auth.tokenSecret }}yes{{ end -}}
 {{- end }}
 
 {{/* What protection is missing, in words; empty if nothing is. */}}

@@ -128,6 +128,9 @@ spec:
             - --peer-tls-key=/etc/proglog/peer-tls/tls.key
             - --peer-tls-ca=/etc/proglog/peer-tls/ca.crt
             {{- end }}
+            {{- if .Values.auth.usersSecret }}
+            - --users-file=/etc/proglog/users/users
+            {{- end }}
             {{- if .Values.auth.tokenSecret }}
             {{- range .Values.auth.tokenKeys }}
             - --token-key=/etc/proglog/tokens/{{ . }}
@@ -135,6 +138,9 @@ spec:
             {{- end }}
             {{- if .Values.auth.policySecret }}
             - --acl-policy-file=/etc/proglog/policy/policy.csv
+            {{- end }}
+            {{- if .Values.auth.policyModel }}
+            - --acl-model-file=/etc/proglog/policy/model.conf
             {{- end }}
             {{- with include "proglog.unprotected" . }}
             # Missing: {{ . }}.
@@ -207,13 +213,16 @@ spec:
             {{- if and $isCluster $peerTls }}
             - {name: peer-tls, mountPath: /etc/proglog/peer-tls, readOnly: true}
             {{- end }}
+            {{- if .Values.auth.usersSecret }}
+            - {name: users, mountPath: /etc/proglog/users, readOnly: true}
+            {{- end }}
             {{- if .Values.auth.tokenSecret }}
             - {name: tokens, mountPath: /etc/proglog/tokens, readOnly: true}
             {{- end }}
             {{- if .Values.auth.policySecret }}
             - {name: policy, mountPath: /etc/proglog/policy, readOnly: true}
             {{- end }}
-      {{- if or $tls (and $isCluster $peerTls) .Values.auth.tokenSecret }}
+      {{- if or $tls (and $isCluster $peerTls) .Values.auth.usersSecret .Values.auth.tokenSecret }}
       # Only the pod's group may read the secrets.
       volumes:
         {{- if $tls }}
@@ -223,6 +232,10 @@ spec:
         {{- if and $isCluster $peerTls }}
         - name: peer-tls
           secret: {secretName: {{ quote $peerTls }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.auth.usersSecret }}
+        - name: users
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
         {{- with .Values.auth.tokenSecret }}
         - name: tokens
