@@ -58,7 +58,7 @@ pub(crate) fn new_user(name: &str, password: &Password) -> User {
     User { name: name.to_owned(), sha256, sha512 }
 }
 
-/// Whether the credential is that of this password. This is as slow as [`derive`].
+/// Whether the credential is that of this password. This is as slow as [`derive()`].
 pub(super) fn is_password(credential: &Credential, password: &[u8]) -> bool {
     let derived = derive(credential.hash, password, credential.salt);
     // HMAC pads its key with zeros, so the right password followed by zero bytes would match, too.
