@@ -7,7 +7,7 @@ use super::output::quoted;
 use crate::log::{LogName, describe_hole};
 
 /// The flags that name a directory or a server, or that say how to connect to it.
-const PLACE_FLAGS: [&str; 9] = [
+const PLACE_FLAGS: [&str; 11] = [
     "-d",
     "--dir",
     "--server",
@@ -17,6 +17,8 @@ const PLACE_FLAGS: [&str; 9] = [
     "--client-cert",
     "--client-key",
     "--token-file",
+    "--user",
+    "--password-file",
 ];
 
 /// The value of [`Context::place_flags`] for a command line. The environment and the default file of settings apply to a

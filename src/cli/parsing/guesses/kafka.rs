@@ -151,8 +151,13 @@ impl Parts {
         }
     }
 
+    /// Notes a flag for the hint. A value that may be a secret isn't repeated, since messages end up in logs.
     fn leave_out(&mut self, flag: &str, value: Option<&str>) {
-        self.left_out.push(value.map_or(flag.to_owned(), |value| format!("{flag} {value}")));
+        let text = value.map_or(flag.to_owned(), |value| format!("{flag} {value}"));
+        let lower = text.to_lowercase();
+        let is_secret =
+            ["pass", "secret", "token", "jaas", "pem"].iter().any(|it| lower.contains(it));
+        self.left_out.push(if is_secret { flag.to_owned() } else { text });
     }
 
     /// The first name, if there is one.

@@ -156,6 +156,7 @@ fn a_hint_says_what_its_command_does_differently() {
         ("consume --topic a --topic b", "leaves out --topic a"),
         ("consumer-groups --describe --group a --group b", "leaves out --group a"),
         ("consume --topic orders -g mailer", "leaves out -g mailer"),
+        ("-C -t orders -X sasl.password=hunter2 -X a=b", "leaves out -X, -X a=b"),
         ("consume --topic orders -o 5:7", "only partition 0"),
         ("console-consumer --topic t --property key.separator=:", "leaves out --property"),
         ("consumer-groups --reset-offsets --group g --all-topics --to-latest", "for each topic"),
