@@ -25,6 +25,12 @@ pub(super) fn count(replicas: &[i32], nodes: &Nodes) -> Result<u16, Failure> {
     if replicas.is_empty() || BTreeSet::from_iter(replicas).len() < replicas.len() {
         return Err(invalid("a partition needs at least one replica, and each on another broker"));
     }
+    if replicas.len() > nodes.voters.len() {
+        return Err(invalid(format!(
+            "only {} nodes vote, and count as replicas",
+            nodes.voters.len()
+        )));
+    }
     Ok(replicas.len() as u16)
 }
 
