@@ -254,8 +254,10 @@ mod tests {
                     && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                         .contains(&long);
                 // A new user mustn't get the password with which the caller logs in.
-                let is_new_password = command.get_name() == "add" && long == "password-file";
-                // Topics and groups are sorted by different columns.
+                let is_new_password = long == "password-file"
+                    && command.get_name() == "add"
+                    && command.get_arguments().any(|arg| arg.get_long() == Some("users-file"));
+                // `--sort` has none, since topics and groups are sorted by different columns.
                 if has_none
                     || is_of_one_run
                     || is_reset
