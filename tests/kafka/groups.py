@@ -81,8 +81,9 @@ def check_manual_of_groups() -> None:
     """Runs the commands of the manual's section on the directory of a server that runs."""
     section = (ROOT / "docs/topics.md").read_text().split("## Consumer groups\n")[1].split("\n## ")[0]
     commands = re.findall(r"^    (?:\$ )?(proglog .*)", section, re.M)
-    with server():
-        produce("orders", [{"value": b"v"}] * 3)
-        consume("orders", 3, "mailer")
+    with server("--kafka-partitions 3"):
+        for topic in "orders", "returns":
+            produce(topic, [{"value": b"v", "partition": 2}] * 3)
+            consume(topic, 3, "mailer")
         printed = [run(f"{command} --dir data") for command in commands]
         assert printed[-1] == "deleted group mailer\n", printed
