@@ -56,7 +56,7 @@ pub(super) enum Denial {
     Refused(Refusal),
     /// The log that it names can't exist.
     BadName(ServiceError),
-    /// Its password wasn't checked, because too many others are waiting for that.
+    /// The request's password wasn't checked, because the queue for hashing passwords is full.
     Busy,
 }
 

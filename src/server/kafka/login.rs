@@ -58,7 +58,7 @@ pub(super) struct Login<'a> {
     /// When the connection ends: before a login, at the timeout for logging in, and afterwards, when the credentials
     /// expire.
     pub(super) deadline: Instant,
-    /// `None` unless a login is under way.
+    /// The SASL message that has to come next. `None` unless a login is in progress.
     expected: Option<Expected>,
     /// True if SASL messages come as raw bytes instead of in SaslAuthenticate requests, as they do after version 0 of
     /// SaslHandshake.
