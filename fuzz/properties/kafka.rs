@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use crate::log::{Headers, Offset, Position, RecordRef, extend_checksum};
 #[cfg(feature = "program")]
-use crate::server::kafka::protocol;
+use crate::wire::kafka as protocol;
 use crate::text::NewRecord;
 
 #[cfg(not(feature = "program"))]
 #[allow(dead_code, reason = "the server isn't built")]
-#[path = "../../src/server/kafka/protocol/mod.rs"]
+#[path = "../../src/wire/kafka/mod.rs"]
 mod protocol;
 
 use protocol::batch::RecordBatch;

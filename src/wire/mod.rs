@@ -1,11 +1,12 @@
 //! The parts of gRPC that server, client and cluster share: messages, statuses, batched writes, coalesced frames, and
-//! read deadlines.
+//! read deadlines. `kafka` has the encoding of Kafka's protocol.
 //!
 //! Invariant: nothing here makes a connection.
 
 pub(crate) mod channel;
 pub(crate) mod coalesce;
 pub(crate) mod codec;
+pub(crate) mod kafka;
 pub(crate) mod preface_deadline;
 pub(crate) mod read_deadline;
 pub(crate) mod shared_write;

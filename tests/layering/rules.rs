@@ -11,7 +11,7 @@ const LAYERS: [(&str, &[&str]); 15] = [
     ("net", &[]),
     ("zstd", &[]),
     ("text", &["log"]),
-    ("wire", &["text", "log"]),
+    ("wire", &["text", "log", "zstd"]),
     ("security", &["encoding", "net"]),
     ("telemetry", &[]),
     ("service", &["log", "text", "wire", "security", "telemetry"]),

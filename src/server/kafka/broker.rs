@@ -10,8 +10,8 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::groups::coordinator::Coordinator;
-use super::protocol::api_key::ApiKey;
-use super::protocol::error_code::NONE;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::NONE;
 use crate::log::LogSettings;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;

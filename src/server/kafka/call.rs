@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use tokio::sync::OnceCell;
 
 use super::broker::{Broker, Endpoint};
-use super::protocol::error_code::{self as code, Failure};
-use super::protocol::reader::Topics;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::Topics;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs, ServiceError};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::api::fetch::MAX_WAIT;
-use super::protocol::reader::{Malformed, Reader};
-use super::protocol::request::{Header, Other, Request};
+use crate::wire::kafka::reader::{Malformed, Reader};
+use crate::wire::kafka::request::{Header, Other, Request};
 use crate::server::limits::byte_budget::ByteBudget;
 
 /// The estimated memory that one element of an array takes while its request is served, including its part of the

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::protocol::batch::RecordBatch;
+use crate::wire::kafka::batch::RecordBatch;
 
 /// The most bytes to which a batch is decompressed in advance. With default settings, clients make no larger batches.
 const MAX_BYTES: usize = 1 << 20;

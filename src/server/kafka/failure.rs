@@ -1,6 +1,6 @@
 //! Maps the errors of a log to Kafka's error codes.
 
-use super::protocol::error_code::{self as code, ErrorCode, Failure};
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::log::{CatalogError, LogError, ProducerError};
 use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
 

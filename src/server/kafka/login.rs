@@ -4,8 +4,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
-use super::protocol::error_code::{self as code, Failure};
-use super::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::writer::Writer;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
 use crate::security::{self, LoginError, ScramExchange, Session, bearer_token};

@@ -37,7 +37,6 @@ mod failure;
 mod frames;
 mod groups;
 mod login;
-pub(crate) mod protocol;
 mod unacknowledged;
 mod watched;
 

@@ -19,9 +19,9 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use super::call::{Call, partition_entry};
-use super::protocol::error_code::Failure;
-use super::protocol::reader::Topics;
-use super::protocol::request::FetchPartition;
+use crate::wire::kafka::error_code::Failure;
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::FetchPartition;
 use crate::log::{Catalog, Offset};
 use crate::server::admission::Action;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};

@@ -4,9 +4,9 @@
 //! server with an ACL that would be untrue, so there the APIs aren't listed, and fail with `UNSUPPORTED_VERSION`.
 
 use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::api_key::ApiKey;
-use crate::server::kafka::protocol::error_code::{Failure, SECURITY_DISABLED, UNSUPPORTED_VERSION};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{Failure, SECURITY_DISABLED, UNSUPPORTED_VERSION};
+use crate::wire::kafka::writer::Writer;
 
 pub(super) const APIS: [ApiKey; 3] = [ApiKey::DescribeAcls, ApiKey::CreateAcls, ApiKey::DeleteAcls];
 

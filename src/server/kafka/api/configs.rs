@@ -10,10 +10,10 @@ use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicActio
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::reader::repeated;
-use crate::server::kafka::protocol::request::{ConfigChange, ConfigResource};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::repeated;
+use crate::wire::kafka::request::{ConfigChange, ConfigResource};
+use crate::wire::kafka::writer::Writer;
 
 /// The types of resources.
 const TOPIC: i8 = 2;

@@ -5,10 +5,10 @@ use super::{
     produce, reassignments, topics,
 };
 use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::api_key::ApiKey;
-use crate::server::kafka::protocol::error_code::{NONE, UNSUPPORTED_VERSION};
-use crate::server::kafka::protocol::request::Other;
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
+use crate::wire::kafka::request::Other;
+use crate::wire::kafka::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 

@@ -9,9 +9,9 @@ use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::{GroupFilter, MemberId};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::request::{GroupFilter, MemberId};
+use crate::wire::kafka::writer::Writer;
 
 /// The state of a group that only has offsets.
 const EMPTY: &str = "Empty";

@@ -5,10 +5,10 @@ use std::ops::{ControlFlow, Range};
 
 use crate::log::Offset;
 use crate::server::kafka::call::{Call, Resource};
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::fetched::FetchedRecord;
-use crate::server::kafka::protocol::reader::{Topics, repeated};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::fetched::FetchedRecord;
+use crate::wire::kafka::reader::{Topics, repeated};
+use crate::wire::kafka::writer::Writer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 

@@ -11,9 +11,9 @@ use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::groups::coordinator::Waiter;
 use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply, Room};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode, Failure};
-use crate::server::kafka::protocol::request::{Join, MemberId, Membership};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
+use crate::wire::kafka::request::{Join, MemberId, Membership};
+use crate::wire::kafka::writer::Writer;
 
 /// The session timeouts that a member may ask for: from one second to half an hour.
 const SESSION_TIMEOUTS_MS: RangeInclusive<i32> = 1000..=1_800_000;

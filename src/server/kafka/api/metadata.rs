@@ -9,9 +9,9 @@ use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions, topics};
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::TopicRef;
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::request::TopicRef;
+use crate::wire::kafka::writer::Writer;
 
 /// The value of an "authorized operations" field which means that the operations aren't listed.
 pub(super) const NO_OPERATIONS: i32 = i32::MIN;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::log::extend_checksum;
 use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::writer::Writer;
 
 /// The id of a standalone server.
 const STANDALONE_ID: i32 = 1;

@@ -8,10 +8,10 @@ use crate::log::{Catalog, Cursor, CursorUpdate, LogName, Offset, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::reader::Topics;
-use crate::server::kafka::protocol::request::{Commit, Membership};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::{Commit, Membership};
+use crate::wire::kafka::writer::Writer;
 
 /// The protocol type of consumers. It is also reported for a group without members.
 pub(super) const CONSUMER: &str = "consumer";

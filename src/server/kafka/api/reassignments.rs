@@ -9,10 +9,10 @@ use crate::log::{DefinitionChange, LogName, SettingsChange, TopicAction, TopicCh
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry};
 use crate::server::kafka::failure::of_controller;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::reader::Topics;
-use crate::server::kafka::protocol::request::Reassignment;
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::Reassignment;
+use crate::wire::kafka::writer::Writer;
 
 /// Serves AlterPartitionReassignments. No record has to move, so a reassignment is complete at once.
 pub(super) async fn reassign(call: &Call<'_>, topics: Topics<Reassignment>, out: &mut Writer) {

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use super::nodes::Nodes;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::NewTopic;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::request::NewTopic;
 
 fn invalid(reason: impl Into<String>) -> Failure {
     code::INVALID_REPLICA_ASSIGNMENT.because(reason)

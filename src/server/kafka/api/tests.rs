@@ -16,9 +16,9 @@ use crate::server::admission::Caller;
 use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
 use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::decoded::DecodedRequest;
-use crate::server::kafka::protocol::api_key::ApiKey;
-use crate::server::kafka::protocol::request::{Header, Request};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::request::{Header, Request};
+use crate::wire::kafka::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
     Backend, Limits, LocalLogSet, LocalLogSetConfig, LogHandle, LogRegistry, LogTable, Logs, Reply,

@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 
 use crate::log::{Catalog, LogEntry};
 use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::request::TopicRef;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::request::TopicRef;
 
 /// The upper 64 bits of every id. They ensure that no id is one of those that Kafka reserves.
 const PREFIX: u64 = u64::from_be_bytes(*b"proglog:");

@@ -13,9 +13,9 @@ use crate::log::SettingKey::{self, Compact, MaxRecordBytes};
 use crate::log::{DefinitionChange, LogEntry, LogName, LogSettings, SettingsChange, TimeRules};
 use crate::server::kafka::broker::TopicDefaults;
 use crate::server::kafka::call::Call;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
-use crate::server::kafka::protocol::reader::repeated;
-use crate::server::kafka::protocol::request::ConfigChange;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::repeated;
+use crate::wire::kafka::request::ConfigChange;
 
 /// The longest value that a topic keeps. Only the lists of throttled replicas come near it.
 const MAX_TEXT_BYTES: usize = 4096;

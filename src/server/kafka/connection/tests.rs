@@ -9,7 +9,7 @@ use super::*;
 use crate::log::{LogError, LogSettings};
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
-use crate::server::kafka::protocol::request::FetchPartition;
+use crate::wire::kafka::request::FetchPartition;
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::service::ServiceError;

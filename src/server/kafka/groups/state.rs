@@ -38,8 +38,8 @@ use tokio::time::Instant;
 
 pub(in crate::server::kafka) use self::room::Room;
 use super::member::{Member, MemberMetadata, OVERHEAD_BYTES};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
-use crate::server::kafka::protocol::request::MemberId;
+use crate::wire::kafka::error_code::{self as code, ErrorCode};
+use crate::wire::kafka::request::MemberId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server::kafka) enum Phase {

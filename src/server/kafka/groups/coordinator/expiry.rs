@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::Coordinator;
 use crate::log::{Change, Cursor, GroupChange};
 use crate::server::kafka::failure::of_coordinator;
-use crate::server::kafka::protocol::error_code::Failure;
+use crate::wire::kafka::error_code::Failure;
 use crate::text::time::now_us;
 
 /// A new coordinator expires nothing for this long, or for the retention if that is shorter, so that consumers can

@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{Coordinator, Entry, Signals, Size, State, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
 use crate::server::kafka::groups::state::Group;
-use crate::server::kafka::protocol::error_code::{self as code, Failure};
+use crate::wire::kafka::error_code::{self as code, Failure};
 
 impl Coordinator {
     /// Stores the state of a group. An empty state removes the group.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Group;
 use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
+use crate::wire::kafka::error_code::{self as code, ErrorCode};
 
 impl<T> Group<T> {
     /// Checks that a joining member has the group's protocol type, and a protocol that all other members support.

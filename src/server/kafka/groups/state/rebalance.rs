@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::{Group, Joined, Phase, Reply};
 use crate::server::kafka::groups::member::Member;
-use crate::server::kafka::protocol::error_code as code;
-use crate::server::kafka::protocol::request::MemberId;
+use crate::wire::kafka::error_code as code;
+use crate::wire::kafka::request::MemberId;
 
 impl<T> Group<T> {
     /// Replies to all members that wait.

@@ -6,8 +6,8 @@
 use tokio::time::Instant;
 
 use super::{Group, Joiner, Phase};
-use crate::server::kafka::protocol::error_code::{self as code, ErrorCode};
-use crate::server::kafka::protocol::request::MemberId;
+use crate::wire::kafka::error_code::{self as code, ErrorCode};
+use crate::wire::kafka::request::MemberId;
 
 /// The bytes by which a group may grow.
 #[derive(Clone, Copy, Debug)]

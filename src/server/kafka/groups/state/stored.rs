@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::{Group, Phase};
 use crate::log::StoredGroup;
 use crate::server::kafka::groups::member::{Member, MemberMetadata};
-use crate::server::kafka::protocol::writer::Writer;
+use crate::wire::kafka::writer::Writer;
 
 impl<T> Group<T> {
     pub(in crate::server::kafka::groups) fn encode(&self) -> Vec<u8> {

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use super::{Group, Joined, Joiner, Phase, Reply};
 use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::protocol::error_code as code;
-use crate::server::kafka::protocol::request::MemberId;
+use crate::wire::kafka::error_code as code;
+use crate::wire::kafka::request::MemberId;
 
 const SESSION: Duration = Duration::from_secs(10);
 const REBALANCE: Duration = Duration::from_secs(30);
