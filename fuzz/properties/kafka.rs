@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use crate::log::{Headers, Offset, Position, RecordRef, extend_checksum};
+use crate::text::NewRecord;
 #[cfg(feature = "program")]
 use crate::wire::kafka as protocol;
-use crate::text::NewRecord;
 
 #[cfg(not(feature = "program"))]
 #[allow(dead_code, reason = "the server isn't built")]

@@ -71,6 +71,8 @@ pub(crate) mod fuzzing_catalog;
 #[path = "../../fuzz/properties/pack.rs"]
 pub(crate) mod fuzzing_pack;
 
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub(crate) use catalog::BatchCodec;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
     Change, Destination, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,

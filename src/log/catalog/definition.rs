@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use rpds::RedBlackTreeMapSync;
 
+use super::batch_codec::BatchCodec;
 use super::settings::{LogSettings, SettingKey, SettingsChange};
 
 /// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
@@ -116,6 +117,11 @@ impl Definition {
             is_append_time: kind.eq_ignore_ascii_case(TimeRules::APPEND_TIME),
             max_ahead: max_ahead_ms.map(Duration::from_millis),
         }
+    }
+
+    /// The codec with which fetches of the topic are compressed.
+    pub(crate) fn codec(&self) -> Option<BatchCodec> {
+        self.text(SettingKey::Compress.kafka_name()).and_then(BatchCodec::with_name)
     }
 
     /// This definition after a change.

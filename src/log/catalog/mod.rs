@@ -14,6 +14,11 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
+#[cfg_attr(
+    not(feature = "program"),
+    allow(dead_code, reason = "only a server meets Kafka's codecs")
+)]
+mod batch_codec;
 mod change;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node sends one"))]
 mod checkpoint;
@@ -46,6 +51,8 @@ mod topic;
 mod topic_summary;
 mod version;
 
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub(crate) use batch_codec::BatchCodec;
 pub(crate) use change::Change;
 #[cfg(feature = "directory")]
 pub(crate) use change::GroupChange;

@@ -10,8 +10,6 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::groups::coordinator::Coordinator;
-use crate::wire::kafka::api_key::ApiKey;
-use crate::wire::kafka::error_code::NONE;
 use crate::log::LogSettings;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
@@ -20,6 +18,8 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
 use crate::telemetry::{MethodMetrics, Metrics};
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::NONE;
 
 /// The protocol's name in metrics and messages.
 pub(in crate::server) const PROTOCOL: &str = "kafka";

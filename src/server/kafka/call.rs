@@ -8,11 +8,11 @@ use futures_util::future::join_all;
 use tokio::sync::OnceCell;
 
 use super::broker::{Broker, Endpoint};
-use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::reader::Topics;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs, ServiceError};
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::reader::Topics;
 
 /// How many partitions of a request are looked up at a time. With more than 30 futures, `join_all` allocates memory for
 /// each one.

@@ -36,10 +36,6 @@ use super::call::{Call, Client};
 use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
 use super::login::{Busy, Login, Reply};
-use crate::wire::kafka::api_key::ApiKey;
-use crate::wire::kafka::error_code::{BROKER_NOT_AVAILABLE, Failure, KAFKA_STORAGE_ERROR, NONE};
-use crate::wire::kafka::request::{Header, Other, Request};
-use crate::wire::kafka::writer::Writer;
 use super::unacknowledged::Unacknowledged;
 use super::watched::Watched;
 use crate::security::LoginError;
@@ -49,6 +45,10 @@ use crate::server::connection::slot_holder::SlotHolder;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{BROKER_NOT_AVAILABLE, Failure, KAFKA_STORAGE_ERROR, NONE};
+use crate::wire::kafka::request::{Header, Other, Request};
+use crate::wire::kafka::writer::Writer;
 
 /// The most produce requests of a connection that wait for their sync.
 const MAX_IN_FLIGHT: usize = 256;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::api::fetch::MAX_WAIT;
+use crate::server::limits::byte_budget::ByteBudget;
 use crate::wire::kafka::reader::{Malformed, Reader};
 use crate::wire::kafka::request::{Header, Other, Request};
-use crate::server::limits::byte_budget::ByteBudget;
 
 /// The estimated memory that one element of an array takes while its request is served, including its part of the
 /// response. A response that is longer reserves the difference when it is sent.

@@ -1,8 +1,8 @@
 //! Maps the errors of a log to Kafka's error codes.
 
-use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::log::{CatalogError, LogError, ProducerError};
 use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 
 /// Maps an error to the codes of requests about a partition, such as Produce and Fetch.
 impl From<ServiceError> for Failure {

@@ -4,12 +4,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
-use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::writer::Writer;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
 use crate::security::{self, LoginError, ScramExchange, Session, bearer_token};
 use crate::server::admission::{Admission, Caller, Certificate, Denial};
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::writer::Writer;
 
 /// Stands for "no deadline". Longer times are cut to this one, so that adding them to an `Instant` can't overflow.
 const FOREVER: Duration = Duration::from_secs(u32::MAX as u64);

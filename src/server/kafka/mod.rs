@@ -4,7 +4,6 @@
 //! Each module imports only those above it in this list:
 //!
 //! ```text
-//! protocol        encodes and decodes requests, record batches and error codes, without I/O
 //! failure         maps the errors of a log to Kafka's error codes
 //! groups          the state machine of a consumer group, and the coordinator that runs it
 //! broker          the state that all connections share

@@ -19,13 +19,13 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use super::call::{Call, partition_entry};
-use crate::wire::kafka::error_code::Failure;
-use crate::wire::kafka::reader::Topics;
-use crate::wire::kafka::request::FetchPartition;
 use crate::log::{Catalog, Offset};
 use crate::server::admission::Action;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{LogHandle, ServiceError};
+use crate::wire::kafka::error_code::Failure;
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::FetchPartition;
 
 /// An estimate of the memory of an entry, with its handle, its waiter and its topic's name.
 const BYTES_PER_ENTRY: usize = 2 << 10;

@@ -7,10 +7,10 @@ use super::nodes::Nodes;
 use crate::log::LogName;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, partition_entry, partitions, topics};
+use crate::service::DiskUse;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::writer::Writer;
-use crate::service::DiskUse;
 
 /// The endpoint type of brokers.
 const BROKERS: i8 = 1;

@@ -5,12 +5,12 @@ use super::{
     produce, reassignments, topics,
 };
 use crate::server::kafka::call::Call;
+use crate::server::kafka::watched::Watched;
+use crate::server::limits::response_budget::ResponseReservation;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::wire::kafka::request::Other;
 use crate::wire::kafka::writer::Writer;
-use crate::server::kafka::watched::Watched;
-use crate::server::limits::response_budget::ResponseReservation;
 
 /// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
 /// cluster protocol `protocol` serve.

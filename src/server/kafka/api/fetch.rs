@@ -19,14 +19,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::log::Offset;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::watched::{Watched, WatchedLog};
+use crate::server::limits::response_budget::ResponseReservation;
+use crate::service::{Chunk, LogInfo, Record, ScanLimits, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{write_abort_marker, write_batches};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition};
 use crate::wire::kafka::writer::Writer;
-use crate::server::kafka::watched::{Watched, WatchedLog};
-use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Chunk, LogInfo, Record, ScanLimits, ServiceError};
 
 /// The most bytes of records in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;

@@ -5,12 +5,12 @@ use std::ops::{ControlFlow, Range};
 
 use crate::log::Offset;
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::limits::response_budget::ResponseBudget;
+use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::FetchedRecord;
 use crate::wire::kafka::reader::{Topics, repeated};
 use crate::wire::kafka::writer::Writer;
-use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;

@@ -12,10 +12,6 @@ use crate::log::{Appended, LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
-use crate::wire::kafka::batch::RecordBatch;
-use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
-use crate::wire::kafka::request::Produce;
-use crate::wire::kafka::writer::Writer;
 use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
@@ -23,6 +19,10 @@ use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
     Batch, LogHandle, NewRecord, PendingAppend, Producer, ScanLimits, ServiceError,
 };
+use crate::wire::kafka::batch::RecordBatch;
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
+use crate::wire::kafka::request::Produce;
+use crate::wire::kafka::writer::Writer;
 
 /// The most bytes of an uncompressed batch. The limit is higher for a log that allows records of about this size or
 /// more. A cluster can replicate any batch within the limit.

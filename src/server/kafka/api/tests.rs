@@ -16,15 +16,15 @@ use crate::server::admission::Caller;
 use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
 use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::decoded::DecodedRequest;
-use crate::wire::kafka::api_key::ApiKey;
-use crate::wire::kafka::request::{Header, Request};
-use crate::wire::kafka::writer::Writer;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
     Backend, Limits, LocalLogSet, LocalLogSetConfig, LogHandle, LogRegistry, LogTable, Logs, Reply,
     Retention,
 };
 use crate::telemetry::Metrics;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::request::{Header, Request};
+use crate::wire::kafka::writer::Writer;
 
 /// The names of topics. They are also used as the names of groups that don't exist.
 const NAMES: [&str; 3] = ["a", "b", "c"];

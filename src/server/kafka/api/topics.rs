@@ -14,11 +14,11 @@ use crate::log::{
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
+use crate::service::UPGRADE_NEEDED;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::{Topics, repeated};
 use crate::wire::kafka::request::{NewTopic, TopicRef};
 use crate::wire::kafka::writer::Writer;
-use crate::service::UPGRADE_NEEDED;
 
 /// A topic that was created, or that could be created if the request only validates.
 struct Created {

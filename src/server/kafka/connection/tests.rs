@@ -9,11 +9,11 @@ use super::*;
 use crate::log::{LogError, LogSettings};
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
-use crate::wire::kafka::request::FetchPartition;
 use crate::server::limits::large_logs::{LOG, LargeLogs, PATIENCE, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::service::ServiceError;
 use crate::telemetry::Metrics;
+use crate::wire::kafka::request::FetchPartition;
 
 /// The next offset of the large log.
 const END: i64 = 2001;

@@ -30,9 +30,9 @@ use super::state::{Group, Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
+use crate::service::LogRegistry;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::MemberId;
-use crate::service::LogRegistry;
 
 /// The memory limits for one group and for all groups together. Beyond them, new members are rejected.
 const MAX_GROUP_BYTES: usize = 8 << 20;

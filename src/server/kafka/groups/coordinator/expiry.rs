@@ -16,8 +16,8 @@ use tokio::time::sleep;
 use super::Coordinator;
 use crate::log::{Change, Cursor, GroupChange};
 use crate::server::kafka::failure::of_coordinator;
-use crate::wire::kafka::error_code::Failure;
 use crate::text::time::now_us;
+use crate::wire::kafka::error_code::Failure;
 
 /// A new coordinator expires nothing for this long, or for the retention if that is shorter, so that consumers can
 /// return after an outage.
