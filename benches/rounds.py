@@ -1,12 +1,20 @@
-"""Compares two measurements by turns, so that a busy machine slows both alike."""
+"""Compares measurements by turns, so that a busy machine slows all alike."""
 
 import statistics
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+Result = TypeVar("Result")
+
+
+def by_turns(n_rounds: int, runs: Sequence[Callable[[], Result]]) -> list[list[Result]]:
+    """Returns each round's results, in the order of `runs`. Every second round runs them backwards."""
+    return [[run() for run in runs[:: (-1) ** n]][:: (-1) ** n] for n in range(n_rounds)]
 
 
 def compare(what: str, n_rounds: int, ours: Callable[[], float], other: Callable[[], float]) -> float:
     """Runs both by turns, and prints the medians, and the median of the rounds' ratios, which it returns."""
-    rounds = [[run() for run in (ours, other)[:: (-1) ** n]][:: (-1) ** n] for n in range(n_rounds)]
+    rounds = by_turns(n_rounds, (ours, other))
     first, second = (statistics.median(each) for each in zip(*rounds, strict=True))
     ratios = sorted(one / two for one, two in rounds)
     spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"

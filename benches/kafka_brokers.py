@@ -1,0 +1,185 @@
+"""Running brokers, of Apache Kafka or of proglog: their topics, kcat as their client, and what they cost on Linux."""
+
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from struct import pack, unpack_from
+
+from kafka_wire import Connection, array, string
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests" / "python"))
+from nodes import NAMES, PROTOCOLS, TIMEOUT_SECONDS, Nodes, wait_until  # noqa: E402
+
+CREATE_TOPICS, DELETE_TOPICS = 19, 20
+# A broker is idle if it uses less than this share of a core.
+IDLE_LOAD = 0.05
+# proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
+BACKGROUND_THREADS = ("proglog-pass", "C1 Compiler", "C2 Compiler")
+ZEROS = bytes(1 << 16)
+
+
+@dataclass
+class Brokers:
+    address: str
+    pids: list[int]
+    folders: list[Path]
+    topics: list[str] = field(default_factory=list)
+
+    def kcat(self, *flags: str) -> list[str]:
+        return ["kcat", "-q", "-b", self.address, *flags]
+
+    def metadata(self) -> dict:
+        return json.loads(subprocess.check_output(self.kcat("-L", "-J")))
+
+    def ask_controller(self, api: int, version: int, topic: bytes, tail: bytes = b"") -> int:
+        """Sends a request about one topic, and returns the error code."""
+        metadata = self.metadata()
+        (address,) = (broker["name"] for broker in metadata["brokers"] if broker["id"] == metadata["controllerid"])
+        response = Connection(address).call(api, version, array([topic]) + pack(">i", 1000 * TIMEOUT_SECONDS) + tail)
+        (name_length,) = unpack_from(">h", response, 8)
+        return unpack_from(">h", response, 10 + name_length)[0]
+
+    def create_topic(self, n_partitions: int) -> str:
+        """Creates a topic that every broker has a copy of, and waits until its partitions respond."""
+        topic = f"proglog-bench-{uuid.uuid4().hex[:12]}"
+        definition = string(topic) + pack(">ih", n_partitions, len(self.pids)) + array([]) + array([])
+        error = self.ask_controller(CREATE_TOPICS, 4, definition, b"\0")
+        assert not error, f"{self.address} responds to CreateTopics with the error code {error}"
+        self.topics.append(topic)
+        wait_until(f"{topic} is ready", lambda: self.n_records(topic, n_partitions) == 0 or time.sleep(0.2))
+        return topic
+
+    def delete_topics(self) -> None:
+        for topic in self.topics:
+            if error := self.ask_controller(DELETE_TOPICS, 3, string(topic)):
+                print(f"{self.address} didn't delete the topic {topic}: error code {error}", file=sys.stderr)
+
+    def n_records(self, topic: str, n_partitions: int) -> int | None:
+        """The sum of the end offsets, or None if a partition doesn't respond."""
+        command = self.kcat("-Q", *(f"-t{topic}:{partition}:-1" for partition in range(n_partitions)))
+        lines = subprocess.run(command, capture_output=True).stdout.splitlines()
+        ends = [int(line.split()[-1]) for line in lines]
+        return sum(ends) if len(ends) == n_partitions and min(ends) >= 0 else None
+
+    def produce(self, topic: str, lines: Path, *flags: str) -> None:
+        command = self.kcat("-P", "-t", topic, "-Xenable.idempotence=true", "-Xlinger.ms=10", *flags, "-l", str(lines))
+        subprocess.run(command, check=True)
+
+    def consumer(self, topic: str, n_records: int, *flags: str) -> list[str]:
+        """A command that reads from the start, and prints one byte for each record."""
+        # With a full queue, librdkafka would pause for a second.
+        queue = ["-Xqueued.min.messages=10000000", "-Xqueued.max.messages.kbytes=2000000"]
+        return self.kcat("-C", "-t", topic, "-o0", f"-c{n_records}", "-f.", *queue, *flags)
+
+    def consume(self, topic: str, n_records: int, *flags: str) -> None:
+        n_consumed = len(subprocess.check_output(self.consumer(topic, n_records, "-e", *flags)))
+        assert n_consumed == n_records, f"the consumer got {n_consumed} of {n_records} records from {self.address}"
+
+    def cpu_seconds(self) -> float:
+        # This is the clock that clock_getcpuclockid(3) returns. /proc/PID/stat counts only in steps of 10 ms.
+        return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids)
+
+    def cpu_seconds_of_threads(self) -> dict[Path, float]:
+        """The CPU time of each thread that is alive, except for `BACKGROUND_THREADS`."""
+        seconds = {}
+        for thread in (each for pid in self.pids for each in Path(f"/proc/{pid}/task").iterdir()):
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if not (thread / "comm").read_text().startswith(BACKGROUND_THREADS):
+                    seconds[thread] = int((thread / "schedstat").read_text().split()[0]) / 1e9
+        return seconds
+
+    def wait_until_idle(self, seconds: float) -> None:
+        """Waits until the brokers have been idle for this long."""
+
+        def is_idle() -> bool:
+            before = self.cpu_seconds()
+            time.sleep(seconds)
+            return self.cpu_seconds() - before < IDLE_LOAD * len(self.pids) * seconds
+
+        wait_until(f"{self.address} is idle", is_idle)
+
+    def resident_bytes(self) -> int:
+        n_pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in self.pids)
+        return n_pages * os.sysconf("SC_PAGE_SIZE")
+
+    def folders_of(self, topic: str) -> list[Path]:
+        return [partition for folder in self.folders for partition in folder.glob(f"{topic}-*")]
+
+    def disk_bytes(self, topic: str) -> int:
+        folders = self.folders_of(topic)
+        assert folders, f"the topic {topic} isn't in {', '.join(map(str, self.folders))}: are these Kafka's log.dirs?"
+        return sum(content_bytes(Path(at, name)) for top in folders for at, _, names in os.walk(top) for name in names)
+
+
+class Proglog(Brokers):
+    def folders_of(self, topic: str) -> list[Path]:
+        """Each server has only one topic, so all its files count, also the WAL."""
+        return self.folders
+
+
+def content_bytes(path: Path) -> int:
+    """The length of a file without the zeros at its end, which is how both programs preallocate."""
+    with suppress(FileNotFoundError), path.open("rb") as file:
+        # Kafka's indexes end with long holes, which take no blocks and need not be read.
+        status = path.stat()
+        for start in reversed(range(0, min(status.st_size, 512 * status.st_blocks), len(ZEROS))):
+            block = os.pread(file.fileno(), len(ZEROS), start)
+            if not ZEROS.startswith(block):
+                return start + len(block.rstrip(b"\0"))
+    return 0
+
+
+def loopback_bytes() -> int:
+    return int(Path("/sys/class/net/lo/statistics/rx_bytes").read_text())
+
+
+class Servers(Nodes):
+    """Nodes with ports of their own, so that earlier ones can keep running."""
+
+    first_ports = itertools.count(20000, 10 * len(NAMES))
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        self.first_port = next(self.first_ports)
+
+    def address(self, name: str, protocol: str) -> str:
+        return f"{self._host}:{self.first_port + 10 * NAMES.index(name) + PROTOCOLS.index(protocol)}"
+
+    def is_ready(self, name: str) -> bool:
+        assert self.processes[name].poll() is None, "proglog has exited"
+        return self.call(name, "GET", "/readyz")[0] == 200
+
+
+@contextmanager
+def serve(binary: str, n_nodes: int) -> Iterator[Proglog]:
+    """Yields a new cluster in its default settings, or a standalone server if `n_nodes` is 0."""
+    with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
+        servers = Servers(Path(folder))
+        names = NAMES[: n_nodes or 1]
+        initial = ",".join(f"{name}={servers.address(name, 'peer')}" for name in names)
+        try:
+            for name in names:
+                flags = [f"--{each}-addr={servers.address(name, each)}" for each in ("http", "grpc", "kafka")]
+                program, node = [binary, "-q", "-d", servers.folder / name], f"--node-name={name}"
+                if n_nodes == 1:
+                    for command in ["append"], ["cluster", "init", node]:
+                        subprocess.run([*program, *command], input=b"x", check=True, stdout=subprocess.DEVNULL)
+                    flags += [node, f"--peer-addr={servers.address(name, 'peer')}"]
+                elif n_nodes:
+                    flags += [node, f"--initial-nodes={initial}"]
+                servers.processes[name] = subprocess.Popen([*program, "serve", *flags], stdout=subprocess.DEVNULL)
+            wait_until("proglog is ready", lambda: all(map(servers.is_ready, names)))
+            pids = [process.pid for process in servers.processes.values()]
+            yield Proglog(servers.address(names[0], "kafka"), pids, [servers.folder])
+        finally:
+            for name in list(servers.processes):
+                servers.stop(name, 9)
