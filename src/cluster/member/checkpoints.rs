@@ -3,31 +3,61 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::local_member::Member;
 use super::node_state::NodeState;
+use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::LogError;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// The WAL is quiet once it has grown by less than these bytes in this time. They allow for the commits of consumers.
+const QUIET_TIME: Duration = Duration::from_secs(10);
+const QUIET_BYTES: u64 = 256 << 10;
+
+/// The last time that the WAL was seen to have grown by [`QUIET_BYTES`].
+#[derive(Clone, Copy)]
+struct LastGrowth {
+    at: Instant,
+    written_bytes: u64,
+}
+
+impl LastGrowth {
+    fn updated(self, written_bytes: u64) -> LastGrowth {
+        let has_grown = written_bytes.abs_diff(self.written_bytes) >= QUIET_BYTES;
+        if has_grown { LastGrowth { at: Instant::now(), written_bytes } } else { self }
+    }
+}
+
 /// Runs forever, also while a new node catches up.
 pub(crate) async fn run(state: Arc<NodeState>) {
     let mut has_warned = false;
+    let mut growth = LastGrowth { at: Instant::now(), written_bytes: 0 };
     loop {
         sleep(INTERVAL).await;
         let Some(member) = state.member() else { continue };
         let looking = member.clone();
+        let is_quiet = growth.at.elapsed() >= QUIET_TIME;
         let looked = spawn_blocking(move || {
             let replica = looking.consensus.replica();
             // The next start replays the WAL up to there, before it has a leader.
             let saved = replica.wal().save_committed().and(looking.discard_stale_copies());
-            (replica.needs_checkpoint(now_us()), purge_limit(&looking), saved)
+            let released = if is_quiet { prepare_release(&looking) } else { Ok(None) };
+            let is_due = replica.needs_checkpoint(now_us());
+            (is_due, purge_limit(&looking), released, saved, replica.wal().written_bytes())
         });
-        let Ok((is_due, limit, saved)) = looked.await else { continue };
-        member.consensus.compact(is_due, limit.clone().unwrap_or_default()).await;
-        match limit.and(saved) {
+        let Ok((is_due, limit, released, saved, written_bytes)) = looked.await else { continue };
+        growth = growth.updated(written_bytes);
+        let [last, last_released] = [&limit, &released].map(|it| it.clone().unwrap_or_default());
+        let durable = member.consensus.replica().durable().last.map(|last| last.index);
+        if last_released > durable {
+            member.consensus.compact(true, last).await;
+        } else {
+            member.consensus.compact(is_due, last.max(last_released)).await;
+        }
+        match limit.and(released).and(saved) {
             Ok(()) | Err(LogError::Closed) => has_warned = false,
             Err(_) if has_warned => {}
             Err(error) => {
@@ -35,6 +65,18 @@ pub(crate) async fn run(state: Arc<NodeState>) {
                 tracing::warn!(%error, "maintaining the WAL failed, and will be retried");
             }
         }
+    }
+}
+
+/// The last entry of a quiet WAL that all members have applied. The WAL is kept only for members that lag, and may take
+/// more space than the compressed logs. So it is released early, unless a member is down or behind.
+fn prepare_release(member: &Member) -> Result<Option<u64>, LogError> {
+    let gossip = member.links.peer_table.recent_gossip(GOSSIP_MAX_AGE);
+    let next_index_of = |id| gossip.iter().find(|info| info.id == id)?.next_index;
+    let peers = member.consensus.status().members.into_iter().filter(|it| it.id != member.id());
+    match peers.map(|peer| next_index_of(peer.id)).min() {
+        Some(None) => Ok(None),
+        lowest => member.consensus.replica().prepare_release(lowest.flatten().unwrap_or(u64::MAX)),
     }
 }
 

@@ -18,6 +18,9 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 /// records that have since been trimmed or deleted.
 const MAX_WAL_AGE: Duration = Duration::from_secs(3600);
 
+/// A smaller WAL isn't worth the checkpoint and the new segment that it takes to release it early.
+const MIN_RELEASED_BYTES: u64 = 4 << 20;
+
 /// The state at the applied entry.
 struct Captured {
     checkpoint: Checkpoint,
@@ -165,6 +168,22 @@ impl Replica {
     pub(super) fn remove_deleted(&self, log: &AppliedLog) -> Result<(), LogError> {
         self.discard_log(log);
         self.folder.remove(&log.dir.path)
+    }
+
+    /// Prepares to release the WAL early, which no peer needs below the entry `needed_from`: seals its active segment,
+    /// unless that is small. Returns the index of the last sealed entry, if neither a peer nor the applier needs it.
+    /// The caller may purge up to that entry once a checkpoint covers it.
+    pub(crate) fn prepare_release(&self, needed_from: u64) -> Result<Option<u64>, LogError> {
+        let wal = self.wal.records();
+        if wal.size_bytes() < MIN_RELEASED_BYTES {
+            return Ok(None);
+        }
+        if wal.segments().last().is_some_and(|active| active.store_bytes >= MIN_RELEASED_BYTES) {
+            self.wal.seal()?;
+        }
+        let [.., sealed, _active] = &wal.segments()[..] else { return Ok(None) };
+        let last = self.wal.entry_of(Offset(sealed.next_offset.0.saturating_sub(1)))?.index;
+        Ok((last < needed_from.min(self.state().next_index())).then_some(last))
     }
 
     /// Returns the index of the last entry that may be purged from the WAL. Only whole segments that the checkpoint

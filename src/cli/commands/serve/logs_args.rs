@@ -31,7 +31,7 @@ pub(super) struct LogSetArgs {
     #[arg(value_parser = parse_bytes)]
     dedup_bytes: u64,
 
-    /// In a cluster: keep this much of the WAL, for nodes that lag [default: 1GiB, at most 5 % of the disk]
+    /// In a cluster: keep up to this much of the WAL, for nodes that lag [default: 1GiB, at most 5 % of the disk]
     ///
     /// A node that lags further gets a snapshot: it copies the records that it lacks.
     #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
