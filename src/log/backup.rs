@@ -18,7 +18,7 @@ use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
-use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, MAX_ACTIVE_BYTES};
+use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, max_quiet_bytes};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
@@ -152,6 +152,24 @@ impl BackupDir {
         self.logs.list()
     }
 
+    /// Whether the copy of a source's log is stored compressed.
+    pub(crate) fn is_compressed(&self, entry: &LogEntry) -> Result<bool, LogError> {
+        Ok(self.catalog()?.is_compressed(entry, self.compresses))
+    }
+
+    /// Stores the definition of a topic ahead of its records, if the codec of its producers has changed. The copies of
+    /// its other partitions are compressed according to it.
+    pub(crate) fn update_codec(&self, first: &LogEntry) -> Result<(), LogError> {
+        let codec_of = |log: &LogEntry| log.definition.producer_codec.flatten();
+        if codec_of(self.catalog()?.get(&first.name)?) == codec_of(first) {
+            return Ok(());
+        }
+        self.logs.catalog().file.update(|catalog| {
+            catalog.put_settings(&first.name, first.settings);
+            catalog.put_definition(&first.name, first.definition.clone());
+        })
+    }
+
     /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.
     pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
         let is_default = entry.name.is_default();
@@ -162,13 +180,14 @@ impl BackupDir {
         log.refusal().map_or(Ok(()), Err)?;
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
-        receiver.compresses = entry.settings.compress.unwrap_or(self.compresses);
+        receiver.compresses = self.is_compressed(entry)?;
         Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, marked_at: None })
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
     pub(crate) fn create(&self, entry: &LogEntry, first_offset: Offset) -> Result<(), LogError> {
-        self.logs.create_at((&entry.name, entry.id), entry.settings, first_offset)
+        self.logs.create_at((&entry.name, entry.id), entry.settings, first_offset)?;
+        self.update_codec(entry)
     }
 
     pub(crate) fn delete(&self, name: &LogName) -> Result<(), LogError> {
@@ -326,13 +345,14 @@ impl LogCopy {
         let mut options =
             settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
         options.compact &= may_compact && self.is_whole();
+        let status = log.pack_status();
         if options.compact {
             log.seal()?;
             let young = settings.first_within_lag(log, now_us)?;
             options.keep_from = entry.hold().map_or(young, |hold| hold.min(young));
-        } else if options.compress && log.pack_status().active_bytes >= MAX_ACTIVE_BYTES {
+        } else if options.compress && status.active_bytes >= max_quiet_bytes(status.packed_bytes) {
             log.seal()?;
-        } else if !options.compress || log.pack_status().uncompressed_bytes == 0 {
+        } else if !options.compress || status.uncompressed_bytes == 0 {
             return Ok(());
         }
         let mut progress =

@@ -124,7 +124,7 @@ impl LogSet {
     /// # Errors
     /// A [`CatalogError`] such as `LogExists` or `TooManyLogs`, or an I/O error.
     pub fn create(&self, name: &LogName, settings: LogSettings) -> Result<LogId, LogError> {
-        let id = LogId::random();
+        let id = LogId::for_new_log(name);
         self.create_at((name, id), settings, Offset(0)).map(|()| id)
     }
 

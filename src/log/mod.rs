@@ -76,7 +76,7 @@ pub(crate) use catalog::BatchCodec;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
     Change, Destination, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
-    TimeRules, TopicAction, TopicChange, describe_hole, held_before,
+    TimeRules, TopicAction, TopicChange, TopicCompression, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -116,7 +116,10 @@ pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
 pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
 #[cfg(feature = "program")]
-pub(crate) use packing::{control::PassControl, options::MAX_ACTIVE_BYTES};
+pub(crate) use packing::{
+    control::PassControl,
+    options::{MAX_ACTIVE_BYTES, max_quiet_bytes},
+};
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;

@@ -18,7 +18,8 @@ impl LogEntry {
 }
 
 impl LogSettings {
-    /// The options of a pass without limits. `compress` and `retain_deletes` apply unless the log has its own.
+    /// The options of a pass without limits. `compress` is the result of `Catalog::is_compressed`, and
+    /// `retain_deletes` applies unless the log has its own.
     pub(crate) fn pack_options(
         &self,
         compress: bool,
@@ -27,7 +28,7 @@ impl LogSettings {
     ) -> PackOptions {
         let is_limited = LogSettings::is_limited;
         PackOptions {
-            compress: self.compress.unwrap_or(compress),
+            compress,
             compact: self.compact,
             retain_deletes: self.retain_deletes.or(retain_deletes).filter(is_limited),
             memory_bytes,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::catalog_json::ListedLog;
 use super::settings_json::Settings;
-use crate::log::{LogSummary, TopicSummary};
+use crate::log::{LogSummary, TopicCompression, TopicSummary};
 
 /// A topic: the logs `NAME`, `NAME~1`, ...
 #[derive(Serialize)]
@@ -28,6 +28,9 @@ pub(crate) struct TopicDocument {
     /// The settings that Kafka's clients have given, by Kafka's names. Left out if there are none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     kafka_settings: BTreeMap<String, String>,
+    /// What decides whether the topic is compressed. Left out in a list of topics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compression: Option<Compression>,
     /// The caller's permissions on the topic: `produce`, `consume`, `admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
@@ -37,6 +40,28 @@ pub(crate) struct TopicDocument {
     /// All logs by partition, also the hidden ones. Left out in a list of topics.
     #[serde(skip_serializing_if = "Option::is_none")]
     logs: Option<Vec<Partition>>,
+}
+
+/// The compression that applies to a topic, apart from the server's `--compress`.
+#[derive(Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema))]
+pub(crate) struct Compression {
+    /// Kafka's `compression.type`: `producer`, `uncompressed` or a codec. `null` for a topic from before version 0.1.3
+    /// that has no setting.
+    #[serde(rename = "type")]
+    kafka_type: Option<String>,
+    /// The codec that the setting names, or else the one that the producers use. Under `producer`, the topic is
+    /// compressed once it has a codec.
+    codec: Option<String>,
+}
+
+impl From<TopicCompression> for Compression {
+    fn from(compression: TopicCompression) -> Compression {
+        Compression {
+            kafka_type: compression.kafka_type().map(str::to_owned),
+            codec: compression.codec.map(|codec| codec.name().to_owned()),
+        }
+    }
 }
 
 /// A log of a topic.
@@ -62,6 +87,7 @@ impl TopicDocument {
             settings: topic.settings().into(),
             replication_factor: definition.n_replicas,
             kafka_settings: texts.collect(),
+            compression: None,
             permissions,
             problem: topic.problem(),
             logs: None,
@@ -75,6 +101,7 @@ impl TopicDocument {
             log: ListedLog::of(log, permissions.clone()),
         };
         let logs = Some(topic.logs.iter().map(partition).collect());
-        TopicDocument { logs, ..TopicDocument::listed(topic, permissions) }
+        let compression = Some(topic.compression().into());
+        TopicDocument { logs, compression, ..TopicDocument::listed(topic, permissions) }
     }
 }

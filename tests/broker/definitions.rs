@@ -127,7 +127,7 @@ fn assert_all(address: &str, expected: &Expected) {
 }
 
 /// Stops the server, lets `fill` make a new directory for it, and starts it again.
-fn replace_directory(broker: &mut Broker, fill: impl FnOnce(&str)) {
+pub(crate) fn replace_directory(broker: &mut Broker, fill: impl FnOnce(&str)) {
     broker.0.end(0, Signal::KILL);
     let dir = broker.0.log_dir(0);
     fs::remove_dir_all(&dir).expect("removed");
@@ -136,7 +136,7 @@ fn replace_directory(broker: &mut Broker, fill: impl FnOnce(&str)) {
     block_on(broker.0.wait_for_status(0, "/readyz", 200));
 }
 
-fn restore(broker: &mut Broker, backup: &str) {
+pub(crate) fn restore(broker: &mut Broker, backup: &str) {
     replace_directory(broker, |dir| {
         block_on(proglog(&["-d", dir, "restore", backup])).expect("restored");
     });

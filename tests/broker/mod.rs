@@ -10,6 +10,7 @@
 //! - `conformance`: every version of every API against the crate kafka-protocol
 //! - `settings`: changing the settings of topics, and those that are rejected
 //! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
+//! - `producer_codecs`: a topic is compressed because its producers compress
 //! - `times`: a topic's rules for timestamps, through every interface
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
@@ -33,6 +34,7 @@ mod layouts;
 mod leaders;
 mod logins;
 mod operations;
+mod producer_codecs;
 mod requests;
 mod restarts;
 mod schema;

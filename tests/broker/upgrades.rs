@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::broker::conformance::settings::Change::Set;
 use crate::broker::conformance::settings::{self, TOPIC_RESOURCE, assert_own, codes};
 use crate::broker::definitions::{alter, create, replicas};
+use crate::broker::producer_codecs::{LZ4, batch, learned, shown};
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{TOPIC, block_on, until};
 use crate::broker::wire::Wire;
@@ -113,4 +114,19 @@ fn topics_get_definitions_only_once_the_last_node_can_read_them() {
     until("the setting is accepted", || (alter(address, TOPIC, &append_time) == 0).then_some(()));
     assert_eq!(create(address, "after", 2, &[]), 0);
     assert_eq!(replicas(address, "after").len(), 2);
+}
+
+#[test]
+fn a_topic_gets_the_codec_of_its_producers_only_once_the_last_node_can_read_it() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
+    let leader = block_on(servers.leader());
+    until("an append", || {
+        Connection::to(&servers.kafka[leader]).produce(TOPIC, &batch(LZ4, 1)).ok()
+    });
+    until("a failure", || servers.said(leader).contains("storing the codec").then_some(()));
+    assert_eq!(shown(&servers, leader, TOPIC)["codec"], Value::Null);
+
+    servers.start_one(DOWN);
+    assert_eq!(learned(&servers, DOWN, TOPIC), "lz4");
 }

@@ -15,14 +15,16 @@ use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
-    CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions, Packed,
+    Catalog, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, PackOptions,
+    Packed,
 };
 use crate::text::time::now_us;
 
 const DETAILS: &str = "\
 Packs each named log by its settings, and with --compress also the default log; with --log, only that
-log or topic. The newest records are packed, too, unless a cursor holds them or --compact-min-lag keeps
-them. It can be interrupted at any time. A server packs its logs by itself, and so does a cluster's node.
+log or topic. A topic without a setting is compressed if its Kafka producers compress. The newest records
+are packed, too, unless a cursor holds them or --compact-min-lag keeps them. It can be interrupted at any
+time. A server packs its logs by itself, and so does a cluster's node.
 
 Examples:
   proglog pack --compress
@@ -69,8 +71,8 @@ pub(crate) fn run(
     log_dir::check_complete(&context.root)?;
     let logs = LogSet::open(&context.root, LogConfig::default()).map_err(advise)?;
     let packer = Packer { catalog: &reader, flags: &args.packing, context };
-    let options = |log: &LogEntry| packer.options(log);
     let catalog = logs.list()?;
+    let options = |log: &LogEntry| packer.options(&catalog, log);
     let chosen = catalog
         .logs()
         .filter(|log| args.only.as_ref().is_none_or(|only| only.covers(&log.name)))
@@ -133,8 +135,9 @@ fn report(
 }
 
 impl Packer<'_> {
-    fn options(&self, log: &LogEntry) -> PackOptions {
+    fn options(&self, catalog: &Catalog, log: &LogEntry) -> PackOptions {
         let PackingArgs { compress, retain_deletes, compact_memory } = *self.flags;
+        let compress = catalog.is_compressed(log, compress);
         log.settings.pack_options(compress, retain_deletes, compact_memory)
     }
 
@@ -162,7 +165,7 @@ impl Packer<'_> {
     fn run_pass(&self, log: &Log, name: &LogName, now_us: u64) -> Result<Packed, LogError> {
         let catalog = self.catalog.load()?;
         let entry = catalog.get(name)?;
-        let mut options = self.options(entry);
+        let mut options = self.options(&catalog, entry);
         let first_young = entry.settings.first_within_lag(log, now_us)?;
         options.keep_from = entry.hold().map_or(first_young, |hold| hold.min(first_young));
         let space = rustix::fs::statvfs(log.path());

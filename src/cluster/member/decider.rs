@@ -11,7 +11,9 @@ use std::sync::Arc;
 use super::config::NodeLimits;
 use super::outcome::Outcome;
 use super::request::Request;
-use crate::cluster::peers::protocol::{DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL};
+use crate::cluster::peers::protocol::{
+    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL,
+};
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
@@ -197,6 +199,9 @@ impl Decider {
     }
 
     fn change_topic(&mut self, change: &TopicChange) -> Result<Vec<CursorStatus>, LogError> {
+        if change.definition.producer_codec.is_some() && !self.may_store_codec() {
+            return Err(LogError::UpgradeNeeded);
+        }
         let mut plan = self.catalog.plan(change, self.limits.max_logs)?;
         let is_definition = |change: &Change| matches!(change, Change::Define { .. });
         if plan.iter().any(is_definition) && !self.may_define() {
@@ -290,6 +295,13 @@ impl Decider {
             "topics don't remember their replication factor or the text of their settings";
         self.catalog.logs().any(|log| !log.definition.is_empty())
             || self.do_all_speak(DEFINITIONS_PROTOCOL, waiting)
+    }
+
+    /// Whether definitions may get the codec of their producers, at which a node of protocol 4 would stop.
+    fn may_store_codec(&mut self) -> bool {
+        let waiting = "topics aren't compressed just because their producers compress";
+        self.catalog.logs().any(|log| log.definition.producer_codec.is_some())
+            || self.do_all_speak(COMPRESSION_PROTOCOL, waiting)
     }
 
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.

@@ -1,10 +1,12 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
-use crate::cluster::peers::protocol::{DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, WAL_PROTOCOL};
+use crate::cluster::peers::protocol::{
+    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, WAL_PROTOCOL,
+};
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName, Offset,
-    ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
+    BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
+    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -48,6 +50,9 @@ impl Request {
                 if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()) =>
             {
                 1
+            }
+            Request::Topic(change) if change.definition.producer_codec.is_some() => {
+                COMPRESSION_PROTOCOL
             }
             Request::Topic(change) if change.definition.is_required => DEFINITIONS_PROTOCOL,
             Request::Topic(_) | Request::Change(Change::Group(..)) => TOPICS_PROTOCOL,
@@ -265,6 +270,7 @@ fn from_definition(change: &DefinitionChange) -> peers::DefinitionChange {
         replication_factor: change.n_replicas.map(u32::from),
         texts: texts.map(|(name, value)| peers::definition_change::Text { name, value }).collect(),
         is_required: change.is_required,
+        producer_codec: change.producer_codec.map_or(0, |codec| codec as u32),
     }
 }
 
@@ -272,6 +278,7 @@ fn to_definition(message: peers::DefinitionChange) -> Option<DefinitionChange> {
     Some(DefinitionChange {
         n_replicas: message.replication_factor.map(u16::try_from).transpose().ok()?,
         texts: message.texts.into_iter().map(|text| (text.name, text.value)).collect(),
+        producer_codec: BatchCodec::with_number(message.producer_codec.into()),
         is_required: message.is_required,
     })
 }
@@ -395,7 +402,9 @@ mod tests {
             TopicAction::Delete,
         ];
         let texts = [("a".to_owned(), Some(String::new())), ("b".to_owned(), None)].into();
-        let definition = DefinitionChange { n_replicas: Some(2), texts, is_required: true };
+        let producer_codec = Some(BatchCodec::Lz4);
+        let definition =
+            DefinitionChange { n_replicas: Some(2), texts, producer_codec, is_required: true };
         let topics = actions.map(|action| {
             let definition = definition.clone();
             Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action, definition })

@@ -14,7 +14,7 @@ use super::local_member::Member;
 use super::snapshot_fetch::Source;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::replica::{Checkpoint, Extent, LogCopy, Replica};
-use crate::log::{Frames, LogEntry, LogError, LogId, Offset};
+use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset};
 use crate::wire::peers;
 
 /// How many logs are copied at a time. Each takes at least a round trip.
@@ -104,8 +104,9 @@ impl Member {
         self.check_history(&snapshot, source).await?;
         let trimmed = (Arc::clone(replica), snapshot.clone());
         blocking(move || trimmed.0.trim_to(&trimmed.1)).await?;
-        let copy =
-            |log: &&LogEntry| self.copy_log(source, (*log).clone(), snapshot.logs[&log.id].extent);
+        let copy = |log: &&LogEntry| {
+            self.copy_log(source, &snapshot.catalog, (*log).clone(), snapshot.logs[&log.id].extent)
+        };
         for (id, extent) in run_all(lacking.iter().map(copy).collect()).await? {
             snapshot.logs.entry(id).and_modify(|log| log.extent = extent);
         }
@@ -151,6 +152,7 @@ impl Member {
     async fn copy_log(
         &self,
         mut source: Source,
+        catalog: &Arc<Catalog>,
         entry: LogEntry,
         mut extent: Extent,
     ) -> Result<(LogId, Extent), Status> {
@@ -160,9 +162,9 @@ impl Member {
         let _directory = self.reserve_for_copy(Space::LOG).await?;
         let mut is_stale = false;
         loop {
-            let opened = (Arc::clone(replica), Arc::clone(&entry));
+            let opened = (Arc::clone(replica), Arc::clone(catalog), Arc::clone(&entry));
             let open = if is_stale { Replica::copy_afresh } else { Replica::copy };
-            let copy = blocking(move || open(&opened.0, &opened.1, extent)).await?;
+            let copy = blocking(move || open(&opened.0, &opened.1, &opened.2, extent)).await?;
             self.receiving.note_skipped(copy.missing().start.0.saturating_sub(counted.0));
             match self.fill(&mut source, entry.id, copy).await? {
                 Filled::Whole => return Ok((entry.id, extent)),

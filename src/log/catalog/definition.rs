@@ -1,8 +1,9 @@
-//! A topic's definition: its replication factor and the text of its settings, as Kafka's clients have given them.
+//! A topic's definition: its replication factor and the text of its settings, as Kafka's clients have given them, and
+//! the codec with which they compress.
 //!
 //! The log of partition 0 holds the definition for the whole topic, so it takes the same space for any number of
 //! partitions. Most texts are only read back, because [`LogSettings`] has what the server acts on. The exceptions are
-//! the two settings of [`TimeRules`], which are stored nowhere else.
+//! the two settings of [`TimeRules`] and the codec in `compression.type`, which are stored nowhere else.
 //!
 //! Invariant: no text contradicts the log's settings. A change of the settings removes the texts that it outdates.
 
@@ -26,6 +27,9 @@ pub(crate) struct Definition {
     pub(crate) n_replicas: Option<u16>,
     /// The value of each setting, by Kafka's name for it.
     texts: RedBlackTreeMapSync<String, String>,
+    /// The codec that the topic's producers use. It is no setting, so it has no text. `Some(None)` makes a topic follow
+    /// its producers whatever its id is, although their codec isn't known yet.
+    pub(crate) producer_codec: Option<Option<BatchCodec>>,
 }
 
 /// A change of a [`Definition`]. The default changes nothing.
@@ -35,6 +39,8 @@ pub(crate) struct DefinitionChange {
     pub(crate) n_replicas: Option<u16>,
     /// The new value of each setting that changes. `None` removes the text.
     pub(crate) texts: BTreeMap<String, Option<String>>,
+    /// `None` keeps the codec. A request with a codec fails in a cluster that can't store one yet.
+    pub(crate) producer_codec: Option<BatchCodec>,
     /// Whether the request has to fail in a cluster that can't store definitions yet, because it wouldn't do what it
     /// says. Otherwise only the definition is left out there.
     pub(crate) is_required: bool,
@@ -60,6 +66,7 @@ impl DefinitionChange {
     pub(super) fn sets_only_retention(&self) -> bool {
         let is_limit = |name: &str| RETENTION_LIMITS.iter().any(|key| key.kafka_name() == name);
         self.n_replicas.is_none()
+            && self.producer_codec.is_none()
             && self.texts.iter().all(|(name, value)| value.is_none() || is_limit(name))
     }
 }
@@ -94,11 +101,16 @@ impl Definition {
         n_replicas: Option<u16>,
         texts: impl IntoIterator<Item = (String, String)>,
     ) -> Definition {
-        Definition { n_replicas, texts: texts.into_iter().collect() }
+        Definition { n_replicas, texts: texts.into_iter().collect(), producer_codec: None }
+    }
+
+    /// This definition for a topic that follows its producers, whose codec may be unknown so far.
+    pub(crate) fn with_producer_codec(self, codec: Option<BatchCodec>) -> Definition {
+        Definition { producer_codec: Some(codec), ..self }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.n_replicas.is_none() && self.texts.is_empty()
+        self.n_replicas.is_none() && self.texts.is_empty() && self.producer_codec.is_none()
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -119,9 +131,11 @@ impl Definition {
         }
     }
 
-    /// The codec with which fetches of the topic are compressed.
+    /// The codec that `compression.type` names, or else the one that the producers use. It doesn't apply if the log's
+    /// settings turn compression off.
     pub(crate) fn codec(&self) -> Option<BatchCodec> {
-        self.text(SettingKey::Compress.kafka_name()).and_then(BatchCodec::with_name)
+        let named = self.text(SettingKey::Compress.kafka_name()).and_then(BatchCodec::with_name);
+        named.or(self.producer_codec.flatten())
     }
 
     /// This definition after a change.
@@ -133,7 +147,8 @@ impl Definition {
                 None => drop(texts.remove_mut(name)),
             }
         }
-        Definition { n_replicas: change.n_replicas.or(self.n_replicas), texts }
+        let producer_codec = change.producer_codec.map(Some).or(self.producer_codec);
+        Definition { n_replicas: change.n_replicas.or(self.n_replicas), texts, producer_codec }
     }
 
     /// The settings of one of the topic's logs after a change.
@@ -212,5 +227,11 @@ mod tests {
         };
         assert!(matches!(define("segment.ms"), Err(CatalogError::Full { .. })));
         define("retention.ms").expect("it fits");
+
+        catalog.put_definition(&name, Definition::default());
+        let producer_codec = Some(BatchCodec::Lz4);
+        let change = DefinitionChange { producer_codec, ..DefinitionChange::default() };
+        let defined = catalog.apply(&Change::Define { name, id: LogId(1), change });
+        assert!(matches!(defined, Err(CatalogError::Full { .. })));
     }
 }

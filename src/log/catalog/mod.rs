@@ -3,6 +3,7 @@
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
 //! - `definition`: what Kafka's clients have said about a topic
 //! - `change`, `state`: all of it in memory, and the rules for changes; pure
+//! - `batch_codec`, `compression`: Kafka's codecs, and whether a log is compressed
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
@@ -23,6 +24,8 @@ mod change;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node sends one"))]
 mod checkpoint;
 pub(in crate::log) mod codec;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all of it"))]
+mod compression;
 mod cursor;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server defines topics"))]
 mod definition;
@@ -59,6 +62,8 @@ pub(crate) use change::GroupChange;
 #[cfg(feature = "program")]
 pub(crate) use change::{Edit, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
+#[cfg(feature = "directory")]
+pub(crate) use compression::TopicCompression;
 pub use cursor::{Cursor, CursorUpdate, Expected};
 pub(crate) use definition::Definition;
 #[cfg(feature = "program")]

@@ -143,12 +143,6 @@ impl Catalog {
         }
     }
 
-    /// The codec with which fetches of a log's topic are compressed. `None` if they are plain.
-    #[cfg(feature = "program")]
-    pub(crate) fn codec(&self, log: &LogName) -> Option<super::BatchCodec> {
-        self.logs.get(&log.topic_name())?.definition.codec()
-    }
-
     /// The rules of the topic that a log belongs to.
     #[cfg(feature = "directory")]
     pub(crate) fn time_rules(&self, log: &LogName) -> TimeRules {

@@ -215,7 +215,8 @@ impl Catalog {
             return Err(CatalogError::TooManyPartitions { requested: numbers.len() as u32, free });
         }
         let names = numbers.rev().filter_map(|number| topic.partition(number.cast_signed()));
-        let create = |name| Change::Create { name, id: LogId::random(), settings, max_logs };
+        let create =
+            |name| Change::Create { id: LogId::for_new_log(&name), name, settings, max_logs };
         Ok(names.map(create).collect())
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::compression::TopicCompression;
 use super::definition::Definition;
 use super::settings::LogSettings;
 use super::status::LogSummary;
@@ -70,6 +71,11 @@ impl TopicSummary {
     /// What Kafka's clients have said about the topic.
     pub(crate) fn definition(&self) -> Definition {
         self.logs.first().map(|log| log.definition.clone()).unwrap_or_default()
+    }
+
+    /// Whether the topic is compressed, and why.
+    pub(crate) fn compression(&self) -> TopicCompression {
+        self.logs.first().unwrap_or(&LogSummary::default()).compression()
     }
 
     /// Describes a hole, logs with other settings than the first, and logs that fail; for people.

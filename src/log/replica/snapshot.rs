@@ -20,7 +20,7 @@ use super::log_files::open_unsynced;
 use super::replacing;
 use super::rollback::roll_back;
 use super::{Replica, State};
-use crate::log::catalog::{Checkpoint, Extent, LogEntry, StoredLog};
+use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::open_logs::Files;
 use crate::log::packing::options::MAX_ACTIVE_BYTES;
@@ -139,10 +139,16 @@ impl Replica {
         next.clamp(extent.lowest, extent.next)..extent.next
     }
 
-    /// Begins to copy what a log lacks of its `extent` in a snapshot, or continues an earlier copy.
-    pub(crate) fn copy(&self, entry: &LogEntry, extent: Extent) -> Result<LogCopy, LogError> {
+    /// Begins to copy what a log lacks of its `extent` in a snapshot, or continues an earlier copy. `catalog` is that
+    /// of the snapshot.
+    pub(crate) fn copy(
+        &self,
+        catalog: &Catalog,
+        entry: &LogEntry,
+        extent: Extent,
+    ) -> Result<LogCopy, LogError> {
         let missing = self.lacks(entry.id, extent);
-        let copy = self.open_copy(entry, extent, missing.start)?;
+        let copy = self.open_copy(catalog, entry, extent, missing.start)?;
         let log = &copy.receiver.log;
         let start = if copy.lacks_markers() { extent.lowest } else { missing.start };
         let continues = (log.lowest_offset()..=log.next_offset()).contains(&start);
@@ -152,7 +158,7 @@ impl Replica {
         if !continues || log.refusal().is_some() || is_too_long && log.pack_status().n_packs > 0 {
             drop(copy);
             self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
-            return self.open_copy(entry, extent, missing.start);
+            return self.open_copy(catalog, entry, extent, missing.start);
         }
         if is_too_long {
             log.truncate_after(missing.end)?;
@@ -165,11 +171,12 @@ impl Replica {
     /// Discards a stale copy, and begins one of all the log's records.
     pub(crate) fn copy_afresh(
         &self,
+        catalog: &Catalog,
         entry: &LogEntry,
         extent: Extent,
     ) -> Result<LogCopy, LogError> {
         self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
-        self.open_copy(entry, extent, extent.lowest)
+        self.open_copy(catalog, entry, extent, extent.lowest)
     }
 
     fn copy_dir(&self, id: LogId) -> LogDir {
@@ -179,13 +186,14 @@ impl Replica {
 
     fn open_copy(
         &self,
+        catalog: &Catalog,
         entry: &LogEntry,
         extent: Extent,
         initial_offset: Offset,
     ) -> Result<LogCopy, LogError> {
         let dir = self.copy_dir(entry.id);
         let mut config = entry.settings.apply_to(&self.config.log);
-        let compresses = entry.settings.compress.unwrap_or(self.compresses());
+        let compresses = catalog.is_compressed(entry, self.compresses());
         if compresses {
             config.segment_bytes = config.segment_bytes.min(MAX_ACTIVE_BYTES);
         }
@@ -267,7 +275,7 @@ impl Replica {
             None => self.create_dir(&entry.name, entry.id)?,
         };
         if self.needs_copy(entry.id, extent) {
-            let copy = self.copy(entry, snapshot.logs[&entry.id].extent)?;
+            let copy = self.copy(&snapshot.catalog, entry, snapshot.logs[&entry.id].extent)?;
             if !copy.missing().is_empty() || copy.needs_later_snapshot() {
                 return Err(self.damaged(format!(
                     "the copy of log `{}` that it fetched for a snapshot is incomplete",

@@ -10,6 +10,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::groups::coordinator::Coordinator;
+use super::producer_codecs::ProducerCodecs;
 use crate::log::LogSettings;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
@@ -67,6 +68,7 @@ pub(in crate::server) struct Broker {
     pub(super) admission: Admission,
     pub(super) topics: TopicDefaults,
     pub(super) groups: Arc<Coordinator>,
+    pub(super) producer_codecs: Arc<ProducerCodecs>,
     /// This budget and the next two limit the memory for the bytes of requests, for the decoded elements of their
     /// arrays, and for decoding their record batches. A request keeps its share of one budget while it waits for the
     /// next, so a single budget for all three could deadlock.
@@ -100,6 +102,7 @@ impl Broker {
         let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
         Broker {
             groups: Coordinator::new(Arc::clone(&logs), group_retention),
+            producer_codecs: ProducerCodecs::new(Arc::clone(&logs)),
             admission: Admission::by(config.protection.guard.clone()),
             request_budget: ByteBudget::new(config.max_bodies_bytes),
             element_budget: ByteBudget::new(config.max_bodies_bytes),
@@ -146,8 +149,9 @@ impl Broker {
         self.topics.max_timestamp_ahead.or_else(of_older_nodes).unwrap_or(Duration::MAX)
     }
 
-    /// Runs the group coordinator. This future has to be polled for as long as the server runs.
+    /// Runs the group coordinator, and stores the codecs of producers. This future has to be polled for as long as the
+    /// server runs.
     pub(in crate::server) async fn coordinate(&self) -> Infallible {
-        self.groups.run().await
+        tokio::join!(self.groups.run(), self.producer_codecs.run()).0
     }
 }

@@ -6,6 +6,7 @@
 //! ```text
 //! failure         maps the errors of a log to Kafka's error codes
 //! groups          the state machine of a consumer group, and the coordinator that runs it
+//! producer_codecs learns which codec the producers of each topic use
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
 //! watched         remembers the partitions that a connection fetches, between its requests
@@ -36,6 +37,7 @@ mod failure;
 mod frames;
 mod groups;
 mod login;
+mod producer_codecs;
 mod unacknowledged;
 mod watched;
 

@@ -44,11 +44,11 @@ use std::time::{Duration, Instant};
 
 use self::keep_from::KeepFrom;
 use self::run::PassRun;
-use self::schedule::{Policy, Schedule, Situation, Step};
+use self::schedule::{Policy, Schedule, Shape, Situation, Step};
 use super::backend::{LogTable, ServedLog};
 use crate::log::{
-    CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings, Offset,
-    PackOptions,
+    Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
+    Offset, PackOptions, PackStatus,
 };
 use crate::service::{Background, ServiceError, TemporaryBytes};
 use crate::telemetry::PackFigures;
@@ -124,7 +124,8 @@ impl Packer {
         let table = Arc::clone(&self.table);
         let mut previous = std::mem::take(states);
         for entry in catalog.logs() {
-            let is_packed = self.policy(&entry.settings).is_some();
+            let policy = self.policy(&catalog, entry);
+            let is_packed = policy.is_some();
             let known = previous.remove(&entry.id);
             if !is_packed && known.is_none() {
                 continue;
@@ -132,20 +133,22 @@ impl Packer {
             let mut state = known.unwrap_or_default();
             // A log that can't be opened is skipped silently. Clients' requests for that log report the reason.
             if let Ok(log) = table.log(entry) {
-                self.visit(entry, &*log, &mut state);
+                self.visit(entry, &*log, policy, &mut state);
             }
             states.extend(is_packed.then_some((entry.id, state)));
         }
     }
 
-    fn options(&self, settings: &LogSettings) -> PackOptions {
-        let Packing { compress, retain_deletes, memory_bytes, .. } = self.config;
+    fn options(&self, settings: &LogSettings, compress: bool) -> PackOptions {
+        let Packing { retain_deletes, memory_bytes, .. } = self.config;
         settings.pack_options(compress, retain_deletes, memory_bytes)
     }
 
     /// The packing settings that apply to a log. `None` if the log is neither compressed nor compacted.
-    fn policy(&self, settings: &LogSettings) -> Option<Policy> {
-        let PackOptions { compress, compact, retain_deletes, .. } = self.options(settings);
+    fn policy(&self, catalog: &Catalog, entry: &LogEntry) -> Option<Policy> {
+        let settings = &entry.settings;
+        let compress = catalog.is_compressed(entry, self.config.compress);
+        let PackOptions { compact, retain_deletes, .. } = self.options(settings, compress);
         let max_lag = settings.max_lag(retain_deletes);
         let purges = retain_deletes.is_some();
         let delay = self.config.delay;
@@ -153,8 +156,13 @@ impl Packer {
     }
 
     /// Seals or packs a log if that is due, and updates the log's packing metrics.
-    fn visit(&mut self, entry: &LogEntry, log: &dyn ServedLog, state: &mut LogState) {
-        let policy = self.policy(&entry.settings);
+    fn visit(
+        &mut self,
+        entry: &LogEntry,
+        log: &dyn ServedLog,
+        policy: Option<Policy>,
+        state: &mut LogState,
+    ) {
         if let Some(policy) = policy
             && let Err(error) = self.step(entry, log, policy, state)
         {
@@ -194,18 +202,14 @@ impl Packer {
         if !schedule.may_try(lacks_space, Instant::now()) {
             return Ok(());
         }
-        // Reading the status opens the log, so the status is cached until the log's offsets or segments change.
-        let shape = (log.offsets(), log.segments().len());
-        if schedule.shape.as_ref() != Some(&shape) {
-            schedule.status = log.pack_status()?;
-            schedule.shape = Some(shape);
-        }
+        refresh_status(log, policy, schedule)?;
         let is_broken = log.problem().is_some_and(|it| !matches!(it, ServiceError::DiskFull(_)));
         if !run::may_pack(&*self.table) || is_broken {
             return Ok(());
         }
         let next = log.offsets().end;
         let situation = Situation { next, lacks_space, now: Instant::now() };
+        schedule.note_end(situation);
         let mut lower_limit = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
         match schedule.next_step(policy, situation, &mut lower_limit)? {
             Step::Wait => {}
@@ -214,7 +218,9 @@ impl Packer {
                 log.seal_to_pack()?;
                 schedule.sealed(next, Instant::now());
             }
-            Step::Pass { compact_before } => self.pass(entry, log, compact_before, schedule)?,
+            Step::Pass { compact_before } => {
+                self.pass((entry, policy), log, compact_before, schedule)?;
+            }
         }
         Ok(())
     }
@@ -222,12 +228,12 @@ impl Packer {
     /// Runs a pass, and tells the schedule how far the pass got. Without `compact_before`, the pass only compresses.
     fn pass(
         &mut self,
-        entry: &LogEntry,
+        (entry, policy): (&LogEntry, Policy),
         log: &dyn ServedLog,
         compact_before: Option<Offset>,
         schedule: &mut Schedule,
     ) -> Result<(), LogError> {
-        let mut options = self.options(&entry.settings);
+        let mut options = self.options(&entry.settings, policy.compress);
         options.compact = compact_before.is_some();
         let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
         let wanted = compact_before.unwrap_or_else(active);
@@ -263,4 +269,29 @@ impl Packer {
         schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
         Ok(())
     }
+}
+
+/// Updates the status in a log's schedule. Reading a status opens the log, so that is done only if the log has changed.
+/// If the log isn't compacted, only its sealed segments count for that, and a log without any is never opened.
+fn refresh_status(
+    log: &dyn ServedLog,
+    policy: Policy,
+    schedule: &mut Schedule,
+) -> Result<(), LogError> {
+    let offsets = log.offsets();
+    let segments = log.segments();
+    let active = segments.last();
+    let shape = Shape {
+        lowest: offsets.start,
+        n_segments: segments.len(),
+        active: active.map(|active| active.base_offset),
+        next: policy.compact.then_some(offsets.end),
+    };
+    if schedule.shape != Some(shape) {
+        let is_needed = policy.compact || segments.len() > 1;
+        schedule.status = if is_needed { log.pack_status()? } else { PackStatus::default() };
+        schedule.shape = Some(shape);
+    }
+    schedule.status.active_bytes = active.map_or(0, |it| it.store_bytes + it.index_bytes);
+    Ok(())
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
 use super::catalog_space::SpaceWarning;
-use crate::log::{LogEntry, LogName, Offset, SegmentInfo, held_before};
+use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, held_before};
 use crate::service::retention::enforcer::{RetentionEnforcer, TICK};
 use crate::service::{Background, Retention};
 
@@ -36,7 +36,8 @@ pub(crate) fn start_retention(
             {
                 let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
-                let keep_from = floor.keep_from(&*table, entry, &*log, retention.max_bytes);
+                let keep_from =
+                    floor.keep_from(&*table, (&catalog, entry), &*log, retention.max_bytes);
                 enforcer.tick(&*log, retention, keep_from);
             }
             enforcers.insert(entry.id, (enforcer, floor));
@@ -66,7 +67,7 @@ impl SizeFloor {
     fn keep_from(
         &mut self,
         table: &dyn LogTable,
-        entry: &LogEntry,
+        (catalog, entry): (&Catalog, &LogEntry),
         log: &dyn ServedLog,
         max_bytes: Option<u64>,
     ) -> Offset {
@@ -74,7 +75,7 @@ impl SizeFloor {
         let settings = &entry.settings;
         let segments = log.segments();
         let is_packed = settings.compact
-            || settings.compress.unwrap_or_else(|| table.compresses())
+            || catalog.is_compressed(entry, table.compresses())
             || segments.iter().any(SegmentInfo::is_pack);
         if !is_packed {
             return Offset(u64::MAX);

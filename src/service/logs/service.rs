@@ -114,7 +114,7 @@ impl Logs {
         settings: LogSettings,
     ) -> Result<LogSummary, ServiceError> {
         self.check_record_limit(&settings)?;
-        let id = LogId::random();
+        let id = LogId::for_new_log(name);
         let max_logs = self.backend.limits().max_logs;
         self.commit(Change::Create { name: name.clone(), id, settings, max_logs }).await?;
         Ok(LogSummary::of_new(name.clone(), id, settings))

@@ -6,7 +6,7 @@ use super::compression::{decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
-use crate::log::{Header, Reserved, extend_checksum};
+use crate::log::{BatchCodec, Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
 
 pub(super) const HEADER_BYTES: usize = 61;
@@ -55,6 +55,12 @@ impl RecordBatch {
     pub(crate) fn is_compressed_in(bytes: &[u8]) -> bool {
         let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES);
         attributes.is_some_and(|mut fields| fields.get_i16() & CODEC_BITS != 0)
+    }
+
+    /// The codec that the header of an unchecked batch names.
+    pub(crate) fn codec_in(bytes: &[u8]) -> Option<BatchCodec> {
+        let attributes = bytes.get(CHECKSUMMED_AT..HEADER_BYTES)?.get_i16();
+        BatchCodec::with_number((attributes & CODEC_BITS).cast_unsigned().into())
     }
 
     pub(crate) fn check(bytes: &Bytes) -> Result<RecordBatch, Failure> {

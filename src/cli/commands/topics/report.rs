@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::log_rows::{log_row, settings_flags};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
-use crate::log::{LogSummary, TopicSummary};
+use crate::log::{LogSummary, TopicCompression, TopicSummary};
 use crate::text::printable::printable;
 use crate::text::topic_json::TopicDocument;
 
@@ -55,6 +55,7 @@ pub(super) fn describe(
     };
     let headings = [" PARTITION", "LOG", " LOWEST", " NEXT", " SIZE", "SETTINGS"];
     print_table(out, headings, topic.logs.iter().map(row))?;
+    writeln!(out, "compression: {}", compression_text(topic.compression()))?;
     let definition = topic.definition();
     if let Some(n_replicas) = definition.n_replicas {
         writeln!(out, "Kafka's replication factor: {n_replicas}")?;
@@ -64,6 +65,21 @@ pub(super) fn describe(
     }
     note_problem(topic, context);
     Ok(())
+}
+
+/// Says whether a topic is stored compressed, and why.
+fn compression_text(compression: TopicCompression) -> String {
+    let TopicCompression { setting, follows_producers, codec } = compression;
+    match (setting, codec.map(|codec| codec.name())) {
+        (Some(false), _) => "off, by the topic's setting".to_owned(),
+        (Some(true), None) => "on, by the topic's setting".to_owned(),
+        (Some(true), Some(codec)) => format!("on, by the topic's setting; its codec is {codec}"),
+        (None, Some(codec)) => format!("on, because its producers use {codec}"),
+        (None, None) if follows_producers => {
+            "off until a Kafka producer compresses, unless the server has --compress".to_owned()
+        }
+        (None, None) => "off, unless the server has --compress".to_owned(),
+    }
 }
 
 /// A compacted topic has fewer records than offsets, and a summary counts only the offsets.

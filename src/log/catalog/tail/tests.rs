@@ -1,6 +1,7 @@
 //! The bytes of a catalog with a tail, compared with a golden file, and what is left of them after a crash or damage.
 
 use super::*;
+use crate::log::catalog::batch_codec::BatchCodec;
 use crate::log::catalog::definition::DefinitionChange;
 use crate::log::catalog::{Definition, LogSettings, SettingsChange};
 use crate::log::types::{LogId, Offset};
@@ -8,6 +9,7 @@ use crate::log::types::{LogId, Offset};
 const OF_CURSORS: &str = "catalog-with-tail";
 const OF_LOGS: &str = "catalog-with-tail-of-logs";
 const OF_DEFINITION: &str = "catalog-with-definition";
+const OF_CODEC: &str = "catalog-with-codec";
 
 fn golden(name: &str) -> Vec<u8> {
     let path = format!("{}/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -137,7 +139,7 @@ fn a_definition_and_an_id_are_written_and_read_as_ever() {
     catalog.put_definition(&orders(), Definition::new(Some(2), [lz4]));
     let mut bytes = codec::encode(&catalog).expect("bytes");
     let texts = [("message.timestamp.type".to_owned(), Some("LogAppendTime".to_owned()))].into();
-    let change = DefinitionChange { n_replicas: Some(3), texts, is_required: false };
+    let change = DefinitionChange { n_replicas: Some(3), texts, ..DefinitionChange::default() };
     // The second change outdates the text `lz4`.
     for change in [
         Change::Define { name: orders(), id, change },
@@ -149,6 +151,25 @@ fn a_definition_and_an_id_are_written_and_read_as_ever() {
         assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
     }
     assert_eq!(bytes, golden(OF_DEFINITION));
+}
+
+#[test]
+fn the_codec_of_the_producers_is_written_and_read_as_ever() {
+    let id = LogId(0xA1);
+    let mut catalog = Catalog::default();
+    catalog.put_log(orders(), id, LogSettings::default());
+    catalog.put_definition(&orders(), Definition::default().with_producer_codec(None));
+    let mut bytes = codec::encode(&catalog).expect("bytes");
+    assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
+    for codec in BatchCodec::ALL {
+        let change = DefinitionChange { producer_codec: Some(codec), ..Default::default() };
+        let mut edits = Vec::new();
+        apply(&mut catalog, &Change::Define { name: orders(), id, change }, &mut edits)
+            .expect("applied");
+        bytes.extend(encode(&edits).expect("bytes"));
+        assert_eq!(replay(&bytes).expect("a catalog").catalog.codec(&orders()), Some(codec));
+    }
+    assert_eq!(bytes, golden(OF_CODEC));
 }
 
 #[test]

@@ -164,7 +164,7 @@ impl<'a> Copying<'a> {
         let entry = self.snapshot.catalog.logs().find(|log| log.id == LOG).unwrap();
         let extent = self.snapshot.logs[&LOG].extent;
         let source = peer.log(LOG).unwrap();
-        let mut copy: LogCopy = self.follower.copy(entry, extent)?;
+        let mut copy: LogCopy = self.follower.copy(&self.snapshot.catalog, entry, extent)?;
         for _ in 0..n_responses {
             let missing = copy.missing();
             let end = missing.end.min(missing.start.plus(5)).min(source.extent().next);
@@ -174,7 +174,7 @@ impl<'a> Copying<'a> {
             let frames = peer.with_log(&source, |log| log.read_frames(missing.start..end))?;
             if copy.is_stale_for(&frames) {
                 copy.close()?;
-                copy = self.follower.copy_afresh(entry, extent)?;
+                copy = self.follower.copy_afresh(&self.snapshot.catalog, entry, extent)?;
                 self.n_restarts += 1;
             } else {
                 copy.append(&frames)?;

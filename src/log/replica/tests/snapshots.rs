@@ -19,7 +19,7 @@ pub(super) fn copy(
         if follower.lacks(entry.id, extent).is_empty() {
             continue;
         }
-        let mut copy = follower.copy(entry, extent)?;
+        let mut copy = follower.copy(&snapshot.catalog, entry, extent)?;
         let log = leader.log(entry.id).unwrap();
         while !copy.missing().is_empty() {
             copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?)?;

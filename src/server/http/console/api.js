@@ -12,7 +12,8 @@ import { hex } from "./format.js";
  * @typedef {Access & {name: string, partitions: number, records: number | bigint, bytes: number,
  *   problem: string | null}} ListedTopic
  */
-/** @typedef {ListedTopic & {logs: ListedLog[]}} Topic */
+/** @typedef {{type: string | null, codec: string | null}} Compression */
+/** @typedef {ListedTopic & {logs: ListedLog[], compression?: Compression}} Topic */
 /** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
 /** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**

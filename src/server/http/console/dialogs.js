@@ -31,7 +31,7 @@ const SWITCHES = {
     ["true", "yes"],
   ],
   compress: [
-    ["", "as the server"],
+    ["", "as the producers or the server"],
     ["true", "yes"],
     ["false", "no"],
   ],

@@ -114,14 +114,19 @@ export function cursorsView({ name: log, log_id }, signal) {
   });
 }
 
-/** @param {import("./api.js").Settings} settings */
-export function settingsTable(settings) {
+/**
+ * @param {import("./api.js").Settings} settings
+ * @param {import("./api.js").Compression} [compression] that of a topic
+ */
+export function settingsTable(settings, compression) {
   const unlimited = settings.compact ? "unlimited" : undefined;
+  const otherwise = compression?.type === null ? undefined : "as the producers or the server";
   /** @type {Record<string, string | undefined>} */
   const defaults = {
     retain_age: unlimited,
     retain_bytes: unlimited,
     compact: "no",
+    compress: compression?.codec ? `yes, because its producers use ${compression.codec}` : otherwise,
     compact_min_lag: "0s",
     compact_max_lag: "the default",
   };

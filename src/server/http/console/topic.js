@@ -107,5 +107,6 @@ function settingsView(topic) {
     button("Empty topic", () => emptyTopic(topic), "danger"),
     button("Delete topic", () => deleteTopic(topic), "danger"),
   );
-  return card(settingsTable(topic.settings), topic.permissions.includes("admin") && actions);
+  const settings = settingsTable(topic.settings, topic.compression);
+  return card(settings, topic.permissions.includes("admin") && actions);
 }

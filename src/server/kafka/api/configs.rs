@@ -36,7 +36,7 @@ pub(super) async fn describe(
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
         let log = catalog.get(&call.visible_topic(name)?);
         let log = log.map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
-        Ok(table.of_topic(log.settings, &log.definition))
+        Ok(table.of_log(log))
     };
     let resources = resources.into_iter().map(|it| ((it.kind, it.name), it.configs));
     out.throttle(0).array(BTreeMap::from_iter(resources), |out, ((kind, name), wanted)| {

@@ -12,6 +12,7 @@ use crate::log::{Appended, LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
+use crate::server::kafka::producer_codecs::CompressedBatch;
 use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
@@ -53,6 +54,7 @@ struct Submitted {
     is_pipelined: bool,
     /// The log, if its topic has `LogAppendTime`, so that the producer has to be told the time of the append.
     timed_log: Option<LogHandle>,
+    compressed: Option<CompressedBatch>,
 }
 
 /// What a producer is told about a batch that is stored.
@@ -176,9 +178,10 @@ async fn append_time(log: &LogHandle, appended: Appended) -> Option<i64> {
 
 /// Waits for an append. If the batch is a retry of one that is stored already, the result describes the stored batch.
 async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
-    let Submitted { pending, is_pipelined, timed_log } = submitted;
+    let Submitted { pending, is_pipelined, timed_log, compressed } = submitted;
     match pending.await {
         Ok(appended) => {
+            compressed.into_iter().for_each(CompressedBatch::accepted);
             let append_time = match &timed_log {
                 Some(log) => append_time(log, appended).await,
                 None => None,
@@ -249,7 +252,9 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined, timed_log })
+    let pending = log.submit_by(batch, producer).await?;
+    let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
+    Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
 
 fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {

@@ -11,7 +11,7 @@ use crate::log::SettingKey::{
     self, Compact, CompactMaxLag, CompactMinLag, Compress, MaxRecordBytes, RetainAge, RetainBytes,
     RetainDeletes, SegmentBytes,
 };
-use crate::log::{Definition, LogConfig, LogSettings};
+use crate::log::{Definition, LogConfig, LogEntry, LogSettings, TopicCompression};
 use crate::server::kafka::broker::TopicDefaults;
 
 /// Kafka's codes for where the value of a setting comes from.
@@ -44,6 +44,21 @@ impl Config {
 }
 
 impl TopicSettings {
+    /// The settings of the topic whose partition 0 this log is. An old topic that doesn't follow its producers mustn't
+    /// show the default `producer`.
+    pub(super) fn of_log(&self, log: &LogEntry) -> Vec<Config> {
+        let mut configs = self.of_topic(log.settings, &log.definition);
+        let is_producer = |config: &&mut Config| {
+            config.name == Compress.kafka_name() && config.value == TopicCompression::PRODUCER
+        };
+        if let Some(config) = configs.iter_mut().find(is_producer)
+            && !log.compression().follows_producers
+        {
+            config.value = text(Compress, 0);
+        }
+        configs
+    }
+
     /// The settings of a topic. Its own have the text that a client gave, or else one that describes the log's setting.
     pub(super) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| {
@@ -121,7 +136,10 @@ impl TopicSettings {
         };
         let applies = !own.compact || !matches!(key, RetainAge | RetainBytes);
         let value = flags.number(key).filter(|_| applies).unwrap_or(built_in);
-        Config::fixed(name, kind, text(key, value), value == built_in)
+        match (key, value) {
+            (Compress, 0) => Config::fixed(name, kind, TopicCompression::PRODUCER, true),
+            _ => Config::fixed(name, kind, text(key, value), value == built_in),
+        }
     }
 }
 

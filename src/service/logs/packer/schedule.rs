@@ -1,13 +1,15 @@
 //! Decides when a log is sealed and packed. This code does no I/O and reads no clock: the caller passes in the time.
 
-use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
+use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed, max_quiet_bytes};
 
 /// Compaction is due once the dirty bytes, which no pass has compacted yet, exceed both this size and the size of the
 /// compacted part of the log.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
+
+/// A compressed log that has had no append for this long is sealed, so that its newest records are compressed, too.
+const QUIET_TIME: Duration = Duration::from_secs(10);
 
 /// The pause after a pass that could do nothing.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
@@ -53,13 +55,26 @@ pub(super) enum Step {
     },
 }
 
+/// What the status of a log depends on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Shape {
+    pub(super) lowest: Offset,
+    pub(super) n_segments: usize,
+    /// The base offset of the active segment.
+    pub(super) active: Option<Offset>,
+    /// The next offset, if the log is compacted.
+    pub(super) next: Option<Offset>,
+}
+
 /// The seals, passes and failures of one log so far.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
     pub(super) status: PackStatus,
-    /// The log's offsets and number of segments when `status` was read.
-    pub(super) shape: Option<(Range<Offset>, usize)>,
+    /// The log's shape when `status` was read.
+    pub(super) shape: Option<Shape>,
     pub(super) n_failures: u64,
+    /// The log's next offset, and when it was first seen.
+    end: Option<(Offset, Instant)>,
     /// After `SealForCompaction`, until its pass has finished: the limit of that pass, and the time of the seal.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
@@ -83,6 +98,11 @@ impl Schedule {
         }
         self.lacked_space = lacks_space;
         self.failure.is_none_or(|(at, pause)| now - at >= pause)
+    }
+
+    /// Notes where the log ends, to tell how long it has had no append.
+    pub(super) fn note_end(&mut self, Situation { next, now, .. }: Situation) {
+        self.end = self.end.filter(|(end, _)| *end == next).or(Some((next, now)));
     }
 
     pub(super) fn next_step(
@@ -114,11 +134,17 @@ impl Schedule {
             Step::Wait
         } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {
             Step::Pass { compact_before: None }
-        } else if self.status.active_bytes >= MAX_ACTIVE_BYTES {
+        } else if self.status.active_bytes >= self.bytes_to_seal(situation.now) {
             Step::Seal
         } else {
             Step::Wait
         })
+    }
+
+    /// The size from which the active segment of a compressed log is sealed.
+    fn bytes_to_seal(&self, now: Instant) -> u64 {
+        let is_quiet = self.end.is_some_and(|(_, since)| now - since >= QUIET_TIME);
+        if is_quiet { max_quiet_bytes(self.status.packed_bytes) } else { MAX_ACTIVE_BYTES }
     }
 
     /// Whether to seal the log for a compaction. docs/compaction.md gives the rules, under "When a server packs".

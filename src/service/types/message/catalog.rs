@@ -1,8 +1,8 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
 use crate::log::{
-    Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset, SettingKey,
-    TopicSummary,
+    BatchCodec, Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset,
+    SettingKey, TopicSummary,
 };
 use crate::wire::{extended, v1};
 
@@ -107,7 +107,12 @@ impl From<LogSummary> for v1::LogSummary {
 
 impl From<LogSummary> for extended::LogSummary {
     fn from(log: LogSummary) -> extended::LogSummary {
+        let is_first = log.name.partition_number() == 0;
+        let compression_type = log.compression().kafka_type().filter(|_| is_first);
+        let codec_name = |codec: Option<BatchCodec>| codec.map_or("", BatchCodec::name).to_owned();
         extended::LogSummary {
+            compression_type: compression_type.map(str::to_owned),
+            producer_codec: log.definition.producer_codec.map(codec_name),
             name: log.name.to_string(),
             log_id: log.id.to_string(),
             settings: Some(log.settings.into()),
@@ -135,11 +140,13 @@ impl extended::LogSummary {
     /// `None` if the name, the id or the replication factor isn't valid.
     pub(crate) fn parse(self) -> Option<LogSummary> {
         let n_replicas = self.replication_factor.map(u16::try_from).transpose().ok()?;
+        let mut definition = Definition::new(n_replicas, self.kafka_settings);
+        definition.producer_codec = self.producer_codec.as_deref().map(BatchCodec::with_name);
         Some(LogSummary {
             name: LogName::new(&self.name).ok()?,
             id: LogId::parse(&self.log_id)?,
             settings: self.settings.unwrap_or_default().into(),
-            definition: Definition::new(n_replicas, self.kafka_settings),
+            definition,
             lowest: Offset(self.lowest_offset),
             next: Offset(self.next_offset),
             n_segments: self.n_segments,

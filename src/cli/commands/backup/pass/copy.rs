@@ -26,11 +26,10 @@ impl BackupPass<'_> {
         bar: &ProgressBar,
         outcome: &mut Outcome,
     ) -> Result<Option<LogEntry>, Failure> {
-        let settings = log.entry.settings;
-        let is_compressed = settings.compress.unwrap_or(self.options.compresses);
+        let is_compressed = self.own(self.backup.is_compressed(&log.entry))?;
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
-        let is_packed = is_compressed || settings.compact;
+        let is_packed = is_compressed || log.entry.settings.compact;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
@@ -98,6 +97,7 @@ impl BackupPass<'_> {
             }
             self.own(self.backup.create(log, lowest))?;
         }
+        self.own(self.backup.update_codec(log))?;
         self.own(self.backup.open_log(log))
     }
 

@@ -1,4 +1,4 @@
-//! When compaction is due, with holds, failures and a full disk.
+//! When compaction is due, with holds, failures and a full disk, and when a compressed log is sealed.
 
 use super::*;
 
@@ -125,4 +125,46 @@ fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full(
     assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::SealForCompaction);
     schedule.failed(true, now);
     assert!(!schedule.may_try(true, now));
+}
+
+/// Whether a compressed log that ends at `next` is sealed.
+fn is_sealed(schedule: &mut Schedule, next: u64, now: Instant) -> bool {
+    let policy = Policy { compress: true, compact: false, ..COMPACT };
+    let situation = Situation { next: Offset(next), lacks_space: false, now };
+    schedule.note_end(situation);
+    schedule.next_step(policy, situation, &mut |limit| Ok(limit)).expect("a step") == Step::Seal
+}
+
+#[test]
+fn a_compressed_log_is_sealed_early_once_its_appends_pause() {
+    let start = Instant::now();
+    let mut schedule = Schedule::default();
+    schedule.status.active_bytes = MAX_ACTIVE_BYTES - 1;
+    assert!(!is_sealed(&mut schedule, 5, start));
+    assert!(!is_sealed(&mut schedule, 6, start + QUIET_TIME));
+    assert!(!is_sealed(&mut schedule, 6, start + QUIET_TIME * 3 / 2));
+    assert!(is_sealed(&mut schedule, 6, start + QUIET_TIME * 2));
+    schedule.status.active_bytes = (1 << 20) - 1;
+    assert!(!is_sealed(&mut schedule, 6, start + HOUR));
+    schedule.status.active_bytes = MAX_ACTIVE_BYTES;
+    assert!(is_sealed(&mut schedule, 7, start + HOUR));
+}
+
+#[test]
+fn many_pauses_leave_few_packs_and_little_that_is_uncompressed() {
+    let mut now = Instant::now();
+    let mut schedule = Schedule::default();
+    let mut n_packs = 0;
+    // Each burst has 1 MiB, which compresses to a sixth.
+    for burst in 0..10_000 {
+        schedule.status.active_bytes += 1 << 20;
+        is_sealed(&mut schedule, burst, now);
+        now += MINUTE;
+        if is_sealed(&mut schedule, burst, now) {
+            schedule.status.packed_bytes += std::mem::take(&mut schedule.status.active_bytes) / 6;
+            n_packs += 1;
+        }
+        assert!(schedule.status.active_bytes <= schedule.status.packed_bytes / 8);
+    }
+    assert!(n_packs < 400, "{n_packs}");
 }

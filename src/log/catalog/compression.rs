@@ -1,0 +1,174 @@
+//! Decides whether a log is compressed, and which codec its topic has.
+//!
+//! A topic without a setting *follows its producers*, as under Kafka's `compression.type=producer`: once the server has
+//! accepted a compressed batch, it stores that codec in the topic's definition, and compresses all partitions. A topic
+//! from before version 0.1.3 does so only if a client gives it that value.
+//!
+//! The id of a log shows that it isn't such an old one. A field in the catalog would make version 0.1.2 reject the
+//! catalog as soon as any log is created, whereas every version keeps an id, also in backups and snapshots.
+
+use super::batch_codec::BatchCodec;
+use super::definition::Definition;
+use super::entry::LogEntry;
+use super::settings::{LogSettings, SettingKey};
+use super::state::Catalog;
+use super::status::LogSummary;
+use crate::log::format::checksum;
+use crate::log::types::{LogId, LogName};
+
+/// The bits of a new log's id that are those of its name's checksum. A random id of an older version has them, too,
+/// once in 16 million. Unlike a constant, a checksum leaves the ids of different logs as unlikely to collide as before.
+const CHECKSUM_BITS: u64 = (1 << 24) - 1;
+
+impl LogId {
+    /// Chooses the id of a new log.
+    pub(crate) fn for_new_log(name: &LogName) -> LogId {
+        LogId::random().with_checksum_of(name)
+    }
+
+    fn with_checksum_of(self, name: &LogName) -> LogId {
+        let checksum = u64::from(checksum::of(name.as_str().as_bytes()));
+        LogId((self.0 & !CHECKSUM_BITS) | (checksum & CHECKSUM_BITS))
+    }
+}
+
+/// What applies to a topic, apart from the server's `--compress`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TopicCompression {
+    /// The topic's own choice whether it is stored compressed.
+    pub(crate) setting: Option<bool>,
+    /// Whether the topic takes its codec from its producers.
+    pub(crate) follows_producers: bool,
+    /// The codec that `compression.type` names, or else the one that the producers are known to use.
+    pub(crate) codec: Option<BatchCodec>,
+}
+
+impl TopicCompression {
+    /// The default value of `compression.type`.
+    pub(crate) const PRODUCER: &str = "producer";
+
+    /// The arguments are those of partition 0.
+    fn of(
+        (name, id): (&LogName, LogId),
+        settings: &LogSettings,
+        definition: &Definition,
+    ) -> TopicCompression {
+        let setting = settings.compress;
+        if setting == Some(false) {
+            return TopicCompression { setting, follows_producers: false, codec: None };
+        }
+        let follows_producers = match definition.text(SettingKey::Compress.kafka_name()) {
+            Some(text) => text == TopicCompression::PRODUCER,
+            None => definition.producer_codec.is_some() || id == id.with_checksum_of(name),
+        };
+        TopicCompression { setting, follows_producers, codec: definition.codec() }
+    }
+
+    /// The value of `compression.type` that applies. `None` for an old topic without a setting.
+    pub(crate) fn kafka_type(self) -> Option<&'static str> {
+        let named = self.codec.filter(|_| !self.follows_producers);
+        match self.setting {
+            Some(true) => Some(named.unwrap_or(BatchCodec::Zstd).name()),
+            Some(false) => Some("uncompressed"),
+            None => self.follows_producers.then_some(TopicCompression::PRODUCER),
+        }
+    }
+}
+
+impl LogEntry {
+    /// What applies to the topic whose partition 0 this log is.
+    pub(crate) fn compression(&self) -> TopicCompression {
+        TopicCompression::of((&self.name, self.id), &self.settings, &self.definition)
+    }
+}
+
+impl LogSummary {
+    /// What applies to the topic whose partition 0 this log is.
+    pub(crate) fn compression(&self) -> TopicCompression {
+        TopicCompression::of((&self.name, self.id), &self.settings, &self.definition)
+    }
+}
+
+impl Catalog {
+    /// The codec with which fetches of a log's topic are compressed. `None` if they are plain.
+    pub(crate) fn codec(&self, log: &LogName) -> Option<BatchCodec> {
+        self.get(&log.topic_name()).ok()?.compression().codec
+    }
+
+    /// Whether a log is stored compressed. Its own setting decides. Without one, the log is compressed if its topic's
+    /// producers compress, or `by_default`. Only partition 0 has to be in this catalog, unless it is `log` itself.
+    pub(crate) fn is_compressed(&self, log: &LogEntry, by_default: bool) -> bool {
+        log.settings.compress.unwrap_or_else(|| by_default || self.do_producers_compress(log))
+    }
+
+    fn do_producers_compress(&self, log: &LogEntry) -> bool {
+        let is_first = log.name.topic() == log.name.as_str();
+        let first = if is_first { Some(log) } else { self.get(&log.name.topic_name()).ok() };
+        first.is_some_and(|first| {
+            first.definition.producer_codec.flatten().is_some()
+                && first.compression().follows_producers
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use BatchCodec::{Gzip, Lz4};
+
+    fn name(name: &str) -> LogName {
+        LogName::new(name).expect("a name")
+    }
+
+    fn topic(id: LogId, compress: Option<bool>, text: Option<&str>) -> LogEntry {
+        let settings = LogSettings { compress, ..LogSettings::default() };
+        let texts = text.map(|text| ("compression.type".to_owned(), text.to_owned()));
+        LogEntry::new(name("orders"), id, settings).with_definition(Definition::new(None, texts))
+    }
+
+    #[test]
+    fn an_id_that_ends_with_the_checksum_of_its_name_is_that_of_a_new_log() {
+        // The CRC-32C of these digits is E3069283.
+        let digits = name("123456789");
+        let ids = [(); 2].map(|()| LogId::for_new_log(&digits));
+        assert!(ids[0] != ids[1] && ids.iter().all(|id| id.to_string().ends_with("069283")));
+        assert!(!LogEntry::default().compression().follows_producers);
+    }
+
+    #[test]
+    fn an_old_topic_follows_its_producers_only_if_it_is_told_to() {
+        let new = LogId::for_new_log(&name("orders"));
+        let old = LogId(new.0 ^ 1);
+        let kafka_type = |log: LogEntry| log.compression().kafka_type();
+        assert_eq!(kafka_type(topic(new, None, None)), Some("producer"));
+        assert_eq!(kafka_type(topic(old, None, None)), None);
+        assert_eq!(kafka_type(topic(old, None, Some("producer"))), Some("producer"));
+        let copied = Definition::default().with_producer_codec(None);
+        assert_eq!(kafka_type(topic(old, None, None).with_definition(copied)), Some("producer"));
+    }
+
+    #[test]
+    fn a_setting_wins_over_the_codec_of_the_producers_in_all_partitions() {
+        let id = LogId::for_new_log(&name("orders"));
+        for (compress, text, seen, codec, is_compressed) in [
+            (None, None, None, None, false),
+            (None, None, Some(Lz4), Some(Lz4), true),
+            (None, Some("producer"), Some(Lz4), Some(Lz4), true),
+            (Some(true), None, None, None, true),
+            (Some(true), None, Some(Lz4), Some(Lz4), true),
+            (Some(true), Some("gzip"), Some(Lz4), Some(Gzip), true),
+            (Some(false), None, Some(Lz4), None, false),
+            (Some(false), Some("uncompressed"), Some(Lz4), None, false),
+        ] {
+            let mut first = topic(id, compress, text);
+            first.definition = first.definition.with_producer_codec(seen);
+            let second = LogEntry::new(name("orders~1"), LogId(1), first.settings);
+            let catalog = Catalog::of([LogEntry::default(), first.clone(), second.clone()], []);
+            for log in [&first, &second] {
+                assert_eq!(catalog.codec(&log.name), codec, "{first:?}");
+                assert_eq!(catalog.is_compressed(log, false), is_compressed, "{first:?}");
+                assert_eq!(catalog.is_compressed(log, true), compress != Some(false));
+            }
+        }
+    }
+}
