@@ -18,7 +18,7 @@ use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
-use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, max_quiet_bytes};
+use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
@@ -160,8 +160,8 @@ impl BackupDir {
     /// Stores the definition of a topic ahead of its records, if the codec of its producers has changed. The copies of
     /// its other partitions are compressed according to it.
     pub(crate) fn update_codec(&self, first: &LogEntry) -> Result<(), LogError> {
-        let codec_of = |log: &LogEntry| log.definition.producer_codec.flatten();
-        if codec_of(self.catalog()?.get(&first.name)?) == codec_of(first) {
+        let stored = self.catalog()?.get(&first.name)?.definition.producer_codec;
+        if stored == first.definition.producer_codec {
             return Ok(());
         }
         self.logs.catalog().file.update(|catalog| {
@@ -350,7 +350,7 @@ impl LogCopy {
             log.seal()?;
             let young = settings.first_within_lag(log, now_us)?;
             options.keep_from = entry.hold().map_or(young, |hold| hold.min(young));
-        } else if options.compress && status.active_bytes >= max_quiet_bytes(status.packed_bytes) {
+        } else if options.compress && status.active_bytes >= early_seal_bytes(status.packed_bytes) {
             log.seal()?;
         } else if !options.compress || status.uncompressed_bytes == 0 {
             return Ok(());

@@ -118,7 +118,7 @@ pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgre
 #[cfg(feature = "program")]
 pub(crate) use packing::{
     control::PassControl,
-    options::{MAX_ACTIVE_BYTES, max_quiet_bytes},
+    options::{MAX_ACTIVE_BYTES, early_seal_bytes},
 };
 pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};

@@ -117,8 +117,7 @@ pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: 
             message.bytes(2, value.as_bytes());
         });
     }
-    let number = |codec: Option<BatchCodec>| codec.map_or(0, |codec| codec as u64);
-    message.optional_number(3, definition.producer_codec.map(number));
+    message.optional_number(3, definition.producer_codec.map(|codec| codec as u64));
 }
 
 pub(in crate::log) fn read_definition(
@@ -130,10 +129,10 @@ pub(in crate::log) fn read_definition(
     })?;
     let is_valid = texts.is_sorted_by(|one, next| one.0 < next.0);
     let n_replicas = (n_replicas > 0).then_some(n_replicas);
-    let definition = is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)?;
-    let Some(number) = message.optional_number(3)? else { return Ok(definition) };
-    let codec = (number > 0).then(|| BatchCodec::with_number(number).ok_or(DecodeError::Newer));
-    Ok(definition.with_producer_codec(codec.transpose()?))
+    let mut definition = is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)?;
+    let to_codec = |number| BatchCodec::with_number(number).ok_or(DecodeError::Newer);
+    definition.producer_codec = message.optional_number(3)?.map(to_codec).transpose()?;
+    Ok(definition)
 }
 
 pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {

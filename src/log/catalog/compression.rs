@@ -26,7 +26,8 @@ impl LogId {
         LogId::random().with_checksum_of(name)
     }
 
-    fn with_checksum_of(self, name: &LogName) -> LogId {
+    /// Makes this the id of a new log with that name.
+    pub(crate) fn with_checksum_of(self, name: &LogName) -> LogId {
         let checksum = u64::from(checksum::of(name.as_str().as_bytes()));
         LogId((self.0 & !CHECKSUM_BITS) | (checksum & CHECKSUM_BITS))
     }
@@ -59,7 +60,7 @@ impl TopicCompression {
         }
         let follows_producers = match definition.text(SettingKey::Compress.kafka_name()) {
             Some(text) => text == TopicCompression::PRODUCER,
-            None => definition.producer_codec.is_some() || id == id.with_checksum_of(name),
+            None => id == id.with_checksum_of(name),
         };
         TopicCompression { setting, follows_producers, codec: definition.codec() }
     }
@@ -105,8 +106,7 @@ impl Catalog {
         let is_first = log.name.topic() == log.name.as_str();
         let first = if is_first { Some(log) } else { self.get(&log.name.topic_name()).ok() };
         first.is_some_and(|first| {
-            first.definition.producer_codec.flatten().is_some()
-                && first.compression().follows_producers
+            first.definition.producer_codec.is_some() && first.compression().follows_producers
         })
     }
 }
@@ -143,8 +143,6 @@ mod tests {
         assert_eq!(kafka_type(topic(new, None, None)), Some("producer"));
         assert_eq!(kafka_type(topic(old, None, None)), None);
         assert_eq!(kafka_type(topic(old, None, Some("producer"))), Some("producer"));
-        let copied = Definition::default().with_producer_codec(None);
-        assert_eq!(kafka_type(topic(old, None, None).with_definition(copied)), Some("producer"));
     }
 
     #[test]
@@ -161,7 +159,7 @@ mod tests {
             (Some(false), Some("uncompressed"), Some(Lz4), None, false),
         ] {
             let mut first = topic(id, compress, text);
-            first.definition = first.definition.with_producer_codec(seen);
+            first.definition.producer_codec = seen;
             let second = LogEntry::new(name("orders~1"), LogId(1), first.settings);
             let catalog = Catalog::of([LogEntry::default(), first.clone(), second.clone()], []);
             for log in [&first, &second] {

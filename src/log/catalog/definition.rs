@@ -27,9 +27,8 @@ pub(crate) struct Definition {
     pub(crate) n_replicas: Option<u16>,
     /// The value of each setting, by Kafka's name for it.
     texts: RedBlackTreeMapSync<String, String>,
-    /// The codec that the topic's producers use. It is no setting, so it has no text. `Some(None)` makes a topic follow
-    /// its producers whatever its id is, although their codec isn't known yet.
-    pub(crate) producer_codec: Option<Option<BatchCodec>>,
+    /// The codec that the topic's producers use. It is no setting, so it has no text.
+    pub(crate) producer_codec: Option<BatchCodec>,
 }
 
 /// A change of a [`Definition`]. The default changes nothing.
@@ -104,11 +103,6 @@ impl Definition {
         Definition { n_replicas, texts: texts.into_iter().collect(), producer_codec: None }
     }
 
-    /// This definition for a topic that follows its producers, whose codec may be unknown so far.
-    pub(crate) fn with_producer_codec(self, codec: Option<BatchCodec>) -> Definition {
-        Definition { producer_codec: Some(codec), ..self }
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         self.n_replicas.is_none() && self.texts.is_empty() && self.producer_codec.is_none()
     }
@@ -135,7 +129,7 @@ impl Definition {
     /// settings turn compression off.
     pub(crate) fn codec(&self) -> Option<BatchCodec> {
         let named = self.text(SettingKey::Compress.kafka_name()).and_then(BatchCodec::with_name);
-        named.or(self.producer_codec.flatten())
+        named.or(self.producer_codec)
     }
 
     /// This definition after a change.
@@ -147,7 +141,7 @@ impl Definition {
                 None => drop(texts.remove_mut(name)),
             }
         }
-        let producer_codec = change.producer_codec.map(Some).or(self.producer_codec);
+        let producer_codec = change.producer_codec.or(self.producer_codec);
         Definition { n_replicas: change.n_replicas.or(self.n_replicas), texts, producer_codec }
     }
 

@@ -10,11 +10,10 @@ pub const DEFAULT_COMPACT_MEMORY_BYTES: u64 = 100 << 20;
 /// A compressed log's active segment is sealed at this size.
 pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
 
-/// The size from which a compressed log's active segment is sealed once its appends pause: an eighth of the size of its
-/// packs, but at least 1 MiB. Each seal leaves a pack that is never merged, so the number of packs must grow more
-/// slowly than a log with many pauses.
+/// The size from which a compressed log's active segment is sealed early: an eighth of the size of its packs, but at
+/// least 1 MiB. Each seal leaves a pack that is never merged, so the number of packs must grow more slowly than the log.
 #[cfg(feature = "directory")]
-pub(crate) fn max_quiet_bytes(packed_bytes: u64) -> u64 {
+pub(crate) fn early_seal_bytes(packed_bytes: u64) -> u64 {
     (packed_bytes / 8).clamp(1 << 20, MAX_ACTIVE_BYTES)
 }
 

@@ -209,7 +209,7 @@ impl Packer {
         }
         let next = log.offsets().end;
         let situation = Situation { next, lacks_space, now: Instant::now() };
-        schedule.note_end(situation);
+        schedule.note_active_size(situation.now);
         let mut lower_limit = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
         match schedule.next_step(policy, situation, &mut lower_limit)? {
             Step::Wait => {}

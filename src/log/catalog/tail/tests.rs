@@ -158,7 +158,9 @@ fn the_codec_of_the_producers_is_written_and_read_as_ever() {
     let id = LogId(0xA1);
     let mut catalog = Catalog::default();
     catalog.put_log(orders(), id, LogSettings::default());
-    catalog.put_definition(&orders(), Definition::default().with_producer_codec(None));
+    let mut definition = Definition::default();
+    definition.producer_codec = Some(BatchCodec::Zstd);
+    catalog.put_definition(&orders(), definition);
     let mut bytes = codec::encode(&catalog).expect("bytes");
     assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
     for codec in BatchCodec::ALL {

@@ -2,14 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed, max_quiet_bytes};
+use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed, early_seal_bytes};
 
 /// Compaction is due once the dirty bytes, which no pass has compacted yet, exceed both this size and the size of the
 /// compacted part of the log.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
 
-/// A compressed log that has had no append for this long is sealed, so that its newest records are compressed, too.
-const QUIET_TIME: Duration = Duration::from_secs(10);
+/// A compressed log is sealed this long after its active segment has become large enough for an early seal. The delay
+/// lets a busy log fill the segment first.
+const EARLY_SEAL_DELAY: Duration = Duration::from_secs(10);
 
 /// The pause after a pass that could do nothing.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
@@ -73,8 +74,8 @@ pub(super) struct Schedule {
     /// The log's shape when `status` was read.
     pub(super) shape: Option<Shape>,
     pub(super) n_failures: u64,
-    /// The log's next offset, and when it was first seen.
-    end: Option<(Offset, Instant)>,
+    /// Since when the active segment has been large enough for an early seal.
+    large_since: Option<Instant>,
     /// After `SealForCompaction`, until its pass has finished: the limit of that pass, and the time of the seal.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
@@ -100,9 +101,10 @@ impl Schedule {
         self.failure.is_none_or(|(at, pause)| now - at >= pause)
     }
 
-    /// Notes where the log ends, to tell how long it has had no append.
-    pub(super) fn note_end(&mut self, Situation { next, now, .. }: Situation) {
-        self.end = self.end.filter(|(end, _)| *end == next).or(Some((next, now)));
+    /// Notes whether the active segment in `status` is large enough for an early seal.
+    pub(super) fn note_active_size(&mut self, now: Instant) {
+        let is_large = self.status.active_bytes >= early_seal_bytes(self.status.packed_bytes);
+        self.large_since = self.large_since.or(Some(now)).filter(|_| is_large);
     }
 
     pub(super) fn next_step(
@@ -134,17 +136,17 @@ impl Schedule {
             Step::Wait
         } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {
             Step::Pass { compact_before: None }
-        } else if self.status.active_bytes >= self.bytes_to_seal(situation.now) {
+        } else if self.is_seal_due(situation.now) {
             Step::Seal
         } else {
             Step::Wait
         })
     }
 
-    /// The size from which the active segment of a compressed log is sealed.
-    fn bytes_to_seal(&self, now: Instant) -> u64 {
-        let is_quiet = self.end.is_some_and(|(_, since)| now - since >= QUIET_TIME);
-        if is_quiet { max_quiet_bytes(self.status.packed_bytes) } else { MAX_ACTIVE_BYTES }
+    /// Whether to seal a compressed log.
+    fn is_seal_due(&self, now: Instant) -> bool {
+        self.status.active_bytes >= MAX_ACTIVE_BYTES
+            || self.large_since.is_some_and(|since| now - since >= EARLY_SEAL_DELAY)
     }
 
     /// Whether to seal the log for a compaction. docs/compaction.md gives the rules, under "When a server packs".
@@ -199,6 +201,7 @@ impl Schedule {
         }
         self.seal = None;
         self.failure = None;
+        self.large_since = None;
         self.idle_since = (packed.n_segments == 0).then_some(now);
         if let Some(limit) = compacted_before {
             self.last_compaction = Some(now);

@@ -109,10 +109,9 @@ impl From<LogSummary> for extended::LogSummary {
     fn from(log: LogSummary) -> extended::LogSummary {
         let is_first = log.name.partition_number() == 0;
         let compression_type = log.compression().kafka_type().filter(|_| is_first);
-        let codec_name = |codec: Option<BatchCodec>| codec.map_or("", BatchCodec::name).to_owned();
         extended::LogSummary {
             compression_type: compression_type.map(str::to_owned),
-            producer_codec: log.definition.producer_codec.map(codec_name),
+            producer_codec: log.definition.producer_codec.map(|codec| codec.name().to_owned()),
             name: log.name.to_string(),
             log_id: log.id.to_string(),
             settings: Some(log.settings.into()),
@@ -141,7 +140,7 @@ impl extended::LogSummary {
     pub(crate) fn parse(self) -> Option<LogSummary> {
         let n_replicas = self.replication_factor.map(u16::try_from).transpose().ok()?;
         let mut definition = Definition::new(n_replicas, self.kafka_settings);
-        definition.producer_codec = self.producer_codec.as_deref().map(BatchCodec::with_name);
+        definition.producer_codec = self.producer_codec.as_deref().and_then(BatchCodec::with_name);
         Some(LogSummary {
             name: LogName::new(&self.name).ok()?,
             id: LogId::parse(&self.log_id)?,

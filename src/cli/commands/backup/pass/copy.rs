@@ -26,11 +26,11 @@ impl BackupPass<'_> {
         bar: &ProgressBar,
         outcome: &mut Outcome,
     ) -> Result<Option<LogEntry>, Failure> {
-        let is_compressed = self.own(self.backup.is_compressed(&log.entry))?;
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
-        let is_packed = is_compressed || log.entry.settings.compact;
-        let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
+        let may_need_packing = is_first
+            && (log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?);
+        let is_current = log.is_current() && !self.has_prunable(&log) && !may_need_packing;
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
         let (offsets, result) = match &copied {

@@ -131,19 +131,18 @@ fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full(
 fn is_sealed(schedule: &mut Schedule, next: u64, now: Instant) -> bool {
     let policy = Policy { compress: true, compact: false, ..COMPACT };
     let situation = Situation { next: Offset(next), lacks_space: false, now };
-    schedule.note_end(situation);
+    schedule.note_active_size(now);
     schedule.next_step(policy, situation, &mut |limit| Ok(limit)).expect("a step") == Step::Seal
 }
 
 #[test]
-fn a_compressed_log_is_sealed_early_once_its_appends_pause() {
+fn a_compressed_log_is_sealed_early_even_if_its_appends_never_pause() {
     let start = Instant::now();
     let mut schedule = Schedule::default();
     schedule.status.active_bytes = MAX_ACTIVE_BYTES - 1;
     assert!(!is_sealed(&mut schedule, 5, start));
-    assert!(!is_sealed(&mut schedule, 6, start + QUIET_TIME));
-    assert!(!is_sealed(&mut schedule, 6, start + QUIET_TIME * 3 / 2));
-    assert!(is_sealed(&mut schedule, 6, start + QUIET_TIME * 2));
+    assert!(!is_sealed(&mut schedule, 6, start + EARLY_SEAL_DELAY / 2));
+    assert!(is_sealed(&mut schedule, 7, start + EARLY_SEAL_DELAY));
     schedule.status.active_bytes = (1 << 20) - 1;
     assert!(!is_sealed(&mut schedule, 6, start + HOUR));
     schedule.status.active_bytes = MAX_ACTIVE_BYTES;
@@ -151,7 +150,7 @@ fn a_compressed_log_is_sealed_early_once_its_appends_pause() {
 }
 
 #[test]
-fn many_pauses_leave_few_packs_and_little_that_is_uncompressed() {
+fn many_bursts_leave_few_packs_and_little_that_is_uncompressed() {
     let mut now = Instant::now();
     let mut schedule = Schedule::default();
     let mut n_packs = 0;
