@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
+use super::batch_codec::BatchCodec;
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
@@ -116,6 +117,7 @@ pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: 
             message.bytes(2, value.as_bytes());
         });
     }
+    message.optional_number(3, definition.producer_codec.map(|codec| codec as u64));
 }
 
 pub(in crate::log) fn read_definition(
@@ -127,7 +129,10 @@ pub(in crate::log) fn read_definition(
     })?;
     let is_valid = texts.is_sorted_by(|one, next| one.0 < next.0);
     let n_replicas = (n_replicas > 0).then_some(n_replicas);
-    is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)
+    let mut definition = is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)?;
+    let to_codec = |number| BatchCodec::with_number(number).ok_or(DecodeError::Newer);
+    definition.producer_codec = message.optional_number(3)?.map(to_codec).transpose()?;
+    Ok(definition)
 }
 
 pub(in crate::log) fn write_settings(message: &mut MessageWriter, settings: &LogSettings) {

@@ -1,13 +1,16 @@
 //! Decides when a log is sealed and packed. This code does no I/O and reads no clock: the caller passes in the time.
 
-use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed};
+use crate::log::{LogError, MAX_ACTIVE_BYTES, Offset, PackStatus, Packed, early_seal_bytes};
 
 /// Compaction is due once the dirty bytes, which no pass has compacted yet, exceed both this size and the size of the
 /// compacted part of the log.
 const MIN_DIRTY_BYTES: u64 = 16 << 20;
+
+/// A compressed log is sealed this long after its active segment has become large enough for an early seal. The delay
+/// lets a busy log fill the segment first.
+const EARLY_SEAL_DELAY: Duration = Duration::from_secs(10);
 
 /// The pause after a pass that could do nothing.
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
@@ -53,13 +56,26 @@ pub(super) enum Step {
     },
 }
 
+/// What the status of a log depends on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Shape {
+    pub(super) lowest: Offset,
+    pub(super) n_segments: usize,
+    /// The base offset of the active segment.
+    pub(super) active: Option<Offset>,
+    /// The next offset, if the log is compacted.
+    pub(super) next: Option<Offset>,
+}
+
 /// The seals, passes and failures of one log so far.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
     pub(super) status: PackStatus,
-    /// The log's offsets and number of segments when `status` was read.
-    pub(super) shape: Option<(Range<Offset>, usize)>,
+    /// The log's shape when `status` was read.
+    pub(super) shape: Option<Shape>,
     pub(super) n_failures: u64,
+    /// Since when the active segment has been large enough for an early seal.
+    large_since: Option<Instant>,
     /// After `SealForCompaction`, until its pass has finished: the limit of that pass, and the time of the seal.
     seal: Option<(Offset, Instant)>,
     last_compaction: Option<Instant>,
@@ -83,6 +99,12 @@ impl Schedule {
         }
         self.lacked_space = lacks_space;
         self.failure.is_none_or(|(at, pause)| now - at >= pause)
+    }
+
+    /// Notes whether the active segment in `status` is large enough for an early seal.
+    pub(super) fn note_active_size(&mut self, now: Instant) {
+        let is_large = self.status.active_bytes >= early_seal_bytes(self.status.packed_bytes);
+        self.large_since = self.large_since.or(Some(now)).filter(|_| is_large);
     }
 
     pub(super) fn next_step(
@@ -114,11 +136,17 @@ impl Schedule {
             Step::Wait
         } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {
             Step::Pass { compact_before: None }
-        } else if self.status.active_bytes >= MAX_ACTIVE_BYTES {
+        } else if self.is_seal_due(situation.now) {
             Step::Seal
         } else {
             Step::Wait
         })
+    }
+
+    /// Whether to seal a compressed log.
+    fn is_seal_due(&self, now: Instant) -> bool {
+        self.status.active_bytes >= MAX_ACTIVE_BYTES
+            || self.large_since.is_some_and(|since| now - since >= EARLY_SEAL_DELAY)
     }
 
     /// Whether to seal the log for a compaction. docs/compaction.md gives the rules, under "When a server packs".
@@ -173,6 +201,7 @@ impl Schedule {
         }
         self.seal = None;
         self.failure = None;
+        self.large_since = None;
         self.idle_since = (packed.n_segments == 0).then_some(now);
         if let Some(limit) = compacted_before {
             self.last_compaction = Some(now);

@@ -26,12 +26,11 @@ impl BackupPass<'_> {
         bar: &ProgressBar,
         outcome: &mut Outcome,
     ) -> Result<Option<LogEntry>, Failure> {
-        let settings = log.entry.settings;
-        let is_compressed = settings.compress.unwrap_or(self.options.compresses);
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
-        let is_packed = is_compressed || settings.compact;
-        let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
+        let may_need_packing = is_first
+            && (log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?);
+        let is_current = log.is_current() && !self.has_prunable(&log) && !may_need_packing;
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
         let (offsets, result) = match &copied {
@@ -98,6 +97,7 @@ impl BackupPass<'_> {
             }
             self.own(self.backup.create(log, lowest))?;
         }
+        self.own(self.backup.update_codec(log))?;
         self.own(self.backup.open_log(log))
     }
 
