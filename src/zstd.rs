@@ -9,6 +9,36 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 /// longer limit on bodies allows larger windows.
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
+/// Decodes with the C library, which is several times as fast as [`Zstd`]. It writes straight into the result, so no
+/// window takes memory. Returns `None` if the data is damaged or has more than `max_bytes`: [`Zstd`] then says which.
+#[cfg(feature = "zstd")]
+pub(crate) fn decode_quickly(compressed: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
+    use std::cell::RefCell;
+
+    use ::zstd::zstd_safe::DCtx;
+
+    /// Most senders don't declare the length, and few records shrink to less than this part of their size.
+    const LIKELY_RATIO: usize = 16;
+
+    thread_local! {
+        static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+    }
+    let decode = |capacity| {
+        let mut out = Vec::with_capacity(capacity);
+        CONTEXT.with_borrow_mut(|context| context.decompress(&mut out, compressed)).ok()?;
+        out.shrink_to_fit();
+        Some(out).filter(|out| out.len() <= max_bytes)
+    };
+    let likely = Some(LIKELY_RATIO * compressed.len()).filter(|likely| *likely < max_bytes);
+    likely.and_then(decode).or_else(|| decode(max_bytes))
+}
+
+/// Leaves all data to [`Zstd`], since this build lacks the C library.
+#[cfg(not(feature = "zstd"))]
+pub(crate) const fn decode_quickly(_: &[u8], _: usize) -> Option<Vec<u8>> {
+    None
+}
+
 /// Decodes `rest`.
 pub(crate) struct Zstd<'a> {
     rest: &'a [u8],

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use super::error_code::{Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE};
-use crate::zstd::Zstd;
+use crate::zstd::{Zstd, decode_quickly};
 
 /// Java's clients write snappy in the xerial format: these magic bytes, two version numbers, and then blocks.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
@@ -19,7 +19,8 @@ pub(super) fn decompress(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<V
         1 => limited(&mut flate2::bufread::MultiGzDecoder::new(bytes)),
         2 => snappy(bytes, max_bytes),
         3 => limited(&mut lz4_flex::frame::FrameDecoder::new(bytes)),
-        4 => limited(&mut Zstd::with_any_window(bytes, max_bytes)),
+        4 => decode_quickly(bytes, max_bytes)
+            .map_or_else(|| limited(&mut Zstd::with_any_window(bytes, max_bytes)), Ok),
         _ => return Err(UNSUPPORTED_COMPRESSION_TYPE.because("use gzip, snappy, lz4 or zstd")),
     };
     decompressed.map_err(|error| match error.kind() {
