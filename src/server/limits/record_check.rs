@@ -17,17 +17,12 @@ pub(crate) fn check_records(
     max_record_bytes: u64,
     timestamps: TimestampLimit,
 ) -> Result<(), InvalidRecord> {
+    let mut now_us = None;
+    let mut check = |record: &mut NewRecord| -> Result<(), ServiceError> {
+        timestamps.admit_at(record, &mut now_us)?;
+        Ok(record.check(max_record_bytes)?)
+    };
     records.iter_mut().zip(1..).try_for_each(|(record, number)| {
-        check_record(record, max_record_bytes, timestamps)
-            .map_err(|error| InvalidRecord { number, error })
+        check(record).map_err(|error| InvalidRecord { number, error })
     })
-}
-
-fn check_record(
-    record: &mut NewRecord,
-    max: u64,
-    timestamps: TimestampLimit,
-) -> Result<(), ServiceError> {
-    timestamps.admit(record)?;
-    Ok(record.check(max)?)
 }

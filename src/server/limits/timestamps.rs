@@ -42,10 +42,20 @@ impl TimestampLimit {
 
     /// Rejects a record whose timestamp is too far ahead, and prepares any other for the log.
     pub(crate) fn admit(self, record: &mut NewRecord) -> Result<(), ServiceError> {
+        self.admit_at(record, &mut None)
+    }
+
+    /// Like [`TimestampLimit::admit`], for one of many records. They share `now`, so the clock is read at most once.
+    pub(super) fn admit_at(
+        self,
+        record: &mut NewRecord,
+        now: &mut Option<u64>,
+    ) -> Result<(), ServiceError> {
+        let mut now = || *now.get_or_insert_with(now_us);
         match record.timestamp_us {
             None => Ok(()),
-            Some(_) if self.protects_log => Ok(record.limit_time(self.max_ahead, now_us())?),
-            Some(_) => Ok(record.check_time(self.max_ahead, now_us())?),
+            Some(_) if self.protects_log => Ok(record.limit_time(self.max_ahead, now())?),
+            Some(_) => Ok(record.check_time(self.max_ahead, now())?),
         }
     }
 }
