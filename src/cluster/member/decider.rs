@@ -151,10 +151,13 @@ impl Decider {
                 Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
             };
         let records = records.iter().map(NewRecord::borrowed);
-        check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
+        let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
         let stamp = producer.map(|(claim, _)| claim.stamp);
-        extent.append(self.frames(*id), records, stamp, now_us);
+        let frames = self.frames(*id);
+        // A buffer that grows record by record is copied again and again.
+        frames.reserve(size.max_store_bytes() as usize);
+        extent.append(frames, records, stamp, now_us);
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = producer {

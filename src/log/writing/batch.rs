@@ -68,7 +68,7 @@ impl BatchSize {
     }
 
     /// An upper bound of the bytes that the batch takes in a store.
-    pub(in crate::log) fn max_store_bytes(self) -> u64 {
+    pub(crate) fn max_store_bytes(self) -> u64 {
         self.content_bytes + self.n_records * frame::MAX_OVERHEAD_BYTES
     }
 
