@@ -21,6 +21,8 @@ mod force_new_cluster;
 mod inspect;
 mod lag;
 mod open;
+#[cfg(feature = "program")]
+mod page_cache;
 mod read;
 mod summary;
 mod truncation;
@@ -33,6 +35,8 @@ use std::path::Path;
 
 pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
 use entry_index::EntryIndex;
+#[cfg(feature = "program")]
+pub(crate) use page_cache::Evicted;
 pub use summary::{Seat, Summary};
 
 use crate::locks::{Mutex, MutexGuard};

@@ -2,10 +2,12 @@
 
 use std::fs::File;
 use std::io;
+use std::num::NonZeroU64;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
-use rustix::fs::{FallocateFlags, OFlags, fallocate, fstatfs, statfs};
+use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fallocate, fstatfs, statfs};
 use rustix::thread::futex;
 
 #[cfg(feature = "program")]
@@ -21,6 +23,12 @@ pub(super) fn allocate(file: &File, len: u64) -> io::Result<()> {
 
 pub(super) fn allocate_ahead(file: &File, end: u64) -> io::Result<()> {
     Ok(fallocate(file, FallocateFlags::KEEP_SIZE, 0, end)?)
+}
+
+pub(super) fn evict(file: &File, range: Range<u64>) -> io::Result<()> {
+    // The length 0 would stand for the rest of the file.
+    let Some(len) = NonZeroU64::new(range.end.saturating_sub(range.start)) else { return Ok(()) };
+    Ok(fadvise(file, range.start, Some(len), Advice::DontNeed)?)
 }
 
 pub(super) fn sync_data(file: &File) -> io::Result<()> {

@@ -9,6 +9,7 @@ mod portable;
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 #[cfg(feature = "program")]
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
@@ -51,6 +52,9 @@ switched! {
 
     /// Allocates blocks up to `end` without changing the file's length, or fails with `Unsupported`.
     fn allocate_ahead(file: &File, end: u64) -> io::Result<()>;
+
+    /// Drops the clean pages of a range from the page cache, or fails with `Unsupported`.
+    fn evict(file: &File, range: Range<u64>) -> io::Result<()>;
 
     /// Makes a file's content durable.
     fn sync_data(file: &File) -> io::Result<()>;

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
@@ -21,6 +22,10 @@ pub(super) fn allocate(_: &File, _: u64) -> io::Result<()> {
 }
 
 pub(super) fn allocate_ahead(_: &File, _: u64) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
+pub(super) fn evict(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::shared_log::SharedLog;
 use crate::cluster::raft::types::{self, Types};
 use crate::cluster::runtime::machine::start_worker;
-use crate::log::member::MemberLog;
+use crate::log::member::{Evicted, MemberLog};
 
 /// Entries to be written.
 struct Write {
@@ -31,7 +31,11 @@ impl DiskThreads {
     pub(crate) fn start(log: &SharedLog) -> io::Result<DiskThreads> {
         let (appended, unsynced) = mpsc::unbounded_channel();
         let synced = log.clone();
-        start_worker("proglog-sync", unsynced, move |appends| sync(&synced, appends))?;
+        let mut evicted = Evicted::default();
+        start_worker("proglog-sync", unsynced, move |appends| {
+            sync(&synced, appends);
+            synced.wal.evict_old_pages(&mut evicted);
+        })?;
         let (writes, waiting) = mpsc::unbounded_channel();
         let log = log.clone();
         start_worker("proglog-write", waiting, move |writes| {

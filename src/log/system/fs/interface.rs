@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::fmt;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -225,6 +226,15 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     /// The errors of `fallocate`.
     fn reserve_ahead(&self, end: u64) -> io::Result<()> {
         let _ = end;
+        Err(ErrorKind::Unsupported.into())
+    }
+    /// Lets the operating system drop a range from its page cache. This changes no content, so a file system needn't
+    /// support it.
+    ///
+    /// # Errors
+    /// The errors of `posix_fadvise`.
+    fn evict(&self, range: Range<u64>) -> io::Result<()> {
+        let _ = range;
         Err(ErrorKind::Unsupported.into())
     }
     /// Makes the content durable.

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, Metadata, TryLockError};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -160,6 +161,10 @@ impl StorageFile for OsFile {
 
     fn reserve_ahead(&self, end: u64) -> io::Result<()> {
         platform::allocate_ahead(&self.file, end)
+    }
+
+    fn evict(&self, range: Range<u64>) -> io::Result<()> {
+        platform::evict(&self.file, range)
     }
 
     fn sync_data(&self) -> io::Result<()> {
