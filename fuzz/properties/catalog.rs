@@ -8,7 +8,7 @@ use crate::log::catalog::members::StoredGroup;
 use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
 use crate::log::producers::file::SavedTable;
-use crate::log::replica::{Checkpoint, Command, Round};
+use crate::log::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
 use crate::log::{Catalog, LogName};
 
 /// A catalog with the log `orders`, cursors, groups and a tail.
@@ -24,6 +24,7 @@ const WITH_TAIL_OF_LOGS: &[u8] = include_bytes!("../seeds/catalog/with-tail-of-l
 /// A property doesn't hold.
 pub fn catalog(bytes: &[u8]) {
     check_round(bytes);
+    check_compressed_round(bytes);
     check_members(bytes);
     check(bytes);
     let mut item = [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
@@ -65,6 +66,16 @@ fn check_round(bytes: &[u8]) {
         }
     }
     assert_eq!(Round::decode(&round.encode()).ok(), Some(round));
+}
+
+/// A compressed round never has more bytes than the limits on memory and disk space have counted for it.
+fn check_compressed_round(bytes: &[u8]) {
+    let entry = WalEntry { kind: EntryKind::Round, bytes };
+    let Some(plain) = entry.decompress().filter(|_| entry.is_compressed()) else { return };
+    assert!(plain.len() <= bytes.len() + entry.saved_bytes());
+    assert_eq!(plain.len() as u64, entry.growth().frame_bytes);
+    assert!(Round::decode(bytes).is_err(), "a version without compression MISREADS it");
+    check_round(&plain);
 }
 
 fn check_producers(bytes: &[u8]) {

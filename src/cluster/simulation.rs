@@ -16,7 +16,7 @@ use crate::log::{LogError, LogId, Offset, PackOptions, Packed};
 use crate::service::KafkaAddresses;
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
-/// checkpoints and snapshots, and logs are often closed.
+/// checkpoints, snapshots and compressed rounds, and logs are often closed.
 ///
 /// # Errors
 /// The errors of [`Node::start`].
@@ -33,8 +33,12 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
     config: NodeConfig,
 ) -> Result<Node, LogError> {
-    let limits =
-        NodeLimits { wal_bytes: Some(32 << 10), max_open_logs: 8, ..NodeLimits::default() };
+    let limits = NodeLimits {
+        wal_bytes: Some(32 << 10),
+        max_open_logs: 8,
+        min_compressed_bytes: 400,
+        ..NodeLimits::default()
+    };
     Node::start_on(Filtered(listener, filter), config, limits, KafkaAddresses::default(), None)
         .await
 }

@@ -5,7 +5,7 @@
 //! them ended after one entry of the WAL. When the node starts, it cuts each log back to the checkpoint, and applies
 //! the later entries again.
 //!
-//! - `round`, `wal_entry`: the commands, and how the WAL holds them
+//! - `round`, `compressed_round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
@@ -28,6 +28,7 @@ mod applied_log;
 mod apply;
 mod ballast;
 mod checkpointing;
+mod compressed_round;
 mod config;
 mod create;
 mod fingerprint;
@@ -52,6 +53,7 @@ use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
 use self::ballast::Ballast;
+pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
 pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
@@ -112,6 +114,8 @@ struct State {
     deleted: Vec<Arc<AppliedLog>>,
     /// The index after the last entry that has created, deleted or trimmed a log.
     reshaped_before: u64,
+    /// The bytes that compression has saved in the entries that were applied after the durable checkpoint.
+    saved_bytes: u64,
     /// The fingerprint after each of the newest entries.
     history: VecDeque<Fingerprint>,
     durable: Arc<Checkpoint>,

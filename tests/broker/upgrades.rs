@@ -13,6 +13,7 @@ use crate::broker::definitions::{alter, create, replicas};
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{TOPIC, block_on, until};
 use crate::broker::wire::Wire;
+use crate::cluster::compressed_rounds::{events, has_plain_events};
 use crate::kafka::{Connection, Fields, api, code};
 use crate::servers::Servers;
 
@@ -113,4 +114,12 @@ fn topics_get_definitions_only_once_the_last_node_can_read_them() {
     until("the setting is accepted", || (alter(address, TOPIC, &append_time) == 0).then_some(()));
     assert_eq!(create(address, "after", 2, &[]), 0);
     assert_eq!(replicas(address, "after").len(), 2);
+}
+
+#[test]
+fn rounds_stay_plain_while_a_node_could_not_decompress_them() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
+    block_on(servers.append(&Vec::from_iter(events().iter().map(String::as_str))));
+    assert!((0..DOWN).all(|number| has_plain_events(&servers.log_dir(number))));
 }

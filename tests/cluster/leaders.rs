@@ -9,7 +9,7 @@ use proglog::service::{ClusterChange, CommitLog};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
-use crate::nodes::{Nodes, batch, until};
+use crate::nodes::{Nodes, batch, noise, until};
 use crate::servers::Servers;
 
 /// Less than the 10 s after which a request stops waiting for a leader anyway.
@@ -117,8 +117,9 @@ async fn idle_nodes_read_next_to_nothing_while_a_peer_is_down() {
     let leader = servers.leader().await;
     servers.end((leader + 2) % 3, Signal::KILL);
     // More than the leader keeps in memory.
+    let value = noise(RECORD_BYTES);
     for _ in 0..17 {
-        servers.append(&[&"x".repeat(RECORD_BYTES)]).await;
+        servers.append(&[&value]).await;
     }
     let read_bytes = || {
         let of_node = |number| {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
-use crate::nodes::until;
+use crate::nodes::{noise, until};
 use crate::servers::{NAMES, Servers, proglog};
 
 const JSON: &str = "Content-Type: application/json\r\n";
@@ -92,7 +92,7 @@ async fn each_log_has_its_own_retention_and_holds() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB", "--vote"]).await;
-    let value = "x".repeat(200 << 10);
+    let value = noise(200 << 10);
     for log in ["a", "b", "c"] {
         expect(&servers, 0, &format!("PUT /v1/logs/{log}"), "", 201).await;
         for _ in 0..4 {

@@ -1,6 +1,7 @@
 //! Several nodes of a cluster, over real sockets.
 //!
 //! - `bootstrap`: how nodes find or bootstrap a cluster
+//! - `compressed_rounds`: records that are replicated compressed
 //! - `damage`: files and directories that vanish while a node runs
 //! - `directories`: nodes that have lost files, and idle ones
 //! - `divergence`: nodes that have executed different commands
@@ -24,6 +25,7 @@
 
 mod appends;
 mod bootstrap;
+pub(crate) mod compressed_rounds;
 mod damage;
 mod directories;
 mod divergence;

@@ -15,7 +15,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::nodes::{Nodes, batch, config, listen, until};
+use crate::nodes::{Nodes, batch, config, listen, noise, until};
 use crate::servers::Servers;
 
 /// A link with a large buffer.
@@ -94,7 +94,7 @@ async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
     let link = Link::new(70_000);
     let dir = tempfile::tempdir().expect("a directory");
     let (nodes, [far, _other]) = near_and_far(&link, dir.path()).await;
-    nodes.log(0).append(batch(&[&"x".repeat(1_000_000)])).await.expect("an append of 14 s");
+    nodes.log(0).append(batch(&[&noise(1_000_000)])).await.expect("an append of 14 s");
     far.log().read(Offset(0)).await.expect("the record");
     assert!(link.n_carried.load(Ordering::Relaxed) < 2_900_000, "it was sent once to each");
 }

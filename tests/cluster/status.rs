@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::nodes::until;
+use crate::nodes::{noise, until};
 use crate::servers::{NAMES, Servers, own_address, proglog};
 
 fn restart(servers: &mut Servers, number: usize, flags: &[&str]) {
@@ -114,9 +114,10 @@ async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
 async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB"]).await;
     servers.end(1, Signal::TERM);
-    let value = "x".repeat(200);
+    let text = noise(100 * 200);
+    let values = Vec::from_iter((0..100).map(|number| &text[number * 200..][..200]));
     for _ in 0..10 {
-        servers.append(&[&value[..]; 100]).await;
+        servers.append(&values).await;
     }
     for number in [0, 2] {
         servers.wait_for_status(number, "/v1/records/999", 200).await;
@@ -181,7 +182,7 @@ async fn a_lag_includes_what_the_wal_has_purged() {
         client.cluster().await.ok()?.servers[stopped].lag_ms.map(Duration::from_millis)
     };
     until("it is behind", async || behind(&servers).await.filter(|lag| lag.as_secs() >= 1)).await;
-    let value = "x".repeat(500_000);
+    let value = noise(500_000);
     for _ in 0..8 {
         servers.append(&[&value]).await;
     }

@@ -94,7 +94,7 @@ pub(crate) fn snapshot_over_membership(seed: u64) -> Outcome {
     cluster.run_until("the leader has another list", |cluster| cluster.is_half_changed(leader));
     cluster.isolate(leader);
     assert!(!others.iter().any(|name| cluster.is_half_changed(name)), "only the leader has it");
-    cluster.run_until_appended(150);
+    cluster.run_until_appended(300);
     let end = cluster.log(leader).map_or(0, |log| log.info().next.0);
     cluster.run_until_ordered("old records are removed", Order::Truncate, |cluster| {
         let lowest = |name: &&str| cluster.log(name).map_or(0, |log| log.info().lowest.0);

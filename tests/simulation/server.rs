@@ -144,7 +144,8 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
             }
             Some(Order::AppendLarge) => {
                 let name = format!("{name}.large.{}", now().as_millis());
-                let batch = Batch { name, n_records: 30, expected_offset: None };
+                // Even when it is compressed, the batch is longer than the firewall's MTU.
+                let batch = Batch { name, n_records: 300, expected_offset: None };
                 let log = node.log();
                 let world = world.clone();
                 tokio::spawn(async move { clients::send(&log, &world, batch).await });

@@ -31,6 +31,12 @@ pub(crate) fn all_records() -> ScanLimits {
     ScanLimits { end: None, max_records: usize::MAX, max_bytes: usize::MAX, skips_corrupt: false }
 }
 
+/// A value that shrinks too little for a leader to compress it, so it takes its full size in the WAL and on the wire.
+pub(crate) fn noise(n_bytes: usize) -> String {
+    let mut random = fastrand::Rng::with_seed(1);
+    (0..n_bytes).map(|_| random.alphanumeric()).collect()
+}
+
 pub(crate) fn batch(values: &[&str]) -> Batch {
     let record = |value: &&str| NewRecord::new((*value).to_owned());
     Batch { records: values.iter().map(record).collect(), expected_offset: None }

@@ -57,12 +57,25 @@ pub struct NodeLimits {
     pub hold_bytes: u64,
     /// See [`LocalLogSetConfig::dedup_bytes`].
     pub dedup_bytes: u64,
+    /// The smallest round that the leader tries to compress.
+    pub(crate) min_compressed_bytes: usize,
 }
+
+/// A smaller round saves too few bytes to pay for handing it to another thread.
+const MIN_COMPRESSED_BYTES: usize = 16 << 10;
 
 impl NodeLimits {
     pub(crate) const fn of(config: &LocalLogSetConfig, wal_bytes: Option<u64>) -> NodeLimits {
         let LocalLogSetConfig { max_logs, max_open_logs, hold_bytes, dedup_bytes, .. } = *config;
-        NodeLimits { wal_bytes, max_logs, max_open_logs, hold_bytes, dedup_bytes }
+        let min_compressed_bytes = MIN_COMPRESSED_BYTES;
+        NodeLimits {
+            wal_bytes,
+            max_logs,
+            max_open_logs,
+            hold_bytes,
+            dedup_bytes,
+            min_compressed_bytes,
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! - `config`, `node_state`: the configuration, and the state that exists before there is a cluster
 //! - `local_member`, `membership_guard`, `transfer`: truncation, membership changes, leadership transfer
-//! - `request`, `sequencer`, `decider`, `outcome`: the write path, which turns requests into Raft entries
+//! - `request`, `sequencer`, `decider`, `compressor`, `outcome`: the write path, which turns requests into Raft entries
 //! - `checkpoints`, `snapshot_copy`, `snapshot_fetch`, `receiving`: compacting the WAL, and catching up without it
 //! - `producer_scans`: completes producer tables in the background
 //! - `divergence`: compares what the nodes have executed
@@ -10,6 +10,7 @@
 
 pub(super) mod checkpoints;
 pub(super) mod clock;
+mod compressor;
 pub(super) mod config;
 mod decider;
 pub(super) mod disk;

@@ -7,10 +7,12 @@
 
 use std::future::{Future, ready};
 use std::mem;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -18,6 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
+use super::compressor::Compressor;
 use super::config::NodeLimits;
 use super::decider::Decider;
 use super::disk::{Claimant, Disk, Reservation};
@@ -192,6 +195,7 @@ struct Rounds {
     max_record_bytes: u64,
     /// The current term's decider, with the id of its first round.
     decider: Option<(Decider, u64)>,
+    compressor: Compressor,
     /// The requests of the next round.
     gathered: Vec<Proposal>,
     gathered_bytes: u64,
@@ -210,6 +214,7 @@ impl Rounds {
             limits,
             max_record_bytes,
             decider: None,
+            compressor: Compressor::new(limits.min_compressed_bytes),
             gathered: Vec::new(),
             gathered_bytes: 0,
             progress: Instant::now(),
@@ -234,7 +239,7 @@ impl Rounds {
                 },
                 Some(failed) = self.in_flight.next() => {
                     self.progress = Instant::now();
-                    self.decider.take_if(|(_, first_round)| Some(*first_round) == failed);
+                    drop_if_failed(&mut self.decider, failed);
                     if waits {
                         // The requests in the router's queue join the next round.
                         self.publish_busy();
@@ -325,7 +330,8 @@ impl Rounds {
         }
         let round = decider.finish_round();
         let first_round = *first_round;
-        let executed = self.consensus.propose(round.into()).await;
+        let round = self.compress(round.into()).await;
+        let executed = self.consensus.propose(round).await;
         self.progress = Instant::now();
         self.in_flight.push(Box::pin(async move {
             let executed = executed.await;
@@ -334,6 +340,23 @@ impl Rounds {
             failed
         }));
     }
+
+    /// Compresses a round if that pays. The outcomes of earlier rounds don't wait for it.
+    async fn compress(&mut self, round: Bytes) -> Bytes {
+        let mut compressed = pin!(self.compressor.compress(round, &self.consensus));
+        loop {
+            tokio::select! {
+                biased;
+                round = &mut compressed => return round,
+                Some(failed) = self.in_flight.next() => drop_if_failed(&mut self.decider, failed),
+            }
+        }
+    }
+}
+
+/// Drops the decider if its first round is `failed`, which a round in flight returns when it wasn't executed.
+fn drop_if_failed(decider: &mut Option<(Decider, u64)>, failed: Option<u64>) {
+    decider.take_if(|(_, first_round)| Some(*first_round) == failed);
 }
 
 fn deliver(proposals: Vec<Proposal>, outcomes: Result<Vec<Outcome>, ProposeError>) {

@@ -211,13 +211,24 @@ impl MemberLog {
     /// `NoSuchEntry` if the first one lies before the log, `Corrupt`, or a failed read. Entries before a damaged one
     /// are returned first.
     pub fn entries(&self, range: Range<u64>, max_bytes: u64) -> Result<Vec<StoredEntry>, LogError> {
-        self.consistently(|| self.read_entries(range.clone(), max_bytes))
+        self.entries_counting(range, max_bytes, |_| 0)
+    }
+
+    /// Like [`MemberLog::entries`], but each entry counts with `extra_bytes` more than it takes.
+    pub(crate) fn entries_counting(
+        &self,
+        range: Range<u64>,
+        max_bytes: u64,
+        extra_bytes: fn(&StoredEntry) -> u64,
+    ) -> Result<Vec<StoredEntry>, LogError> {
+        self.consistently(|| self.read_entries(range.clone(), max_bytes, extra_bytes))
     }
 
     fn read_entries(
         &self,
         range: Range<u64>,
         max_bytes: u64,
+        extra_bytes: fn(&StoredEntry) -> u64,
     ) -> Result<Vec<StoredEntry>, LogError> {
         let (mut controls, end): (VecDeque<StoredEntry>, u64) = {
             let entries = self.index();
@@ -241,7 +252,7 @@ impl MemberLog {
             };
             match entry {
                 Ok(entry) => {
-                    n_bytes += entry.payload.n_bytes();
+                    n_bytes += entry.payload.n_bytes() + extra_bytes(&entry);
                     if n_bytes > max_bytes && !found.is_empty() {
                         break;
                     }

@@ -34,7 +34,9 @@ impl Replica {
         let mut applier = self.applier.lock();
         self.check_working()?;
         let last_round = self.last_round();
-        let round = entry.map(|entry| entry.to_round(last_round)).transpose();
+        let plain = entry.map(WalEntry::to_plain).transpose();
+        let plain = plain.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
+        let round = plain.as_ref().map(|plain| plain.to_round(last_round)).transpose();
         let round = round.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
         let is_skipped = round.as_ref().is_some_and(|round| round.after != last_round);
         let round = round.filter(|_| !is_skipped);
@@ -60,6 +62,7 @@ impl Replica {
         let mut state = self.state();
         state.catalog_before_round = None;
         state.applied = Some(id);
+        state.saved_bytes += entry.map_or(0, WalEntry::saved_bytes) as u64;
         state.last_round = round.map_or(last_round, |round| round.id);
         state.note_fingerprint();
         Ok(!is_skipped)

@@ -25,6 +25,8 @@ struct Captured {
     deleted: Vec<Arc<AppliedLog>>,
     /// The producer tables that have changed since they were saved.
     tables: TableCopies,
+    /// The bytes that compression has saved in the entries between the last checkpoint and this one.
+    saved_bytes: u64,
 }
 
 impl StoredLog {
@@ -45,15 +47,17 @@ impl Replica {
     /// - A log was created, deleted or trimmed. Its files are listed or removed only by a checkpoint.
     /// - The producer tables exceed their memory budget. They can be dropped only after a checkpoint has saved them.
     /// - The entries since the last checkpoint are so large or so old that a restart would have much to replay.
+    ///   Their size is counted without compression.
     pub(crate) fn needs_checkpoint(&self, now_us: u64) -> bool {
-        let (durable, next_index, reshaped_before) = {
+        let (durable, next_index, reshaped_before, saved_bytes) = {
             let state = self.state();
-            (Arc::clone(&state.durable), state.next_index(), state.reshaped_before)
+            let durable = Arc::clone(&state.durable);
+            (durable, state.next_index(), state.reshaped_before, state.saved_bytes)
         };
         let is_behind = || {
             let start = self.wal.start_of(durable.next_index());
             start.and_then(|start| self.wal.lag_from(start)).map_or(true, |lag| {
-                lag.store_bytes >= self.config.wal_bytes / 4
+                lag.store_bytes + saved_bytes >= self.config.wal_bytes / 4
                     || is_older(lag.oldest_us, MAX_WAIT, now_us)
             })
         };
@@ -75,7 +79,8 @@ impl Replica {
             // segments. The sync below reports any other failure.
             let _ = self.ballast.retry(|| self.seal(log));
         }
-        let Some(Captured { checkpoint, logs, deleted, tables }) = self.capture()? else {
+        let Some(Captured { checkpoint, logs, deleted, tables, saved_bytes }) = self.capture()?
+        else {
             return Ok(());
         };
         let durable = self.durable();
@@ -92,6 +97,7 @@ impl Replica {
         self.check_working()?;
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
+        self.state().saved_bytes -= saved_bytes;
         // Save the producer tables before removing segments, because a saved table is valid only while the log still
         // has all records after it. Tables that don't fit on the disk are tried again after the removals.
         let unsaved = self.save_producers(tables);
@@ -121,6 +127,7 @@ impl Replica {
         let state = self.state();
         let last_round = state.last_round;
         let n_appended = state.n_appended;
+        let saved_bytes = state.saved_bytes;
         let catalog = Arc::clone(&state.catalog);
         let deleted = state.deleted.clone();
         let logs = Vec::from_iter(state.logs.values().cloned());
@@ -140,7 +147,7 @@ impl Replica {
             catalog,
             logs: stored,
         };
-        Ok(Some(Captured { checkpoint, logs, deleted, tables }))
+        Ok(Some(Captured { checkpoint, logs, deleted, tables, saved_bytes }))
     }
 
     /// The last applied entry, and the membership as of that one.

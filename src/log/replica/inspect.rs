@@ -11,6 +11,7 @@ use super::round::Command;
 use super::wal_entry::WalEntry;
 use crate::log::catalog::{Checkpoint, LogsFolder};
 use crate::log::checking::losses;
+use crate::log::format::message::DecodeError;
 use crate::log::member::{MemberLog, Seat, Summary};
 use crate::log::raft::RaftDir;
 use crate::log::reading::scan::Scan;
@@ -143,8 +144,16 @@ fn after_replay(
     {
         let record = record?;
         let entry = WalEntry::of_record(record.record_type, record.value);
-        let round = entry.and_then(|entry| entry.to_round(last_round).ok());
-        let round = round.ok_or_else(|| LogError::NewerFormat { path: dir.wal().path })?;
+        let unreadable = |flaw| match flaw {
+            DecodeError::Newer => LogError::NewerFormat { path: dir.wal().path },
+            DecodeError::Damage(reason) => LogError::NodeDamaged {
+                dir: dir.path.clone(),
+                finding: format!("record {} of its WAL can't be decoded: {reason}", record.offset),
+            },
+        };
+        let plain = entry.ok_or(DecodeError::Newer).and_then(WalEntry::to_plain);
+        let plain = plain.map_err(unreadable)?;
+        let round = plain.to_round(last_round).map_err(unreadable)?;
         if round.after != last_round {
             continue;
         }

@@ -239,6 +239,7 @@ impl State {
             logs,
             deleted: Vec::new(),
             reshaped_before: 0,
+            saved_bytes: 0,
             history: VecDeque::new(),
             durable,
         };

@@ -4,10 +4,14 @@
 //! offset, which protocol 1 sends as a control entry. Stored as a control entry, it would trim the WAL itself instead
 //! of the default log.
 
+use std::borrow::Cow;
+
+use super::compressed_round::CompressedRound;
 use super::round::{Command, Round};
 use crate::log::format::frame;
 use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::format::record::NewRecord;
+use crate::log::member::{StoredEntry, StoredPayload};
 use crate::log::types::{LogId, Offset};
 
 /// The encoding of an entry's bytes.
@@ -34,6 +38,13 @@ pub(crate) struct Growth {
 pub(crate) struct WalEntry<'a> {
     pub(crate) kind: EntryKind,
     pub(crate) bytes: &'a [u8],
+}
+
+/// An entry without compression.
+#[derive(Debug)]
+pub(in crate::log) struct PlainEntry<'a> {
+    kind: EntryKind,
+    bytes: Cow<'a, [u8]>,
 }
 
 impl<'a> WalEntry<'a> {
@@ -64,10 +75,34 @@ impl<'a> WalEntry<'a> {
         Some(offsets.map(|bytes| Offset(u64::from_le_bytes(bytes))))
     }
 
-    /// How much the entry adds to the logs.
+    /// A malformed round counts as one without compression here. The applier reports it.
+    fn compressed(self) -> Option<CompressedRound<'a>> {
+        CompressedRound::decode(self.bytes).ok()?.filter(|_| self.kind == EntryKind::Round)
+    }
+
+    pub(crate) fn is_compressed(self) -> bool {
+        self.compressed().is_some()
+    }
+
+    /// The bytes that compression has saved.
+    pub(crate) fn saved_bytes(self) -> usize {
+        self.compressed().map_or(0, |round| round.plain_bytes.saturating_sub(self.bytes.len()))
+    }
+
+    /// Like [`WalEntry::saved_bytes`], for an entry as the WAL returns it.
+    pub(crate) fn saved_bytes_of(stored: &StoredEntry) -> u64 {
+        let StoredPayload::Frames(frame) = &stored.payload else { return 0 };
+        WalEntry::of_frame(frame).map_or(0, |entry| entry.saved_bytes() as u64)
+    }
+
+    /// How much the entry adds to the logs. For a compressed round, which isn't decompressed, this is an upper bound.
     pub(crate) fn growth(self) -> Growth {
+        if let Some(round) = self.compressed() {
+            return Growth { frame_bytes: round.plain_bytes as u64, n_logs: 0 };
+        }
+        let plain = PlainEntry { kind: self.kind, bytes: self.bytes.into() };
         let mut growth = Growth::default();
-        for (_, command) in self.to_round(0).unwrap_or_default().commands {
+        for (_, command) in plain.to_round(0).unwrap_or_default().commands {
             match command {
                 Command::Append(frames) => growth.frame_bytes += frames.len() as u64,
                 Command::Create(..) => growth.n_logs += 1,
@@ -77,12 +112,31 @@ impl<'a> WalEntry<'a> {
         growth
     }
 
+    /// Decompresses the entry, if it is compressed.
+    pub(in crate::log) fn to_plain(self) -> Result<PlainEntry<'a>, DecodeError> {
+        let compressed = match self.kind {
+            EntryKind::Round => CompressedRound::decode(self.bytes)?,
+            EntryKind::Frames | EntryKind::LogStart | EntryKind::Void => None,
+        };
+        let decompressed = compressed.map(CompressedRound::decompress).transpose()?;
+        let bytes = decompressed.map_or(Cow::Borrowed(self.bytes), Cow::Owned);
+        Ok(PlainEntry { kind: self.kind, bytes })
+    }
+
+    /// The entry's bytes without compression. `None` if they are damaged.
+    pub(crate) fn decompress(self) -> Option<Vec<u8>> {
+        Some(self.to_plain().ok()?.bytes.into_owned())
+    }
+}
+
+impl PlainEntry<'_> {
     /// Decodes the entry as a round. Entries of protocol 1 have no round id, so they are never skipped.
-    pub(super) fn to_round(self, last_round: u64) -> Result<Round<'a>, DecodeError> {
-        let command = match self.kind {
-            EntryKind::Round => return Round::decode(self.bytes),
-            EntryKind::Frames => Some(Command::Append(self.bytes.into())),
-            EntryKind::LogStart => Some(Command::Trim(self.offsets::<1>().ok_or(MALFORMED)?[0])),
+    pub(in crate::log) fn to_round(&self, last_round: u64) -> Result<Round<'_>, DecodeError> {
+        let entry = WalEntry { kind: self.kind, bytes: &self.bytes };
+        let command = match entry.kind {
+            EntryKind::Round => return Round::decode(entry.bytes),
+            EntryKind::Frames => Some(Command::Append(entry.bytes.into())),
+            EntryKind::LogStart => Some(Command::Trim(entry.offsets::<1>().ok_or(MALFORMED)?[0])),
             EntryKind::Void => None,
         };
         let commands = Vec::from_iter(command.map(|command| (LogId::default(), command)));

@@ -128,7 +128,11 @@ impl Client {
         };
         let query = batch.expected_offset.map(|offset| format!("?expect_offset={offset}"));
         let path = format!("/v1/records{}", query.unwrap_or_default());
-        let lines = lines_of(&batch, self.numbers.of_any_size(9) as usize);
+        // The leader compresses only large rounds.
+        let is_large = self.numbers.below(32) == 0;
+        let n_bytes =
+            if is_large { (20 << 10) / batch.n_records } else { self.numbers.of_any_size(9) };
+        let lines = lines_of(&batch, n_bytes as usize);
         let post = |connection: &mut Connection| connection.post(&path, LINES, &lines);
         let Some((span, reply)) = self.ask(post) else { return };
         let response = reply.map_or(Response::Unknown, |reply| {

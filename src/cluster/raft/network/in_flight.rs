@@ -9,6 +9,7 @@ use openraft::type_config::alias::{EntryOf, LogIdOf};
 use tokio::time::Instant;
 
 use crate::cluster::raft::types::{Data, Types};
+use crate::log::replica::WalEntry;
 
 /// Backpressure: nothing more is sent while this many requests, or this many bytes of records, are in flight.
 const MAX_MESSAGES: usize = 16;
@@ -46,10 +47,12 @@ impl SentRange {
     }
 }
 
-/// The bytes of an entry, unless it is blank or a membership.
+/// The bytes of an entry without compression, unless it is blank or a membership.
 pub(crate) fn n_bytes(entry: &EntryOf<Types>) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(Data::Entry(_, bytes)) => bytes.len(),
+        EntryPayload::Normal(Data::Entry(kind, bytes)) => {
+            bytes.len() + WalEntry { kind: *kind, bytes }.saved_bytes()
+        }
         _ => 0,
     }
 }

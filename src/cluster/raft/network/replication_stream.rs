@@ -14,7 +14,6 @@ use super::in_flight::{InFlightRequests, SentRange};
 use super::links::{ENTRIES_TIMEOUT, Link, unreachable, with_timeout};
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
-use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
 use crate::wire::peers;
 
@@ -74,7 +73,7 @@ where
             checks,
             _open: open,
         };
-        call.send(first).map_err(unreachable)?;
+        call.send(first).await.map_err(unreachable)?;
         Ok(Some(call))
     }
 
@@ -95,7 +94,7 @@ where
                     },
                 },
                 request = self.requests.next(), if sends_more => match request {
-                    Some(request) => if let Err(status) = self.send(request) {
+                    Some(request) => if let Err(status) = self.send(request).await {
                         return Some(Err(unreachable(status).into()));
                     },
                     None => self.is_complete = true,
@@ -111,12 +110,12 @@ where
         None
     }
 
-    fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
+    async fn send(&mut self, request: AppendEntriesRequest<Types>) -> Result<(), Status> {
         if self.link.links.quorum.is_stepping_down() {
             return Err(Status::unavailable("this leader steps down"));
         }
         self.in_flight.add(SentRange::of(&request));
-        let message = messages::from_append(request, self.link.route())?;
+        let message = self.link.message_of(request).await?;
         // If the stream has ended, its responses say why.
         let _ = self.messages.send(message);
         Ok(())

@@ -22,10 +22,10 @@ use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
 use crate::log::member::{EntryId, MemberLog};
-use crate::log::replica::{Checkpoint, Replica};
+use crate::log::replica::{Checkpoint, Replica, WalEntry};
 use crate::log::{LogError, LogId, Offset};
 
-/// The read size for one replication request. A larger batch is sent alone.
+/// The read size for one replication request, counted without compression. A larger batch is sent alone.
 const MESSAGE_BYTES: usize = 1 << 20;
 
 /// Runs disk I/O on the blocking pool.
@@ -39,7 +39,8 @@ pub(crate) async fn blocking<S: Send + Sync + 'static, T: Send + 'static>(
 }
 
 fn read_message(wal: &MemberLog, range: Range<u64>) -> Result<Vec<EntryOf<Types>>, LogError> {
-    let entries = wal.entries(range, MESSAGE_BYTES as u64)?.into_iter().map(raft_entry);
+    let entries = wal.entries_counting(range, MESSAGE_BYTES as u64, WalEntry::saved_bytes_of)?;
+    let entries = entries.into_iter().map(raft_entry);
     let newer = |_| LogError::NewerFormat { path: wal.path().to_owned() };
     entries.collect::<io::Result<_>>().map_err(newer)
 }

@@ -5,10 +5,13 @@
 //! - `packs`: a compacted log, its passes and its snapshots
 //! - `producers`: the producer tables
 //! - `topics`: rounds that change all logs of a topic
+//! - `compressed`: compressed rounds
 //! - `golden`: the bytes
 //!
 //! Helpers: a seeded `history` with its model, and a `node` that follows it.
 
+#[cfg(feature = "zstd")]
+mod compressed;
 mod crashes;
 #[path = "../../../../tests/support/disk_call.rs"]
 #[allow(dead_code, reason = "shared with other tests")]

@@ -7,7 +7,7 @@ use super::history::{History, seen_in};
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use crate::log::member::{Boundary, Entry, EntryId, Payload, StoredPayload};
-use crate::log::replica::{EntryKind, Replica, ReplicaConfig, WalEntry};
+use crate::log::replica::{EntryKind, Replica, ReplicaConfig, WalEntry, compress_round};
 use crate::log::{LogConfig, LogError, Verdict, verify_on};
 
 pub(super) const IDS: (u64, u64) = (7, 70);
@@ -34,10 +34,17 @@ pub(super) fn n_entries(replica: &Replica) -> usize {
     replica.wal().last().map_or(0, |last| last.index as usize + 1)
 }
 
-/// Appends the next entry to the WAL, without a sync.
+/// Appends the next entry to the WAL, without a sync. Every other round is compressed, if it shrinks.
 pub(super) fn receive(replica: &Replica, history: &History) -> Result<(), LogError> {
     let index = n_entries(replica);
-    let records = &[WalEntry { kind: EntryKind::Round, bytes: &history.rounds[index] }.to_record()];
+    let plain = &history.rounds[index];
+    let compressed = compress_round(plain).filter(|_| index % 2 == 1);
+    receive_round(replica, compressed.as_ref().unwrap_or(plain))
+}
+
+pub(super) fn receive_round(replica: &Replica, bytes: &[u8]) -> Result<(), LogError> {
+    let index = n_entries(replica);
+    let records = &[WalEntry { kind: EntryKind::Round, bytes }.to_record()];
     let payload = Payload::Batch { records, expected_offset: None };
     let id = EntryId { index: index as u64, term: 1 };
     replica.wal().append(&[Entry { id, payload }]).map(drop)
