@@ -14,6 +14,7 @@ use crate::broker::producer_codecs::{LZ4, batch, learned, shown};
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{TOPIC, block_on, until};
 use crate::broker::wire::Wire;
+use crate::cluster::compressed_rounds::{events, has_plain_events};
 use crate::kafka::{Connection, Fields, api, code};
 use crate::servers::Servers;
 
@@ -129,4 +130,12 @@ fn a_topic_gets_the_codec_of_its_producers_only_once_the_last_node_can_read_it()
 
     servers.start_one(DOWN);
     assert_eq!(learned(&servers, DOWN, TOPIC), "lz4");
+}
+
+#[test]
+fn rounds_stay_plain_while_a_node_could_not_decompress_them() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
+    block_on(servers.append(&Vec::from_iter(events().iter().map(String::as_str))));
+    assert!((0..DOWN).all(|number| has_plain_events(&servers.log_dir(number))));
 }

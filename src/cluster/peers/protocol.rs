@@ -34,6 +34,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(5, 7));
+        assert!(!is_compatible(6, 7));
     }
 }
