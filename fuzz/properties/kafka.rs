@@ -1,8 +1,9 @@
-//! Kafka's requests and record batches: any bytes decode without a panic, and what is produced is fetched unchanged.
+//! Kafka's requests and record batches: any bytes decode without a panic, and what is produced is fetched unchanged,
+//! both from the log and from the cache of compressed batches.
 
 use bytes::Bytes;
 
-use crate::log::{Headers, Offset, Position, RecordRef, extend_checksum};
+use crate::log::{BatchCodec, Headers, Offset, Position, RecordRef, extend_checksum};
 use crate::text::NewRecord;
 #[cfg(feature = "program")]
 use crate::wire::kafka as protocol;
@@ -13,10 +14,10 @@ use crate::wire::kafka as protocol;
 mod protocol;
 
 use protocol::batch::RecordBatch;
-use protocol::fetched::write_batches;
+use protocol::compressor::compress_batches;
+use protocol::fetched::{BatchOptions, BatchWriter};
 use protocol::reader::Reader;
 use protocol::request::{Header, Request};
-use protocol::writer::Writer;
 
 /// Takes `bytes` as a request in either encoding, and as a batch whose length and checksum are set right.
 ///
@@ -36,14 +37,25 @@ pub fn kafka(bytes: &[u8]) {
     }
 }
 
-fn decode(bytes: &Bytes) -> Option<Vec<NewRecord>> {
+fn decompress(bytes: &Bytes) -> Option<RecordBatch> {
     let batch = RecordBatch::check(bytes).ok()?;
-    let batch = if batch.is_compressed() { batch.decompress(1 << 20).ok()? } else { batch };
-    batch.decode().ok()
+    if batch.is_compressed() { batch.decompress(2 << 20).ok() } else { Some(batch) }
+}
+
+fn decode(bytes: &Bytes) -> Option<Vec<NewRecord>> {
+    decompress(bytes)?.decode().ok()
 }
 
 fn check_batch(bytes: &Bytes) {
-    let Some(records) = decode(bytes) else { return };
+    let Some(batch) = decompress(bytes).filter(|it| it.check_length(1 << 20).is_ok()) else {
+        return;
+    };
+    let Ok(records) = batch.decode() else { return };
+    if let Some(resendable) = batch.resendable {
+        let cached = resendable.at(Offset(0));
+        assert_eq!(cached.n_records, records.len() as u64);
+        assert_eq!(decode(&cached.bytes.into()).as_ref(), Some(&records), "the cache keeps them");
+    }
     let stored = (0..).zip(&records).map(|(offset, record)| RecordRef {
         offset: Offset(offset),
         headers: Headers::listed(&record.headers),
@@ -58,7 +70,12 @@ fn check_batch(bytes: &Bytes) {
         position: Position(0),
         frame_bytes: 0,
     });
-    let mut fetched = Writer::bare();
-    write_batches(&mut fetched, stored, false);
-    assert_eq!(decode(&fetched.bytes.into()), Some(records), "records come through");
+    let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
+    let mut writer = BatchWriter::new(options, 0);
+    stored.for_each(|record| writer.push(&record).expect("there is no limit"));
+    let plain = writer.finish().bytes;
+    let compressed = compress_batches(BatchCodec::ALL[bytes.len() % 4], &plain);
+    for fetched in [plain, compressed] {
+        assert_eq!(decode(&fetched.into()).as_ref(), Some(&records), "records come through");
+    }
 }

@@ -181,6 +181,11 @@ impl Log {
         Scan::new(&self.view, from)
     }
 
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn revision(&self) -> crate::log::reading::revision::Revision {
+        self.view.revision()
+    }
+
     /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {

@@ -121,6 +121,8 @@ pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;
 pub use reading::pack_status::PackStatus;
+#[cfg(feature = "program")]
+pub(crate) use reading::revision::Revision;
 pub use reading::scan::Scan;
 pub use reading::view::SegmentInfo;
 pub use system::fs;

@@ -62,6 +62,12 @@ impl LogFiles {
     pub(crate) const fn new(id: LogId, files: Files) -> LogFiles {
         LogFiles { id, lock: RwLock::new(files), last_use: AtomicU64::new(0) }
     }
+
+    /// The revision of the log. `None` while it is closed, or is being opened or closed. Never blocks.
+    #[cfg(feature = "program")]
+    pub(crate) fn revision(&self) -> Option<crate::log::reading::revision::Revision> {
+        self.lock.try_read()?.log().map(Log::revision)
+    }
 }
 
 /// The named logs that are open. The default log doesn't count, and is never evicted.

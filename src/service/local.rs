@@ -28,8 +28,9 @@ use super::{
     Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
+use crate::log::open_logs::LogFiles;
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, Frames, Log, LogError, Offset, TimeRules};
+use crate::log::{CommittedLog, Frames, Log, LogError, Offset, Revision, TimeRules};
 use crate::telemetry::Metrics;
 use crate::text::time::now_us;
 use crate::text::time_rules;
@@ -165,6 +166,10 @@ impl LocalLog {
 impl LocalCopy for LocalLog {
     fn meter(&self) -> &Meter {
         &self.slot.meter
+    }
+
+    fn revision(&self) -> Option<Revision> {
+        AsRef::<LogFiles>::as_ref(&*self.slot).revision()
     }
 
     async fn with_records<T: Send + 'static>(

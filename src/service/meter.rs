@@ -122,7 +122,7 @@ impl Meter {
         }
     }
 
-    fn count_read(&self, started: Option<Instant>, n_records: u64, n_bytes: u64) {
+    pub(crate) fn count_read(&self, started: Option<Instant>, n_records: u64, n_bytes: u64) {
         if let (Some(metrics), Some(started)) = (self.metrics(), started) {
             metrics.read(n_records, n_bytes, started.elapsed());
         }

@@ -19,7 +19,8 @@ pub use metrics::{
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use metrics::{
-    ConnectionMetrics, CursorStats, GroupStats, LogSetStats, NamedLogStats, PackFigures,
+    ConnectionMetrics, CursorStats, FetchMetrics, GroupStats, LogSetStats, NamedLogStats,
+    PackFigures,
 };
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]

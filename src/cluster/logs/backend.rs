@@ -77,7 +77,7 @@ impl Backend for Frontend {
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(async move { Ok(LogHandle::new(id, Arc::new(ClusterLog::new(self, name, id)?))) })
+        Box::pin(async move { Ok(LogHandle::of_copy(id, ClusterLog::new(self, name, id)?)) })
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {

@@ -10,8 +10,11 @@ use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
+use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Extent};
-use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
+use crate::log::{
+    CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset, Revision,
+};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
@@ -142,6 +145,11 @@ impl LocalCopy for ClusterLog {
 
     fn meter(&self) -> &Meter {
         &self.meter
+    }
+
+    fn revision(&self) -> Option<Revision> {
+        self.frontend.member.check_not_diverged().and(self.log.check_exists()).ok()?;
+        AsRef::<LogFiles>::as_ref(&*self.log).revision()
     }
 
     async fn with_records<T: Send + 'static>(

@@ -6,6 +6,8 @@ pub(in crate::log) mod frames;
 pub(in crate::log) mod pack_status;
 #[cfg(feature = "directory")]
 mod patch;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a cache"))]
+pub(in crate::log) mod revision;
 pub(in crate::log) mod scan;
 pub(in crate::log) mod time_search;
 pub(in crate::log) mod view;

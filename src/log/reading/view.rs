@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 
+use super::revision::CurrentRevision;
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::segments::record_summary::RecordSummary;
 use crate::log::segments::segment::Segment;
@@ -72,6 +73,7 @@ struct Shared {
     lowest: AtomicU64,
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
+    revision: CurrentRevision,
 }
 
 impl View {
@@ -85,6 +87,7 @@ impl View {
             segments: ArcSwap::from_pointee(segments.into()),
             lowest: AtomicU64::new(lowest.0),
             n_truncations: AtomicU64::new(0),
+            revision: CurrentRevision::new(),
         });
         View::of(dir, shared, next)
     }
@@ -159,8 +162,19 @@ impl View {
         self.shared.n_truncations.load(Ordering::Acquire)
     }
 
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn revision(&self) -> super::revision::Revision {
+        self.shared.revision.get()
+    }
+
+    /// Must be called before records change or vanish, unless they are removed from the start of the log.
+    pub(in crate::log) fn renew_revision(&self) {
+        self.shared.revision.renew();
+    }
+
     /// Lowers the next offset, and invalidates what readers have buffered.
     pub(in crate::log) fn truncate(&self, next: Offset) {
+        self.renew_revision();
         self.set_next(next);
         self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
     }

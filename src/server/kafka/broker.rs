@@ -9,6 +9,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::batch_cache::BatchCache;
 use super::groups::coordinator::Coordinator;
 use crate::log::LogSettings;
 use crate::server::ServerConfig;
@@ -17,7 +18,7 @@ use crate::server::limits::byte_budget::ByteBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
-use crate::telemetry::{MethodMetrics, Metrics};
+use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::NONE;
 
@@ -52,6 +53,8 @@ pub(crate) struct TopicDefaults {
     pub(crate) n_partitions: i32,
     /// Whether a topic is created when a client that may produce asks for it.
     pub(crate) auto_create: bool,
+    /// Whether consumers may get compressed batches.
+    pub(crate) compresses_fetches: bool,
     /// The settings from the server's flags.
     pub(crate) settings: LogSettings,
     /// Whether each append is synced before it is acknowledged.
@@ -81,7 +84,11 @@ pub(in crate::server) struct Broker {
     pub(super) watch_budget: ByteBudget,
     /// Limits how many batches are decompressed in advance. Each such batch holds one permit.
     pub(super) decompressions: Arc<Semaphore>,
+    /// Limits how many partitions of fetches are compressed at a time.
+    pub(super) compressions: Arc<Semaphore>,
     pub(super) response_budget: ResponseBudget,
+    pub(super) batch_cache: Arc<BatchCache>,
+    pub(super) fetched: FetchMetrics,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
     /// The metrics of each API, in the order of [`ApiKey::ALL`]. One more entry counts all APIs that aren't offered.
@@ -98,6 +105,7 @@ impl Broker {
     ) -> Broker {
         let apis = ApiKey::ALL.iter().copied().map(Some).chain([None]);
         let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
+        let n_cores = available_parallelism().map_or(2, usize::from);
         Broker {
             groups: Coordinator::new(Arc::clone(&logs), group_retention),
             admission: Admission::by(config.protection.guard.clone()),
@@ -106,13 +114,14 @@ impl Broker {
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
             fetch_budget: ByteBudget::new(config.max_bodies_bytes),
             watch_budget: ByteBudget::new(config.max_bodies_bytes),
-            decompressions: Arc::new(Semaphore::new(
-                2 * available_parallelism().map_or(2, usize::from),
-            )),
+            decompressions: Arc::new(Semaphore::new(2 * n_cores)),
+            compressions: Arc::new(Semaphore::new(n_cores)),
             response_budget: ResponseBudget::new(
                 config.max_record_bytes,
                 config.write_stall_timeout,
             ),
+            batch_cache: Arc::default(),
+            fetched: metrics.requests.fetched.clone(),
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),
             metrics: apis.map(of_api).collect(),

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use tokio::sync::OnceCell;
 
 use super::broker::{Broker, Endpoint};
+use super::client_codecs::ClientCodecs;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
 use crate::service::{LogHandle, Logs, ServiceError};
@@ -33,6 +34,7 @@ pub(super) struct Call<'a> {
     pub(super) client: &'a Client,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
+    pub(super) codecs: ClientCodecs,
     /// The catalog as of this request. It is read when [`Call::catalog`] is first called.
     pub(super) confirmed: OnceCell<Result<Arc<Catalog>, Box<ServiceError>>>,
 }

@@ -33,6 +33,7 @@ use super::api;
 use super::api::produce::{self, Accepted};
 use super::broker::{Broker, method_name};
 use super::call::{Call, Client};
+use super::client_codecs::ClientCodecs;
 use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
 use super::login::{Busy, Login, Reply};
@@ -117,6 +118,7 @@ struct Connection<'a, S> {
     is_ending: bool,
     /// The cluster protocol whose API versions were offered to this client. `None` until it sends ApiVersions.
     offered_protocol: Option<u32>,
+    codecs: ClientCodecs,
 }
 
 /// Serves until the client closes the connection, a timeout expires, or the server stops. Appends in flight are
@@ -142,6 +144,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         header: Header::default(),
         is_ending: false,
         offered_protocol: None,
+        codecs: ClientCodecs::default(),
         broker,
         client,
         slots,
@@ -303,11 +306,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         let mut is_last = false;
         match request {
-            Request::ApiVersions => {
-                let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
-                let has_acl = self.broker.admission.has_acl();
-                api::versions(self.header.version, protocol, has_acl, &mut out);
-            }
+            Request::ApiVersions { software } => self.offer_versions(&software, &mut out),
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
                 let reply = self.authenticate(&message).await?;
@@ -333,6 +332,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.finish(open, out, true).await?;
         self.stream.flush().await?;
         if is_last { Err(End::Quiet) } else { Ok(()) }
+    }
+
+    /// Responds to ApiVersions, and notes which codecs the client has.
+    fn offer_versions(&mut self, software: &str, out: &mut Writer) {
+        if self.broker.topics.compresses_fetches {
+            self.codecs = ClientCodecs::of(software);
+        }
+        let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
+        api::versions(self.header.version, protocol, self.broker.admission.has_acl(), out);
     }
 
     /// Decodes a request, and reserves memory for its elements. If the request has to wait for that memory, the decoded
@@ -380,6 +388,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let needs_leader =
             matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
         let call = call(self.broker, self.client, &self.login, &self.header)?;
+        let call = Call { codecs: self.codecs, ..call };
         let mut node = call.set.backend.watch_state();
         // Whatever error FindCoordinator returns, the client would keep asking this node, so the connection is closed.
         self.is_ending |=
@@ -442,6 +451,7 @@ fn call<'a>(
         client,
         caller,
         client_id: &header.client_id,
+        codecs: ClientCodecs::default(),
         confirmed: <_>::default(),
     })
 }

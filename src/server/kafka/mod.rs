@@ -6,6 +6,10 @@
 //! ```text
 //! failure         maps the errors of a log to Kafka's error codes
 //! groups          the state machine of a consumer group, and the coordinator that runs it
+//! client_codecs   decides which consumers get compressed batches
+//! batch_cache     keeps the newest batches as their producers have compressed them
+//! partition_read  reads one partition for a fetch, from that cache and from the log
+//! compressions    compresses the batches that a fetch has built, on all cores
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
 //! watched         remembers the partitions that a connection fetches, between its requests
@@ -27,8 +31,11 @@
 //!   the batch wasn't stored.
 
 mod api;
+mod batch_cache;
 mod broker;
 mod call;
+mod client_codecs;
+mod compressions;
 mod connection;
 mod decoded;
 mod decompressor;
@@ -36,6 +43,7 @@ mod failure;
 mod frames;
 mod groups;
 mod login;
+mod partition_read;
 mod unacknowledged;
 mod watched;
 

@@ -134,9 +134,9 @@ impl Backend for Direct {
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(async move {
-            Ok(LogHandle::new(id, Arc::new(self.local_log(self.slot(name, id).await?))))
-        })
+        Box::pin(
+            async move { Ok(LogHandle::of_copy(id, self.local_log(self.slot(name, id).await?))) },
+        )
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {

@@ -5,10 +5,12 @@ use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
 
-use crate::log::{Frames, LogId, TimeRules};
+use super::reads::LocalCopy;
+use crate::log::{Frames, LogError, LogId, Revision, Scan, TimeRules};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Offset,
+    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter, Offset,
     PendingAppend, Producer, Record, ScanLimits, ServiceError,
 };
 
@@ -17,13 +19,21 @@ use crate::service::{
 pub(crate) struct LogHandle {
     pub(crate) id: LogId,
     log: Arc<dyn AnyLog>,
+    /// This server's copy of the log, unless the log is known only as a [`CommitLog`].
+    copy: Option<Arc<dyn AnyCopy>>,
     /// Looks up the rules of the log's topic. A stream keeps its handle while they change.
     time_rules: Option<Arc<dyn Fn() -> TimeRules + Send + Sync>>,
 }
 
 impl LogHandle {
     pub(crate) fn new(id: LogId, log: Arc<impl CommitLog>) -> LogHandle {
-        LogHandle { id, log, time_rules: None }
+        LogHandle { id, log, copy: None, time_rules: None }
+    }
+
+    /// A handle of a log whose files this server has.
+    pub(crate) fn of_copy(id: LogId, log: impl CommitLog + LocalCopy) -> LogHandle {
+        let log = Arc::new(log);
+        LogHandle { copy: Some(Arc::clone(&log) as _), ..LogHandle::new(id, log) }
     }
 
     pub(super) fn with_time_rules(
@@ -36,6 +46,30 @@ impl LogHandle {
     /// The rules of the log's topic, as this server knows them now. Never waits.
     pub(crate) fn time_rules(&self) -> TimeRules {
         self.time_rules.as_ref().map(|look_up| look_up()).unwrap_or_default()
+    }
+
+    /// See [`LocalCopy::revision`].
+    pub(crate) fn revision(&self) -> Option<Revision> {
+        self.copy.as_ref()?.revision()
+    }
+
+    /// The meter for reads that bypass [`CommitLog::scan`].
+    pub(crate) fn meter(&self) -> Meter {
+        self.copy.as_ref().map(|copy| copy.meter().clone()).unwrap_or_default()
+    }
+
+    /// Calls `work` with a scan of this server's copy, on a thread that may block. Returns `None` if that fails. The
+    /// caller then has to use [`CommitLog::scan`], which in a cluster confirms the bounds of the log and gets damaged
+    /// records from a peer.
+    pub(crate) async fn with_scan<T: Send + 'static>(
+        &self,
+        from: Offset,
+        work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
+    ) -> Option<T> {
+        let (sender, result) = oneshot::channel();
+        let work = move |scan| work(scan).map(|output| drop(sender.send(output)));
+        self.copy.as_ref()?.with_scan(from, Box::new(work)).await.ok()?;
+        result.await.ok()
     }
 
     /// Submits a batch, which is idempotent if it has a producer.
@@ -62,6 +96,31 @@ impl Deref for LogHandle {
 impl fmt::Debug for LogHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("LogHandle")
+    }
+}
+
+type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
+
+/// [`LocalCopy`] as a trait object, for callers that encode records straight from their frames.
+trait AnyCopy: Send + Sync {
+    fn meter(&self) -> &Meter;
+
+    fn revision(&self) -> Option<Revision>;
+
+    fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>>;
+}
+
+impl<L: LocalCopy + Send> AnyCopy for L {
+    fn meter(&self) -> &Meter {
+        LocalCopy::meter(self)
+    }
+
+    fn revision(&self) -> Option<Revision> {
+        LocalCopy::revision(self)
+    }
+
+    fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>> {
+        Box::pin(self.with_records(move |log| work(log.scan(from)?)))
     }
 }
 

@@ -5,7 +5,7 @@
 //! requests. `block_in_place` is no way out: it moves the worker's whole queue at each call, and panics on a
 //! single-threaded runtime.
 
-use crate::log::{CommittedLog, LogError, Offset};
+use crate::log::{CommittedLog, LogError, Offset, Revision};
 use crate::service::types::chunk;
 use crate::service::{Chunk, Meter, Record, ScanLimits, ServiceError};
 
@@ -15,6 +15,9 @@ pub(crate) trait LocalCopy: Sync {
     const HAS_PEERS: bool = false;
 
     fn meter(&self) -> &Meter;
+
+    /// The revision of this copy. `None` unless it is open and may be read. Never waits.
+    fn revision(&self) -> Option<Revision>;
 
     /// Reads the records that clients may see, on a thread that may block.
     fn with_records<T: Send + 'static>(

@@ -19,5 +19,5 @@ pub use log::{Appends, LogMetrics};
 pub(crate) use log_set::{CursorStats, GroupStats, LogSetStats, NamedLogStats};
 pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
-pub(crate) use requests::ConnectionMetrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};
+pub(crate) use requests::{ConnectionMetrics, FetchMetrics};

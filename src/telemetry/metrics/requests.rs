@@ -58,6 +58,32 @@ struct RequestLabels {
     code: Cow<'static, str>,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct SourceLabels {
+    source: &'static str,
+}
+
+/// The numbers of records that Kafka's consumers have got from the cache of compressed batches, and from the logs.
+#[derive(Clone, Debug)]
+pub(crate) struct FetchMetrics {
+    pub(crate) from_cache: Counter,
+    pub(crate) from_log: Counter,
+}
+
+impl FetchMetrics {
+    fn register(registry: &mut Registry) -> FetchMetrics {
+        let records = Family::<SourceLabels, Counter>::default();
+        let of = |source| records.get_or_create_owned(&SourceLabels { source });
+        let metrics = FetchMetrics { from_cache: of("cache"), from_log: of("log") };
+        registry.register(
+            "proglog_kafka_fetched_records",
+            "Records sent to Kafka's consumers",
+            records,
+        );
+        metrics
+    }
+}
+
 /// The counters and histograms of one server's requests.
 #[derive(Debug)]
 pub struct RequestMetrics {
@@ -66,6 +92,7 @@ pub struct RequestMetrics {
     connections_rejected: Family<ProtocolLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     durations: Family<MethodLabels, Histogram>,
+    pub(crate) fetched: FetchMetrics,
 }
 
 /// An open connection. Dropping it counts it as closed.
@@ -101,6 +128,7 @@ impl RequestMetrics {
             connections_rejected: Family::default(),
             requests: Family::default(),
             durations: Family::new_with_constructor(durations::histogram),
+            fetched: FetchMetrics::register(registry),
         };
         for protocol in [Protocol::Http, Protocol::Grpc].map(Protocol::as_str) {
             // These series are shown from the start, with the value 0.

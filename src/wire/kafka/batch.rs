@@ -2,24 +2,19 @@
 
 use bytes::{Buf, Bytes};
 
+use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
 use super::compression::{decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
+use super::resendable::Resendable;
 use crate::log::{Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
-
-pub(super) const HEADER_BYTES: usize = 61;
-
-/// The position of the magic byte, which is the same in every format, and of the first byte that the checksum covers.
-pub(super) const MAGIC_AT: usize = 16;
-pub(super) const CHECKSUMMED_AT: usize = 21;
 
 /// Where the producer's id, epoch and sequence are.
 const PRODUCER_AT: usize = 43;
 
 const CODEC_BITS: i16 = 0x07;
-pub(super) const TRANSACTION_BITS: i16 = 0x30;
 
 /// The most records in a batch, and the most headers that its records may have together.
 const MAX_RECORDS: usize = 100_000;
@@ -38,6 +33,8 @@ pub(crate) struct RecordBatch {
     base_timestamp: i64,
     n_records: usize,
     records: Bytes,
+    /// Once the batch is decompressed: its compressed form, if consumers may get that.
+    pub(crate) resendable: Option<Resendable>,
 }
 
 fn invalid(reason: &str) -> Failure {
@@ -101,6 +98,7 @@ impl RecordBatch {
             base_timestamp,
             n_records: count as usize,
             records: bytes.slice(HEADER_BYTES..),
+            resendable: None,
         })
     }
 
@@ -118,11 +116,9 @@ impl RecordBatch {
 
     /// Returns the batch with its records decompressed. Fails if they take more than `max_bytes`.
     pub(crate) fn decompress(self, max_bytes: usize) -> Result<RecordBatch, Failure> {
-        Ok(RecordBatch {
-            records: decompress(self.codec, &self.records, max_bytes)?.into(),
-            codec: 0,
-            ..self
-        })
+        let plain = decompress(self.codec, &self.records, max_bytes)?;
+        let resendable = Resendable::of(self.codec, &self.records, &plain, self.base_timestamp);
+        Ok(RecordBatch { records: plain.into(), codec: 0, resendable, ..self })
     }
 
     /// An upper bound on the memory that it takes to decompress the batch to at most `max_bytes` and to decode it.

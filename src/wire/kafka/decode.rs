@@ -46,13 +46,13 @@ impl Request {
         let api = match header.api() {
             None => return unsupported::reject(header, r).map(Request::Unsupported),
             // Any version gets a response, so that a newer client learns which ones are offered.
-            Some(ApiKey::ApiVersions) => return Ok(Request::ApiVersions),
+            Some(ApiKey::ApiVersions) => return Ok(api_versions(r)),
             Some(api) if api.versions().contains(&header.version) => api,
             Some(_) => return Err(Malformed("this version of the API isn't offered")),
         };
         r.begin_body(api.is_flexible(header.version))?;
         Ok(Request::Other(match api {
-            ApiKey::ApiVersions => return Ok(Request::ApiVersions),
+            ApiKey::ApiVersions => return Ok(api_versions(r)),
             ApiKey::SaslHandshake => return Ok(Request::SaslHandshake { mechanism: r.string()? }),
             ApiKey::SaslAuthenticate => return Ok(Request::SaslAuthenticate(r.bytes()?)),
             ApiKey::Produce => return produce(r).map(Request::Produce),
@@ -101,6 +101,12 @@ impl Request {
             ApiKey::DescribeLogDirs => Other::DescribeLogDirs(r.partition_numbers()?),
         }))
     }
+}
+
+/// The server can respond without the body, so a body that it can't read counts as one without a name.
+fn api_versions(r: &mut Reader) -> Request {
+    let software = r.since(3, |r| r.begin_body(true).and_then(|()| r.string()));
+    Request::ApiVersions { software: software.unwrap_or_default() }
 }
 
 fn strings(r: &mut Reader) -> Decoded<Vec<String>> {

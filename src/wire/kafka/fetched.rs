@@ -1,27 +1,23 @@
-//! Writes the record batches of a fetch response. The producers' batches aren't kept, so new, uncompressed ones are
-//! built from the stored records.
+//! Writes the record batches of a fetch response. The log doesn't keep the producers' batches, so new ones are built
+//! from the stored records, which are borrowed from their frames.
 
-use std::iter::Peekable;
-
-use super::batch::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
-use super::writer::Writer;
-use crate::log::{RecordRef, Reserved, extend_checksum};
-
-/// The attribute of a batch whose records all have its greatest timestamp, as the time of their append.
-const APPEND_TIME_BIT: i16 = 0x08;
+use super::batch_header::{APPEND_TIME_BIT, BatchHeader, HEADER_BYTES, TRANSACTION_BITS};
+use crate::log::{RecordRef, Reserved};
 
 /// A stored record as Kafka's clients see it.
 pub(crate) struct FetchedRecord<'a> {
-    record: RecordRef<'a>,
-    headers: Vec<(&'a str, &'a [u8])>,
+    record: &'a RecordRef<'a>,
+    /// The number of headers that aren't reserved. They come first.
+    n_headers: usize,
     reserved: Reserved,
 }
 
 impl<'a> FetchedRecord<'a> {
-    pub(crate) fn of(record: RecordRef<'a>) -> FetchedRecord<'a> {
-        let mut headers = Vec::from_iter(record.headers.iter());
-        let reserved = Reserved::take(record.value, &mut headers);
-        FetchedRecord { record, headers, reserved }
+    #[inline(always)]
+    pub(crate) fn of(record: &'a RecordRef<'a>) -> FetchedRecord<'a> {
+        let (n_headers, reserved) =
+            if record.headers.is_empty() { Default::default() } else { split_headers(record) };
+        FetchedRecord { record, n_headers, reserved }
     }
 
     /// The producer's time in Unix milliseconds; -1 if there is none.
@@ -30,148 +26,236 @@ impl<'a> FetchedRecord<'a> {
         self.reserved.created_ms.or(stored).unwrap_or(-1)
     }
 
-    /// The time of the append in a topic with `LogAppendTime`. `None` if the record has a producer's timestamp, because
-    /// it is older than that setting.
-    fn append_time(&self) -> Option<i64> {
-        let stored = self.record.timestamp_us.filter(|_| self.reserved.created_ms.is_none());
-        stored.map(|micros| (micros / 1000).cast_signed())
+    /// Whether the timestamp can be the time of the append, in a topic with `LogAppendTime`. It can't if the record has
+    /// a producer's timestamp, because it is older than that setting.
+    const fn has_log_time(&self) -> bool {
+        self.record.timestamp_us.is_some() && self.reserved.created_ms.is_none()
     }
 
-    /// Encodes the record without its length prefix, and passes the bytes to `put` piece by piece.
-    fn encode(&self, (base_offset, base_timestamp): (u64, i64), put: &mut impl FnMut(&[u8])) {
-        put(&[0]);
-        put_varint(self.timestamp().wrapping_sub(base_timestamp), put);
-        put_varint((self.record.offset.0 - base_offset).cast_signed(), put);
-        put_bytes(self.record.key, put);
-        put_bytes((!self.reserved.is_value_null).then_some(self.record.value), put);
-        put_varint(self.headers.len() as i64, put);
-        for (position, (name, value)) in self.headers.iter().enumerate() {
-            put_bytes(Some(name.as_bytes()), put);
-            put_bytes((!self.reserved.is_header_null(position)).then_some(value), put);
+    /// Encodes the record without its length prefix.
+    #[inline(always)]
+    fn encode(&self, (offset_delta, timestamp_delta): (u64, i64), out: &mut impl Output) {
+        // The attributes are one byte, which is 0.
+        out.varint(0);
+        out.varint(timestamp_delta);
+        out.varint(offset_delta.cast_signed());
+        out.bytes(self.record.key);
+        out.bytes((!self.reserved.is_value_null).then_some(self.record.value));
+        out.varint(self.n_headers as i64);
+        if self.n_headers > 0 {
+            for (position, (name, value)) in (0..self.n_headers).zip(self.record.headers.iter()) {
+                out.bytes(Some(name.as_bytes()));
+                out.bytes((!self.reserved.is_header_null(position)).then_some(value));
+            }
         }
     }
 }
 
-fn put_varint(number: i64, put: &mut impl FnMut(&[u8])) {
-    let mut rest = ((number << 1) ^ (number >> 63)).cast_unsigned();
-    while rest >= 0x80 {
-        put(&[rest as u8 | 0x80]);
-        rest >>= 7;
+/// Counts the plain headers of a record, and decodes the reserved ones. Only the latter need an allocation.
+fn split_headers(record: &RecordRef<'_>) -> (usize, Reserved) {
+    match (1..).zip(record.headers.iter()).last() {
+        Some((n_headers, (name, _))) if !Reserved::is_reserved(name) => {
+            (n_headers, Reserved::default())
+        }
+        _ => {
+            let mut headers = Vec::from_iter(record.headers.iter());
+            let reserved = Reserved::take(record.value, &mut headers);
+            (headers.len(), reserved)
+        }
     }
-    put(&[rest as u8]);
 }
 
-fn put_bytes(bytes: Option<&[u8]>, put: &mut impl FnMut(&[u8])) {
-    put_varint(bytes.map_or(-1, |bytes| bytes.len() as i64), put);
-    put(bytes.unwrap_or_default());
+/// Takes the fields of a record: a buffer appends them, and a number adds their lengths.
+trait Output {
+    fn unsigned(&mut self, number: u64);
+
+    fn raw(&mut self, bytes: &[u8]);
+
+    #[inline(always)]
+    fn varint(&mut self, number: i64) {
+        self.unsigned(((number << 1) ^ (number >> 63)).cast_unsigned());
+    }
+
+    #[inline(always)]
+    fn bytes(&mut self, bytes: Option<&[u8]>) {
+        let Some(bytes) = bytes else { return self.varint(-1) };
+        self.varint(bytes.len() as i64);
+        self.raw(bytes);
+    }
 }
 
-/// Writes records, whose offsets may have gaps. If there are none, nothing is written, because an empty batch breaks
-/// some clients.
+impl Output for Vec<u8> {
+    #[inline(always)]
+    fn unsigned(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        self.push(number as u8);
+    }
+
+    #[inline(always)]
+    fn raw(&mut self, bytes: &[u8]) {
+        self.extend_from_slice(bytes);
+    }
+}
+
+impl Output for usize {
+    #[inline(always)]
+    fn unsigned(&mut self, number: u64) {
+        // The same as `ilog2 / 7 + 1`, without a division.
+        *self += ((number | 1).ilog2() as usize * 9 + 73) / 64;
+    }
+
+    #[inline(always)]
+    fn raw(&mut self, bytes: &[u8]) {
+        *self += bytes.len();
+    }
+}
+
+/// How the batches of one partition are written.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BatchOptions {
+    /// The most bytes of all batches.
+    pub(crate) max_bytes: usize,
+    /// Whether the first record is written even if it exceeds that limit.
+    pub(crate) needs_record: bool,
+    /// Whether the topic has `LogAppendTime`.
+    pub(crate) is_append_time: bool,
+}
+
+/// Finished batches. Without records there are none, because an empty batch breaks some clients.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Batches {
+    pub(crate) bytes: Vec<u8>,
+    /// Their length before compression.
+    pub(crate) plain_bytes: usize,
+    pub(crate) n_records: u64,
+    /// The bytes of keys, values and headers.
+    pub(crate) content_bytes: u64,
+}
+
+/// Builds batches from records in the order of their offsets, which may have gaps.
 ///
-/// The records normally become one batch. `is_append_time` says that their topic has `LogAppendTime`. Clients give all
-/// records of such a batch the same time, so each millisecond then gets a batch of its own.
-pub(crate) fn write_batches<'a>(
-    out: &mut Writer,
-    records: impl Iterator<Item = RecordRef<'a>>,
-    is_append_time: bool,
-) {
-    let mut records = records.map(FetchedRecord::of).peekable();
-    while records.peek().is_some() {
-        write_batch(out, &mut records, is_append_time);
-    }
+/// The records normally become one batch. With `LogAppendTime`, clients give all records of a batch the same time, so
+/// each millisecond gets a batch of its own.
+pub(crate) struct BatchWriter {
+    options: BatchOptions,
+    batches: Batches,
+    /// The header of the batch that is being written, and the position of that batch.
+    open: Option<(BatchHeader, usize)>,
+    /// About how many records there are, for the size of the buffer.
+    n_expected: usize,
 }
 
-/// Writes the next record, and those after it that may share its batch.
-fn write_batch<'a>(
-    out: &mut Writer,
-    records: &mut Peekable<impl Iterator<Item = FetchedRecord<'a>>>,
-    is_append_time: bool,
-) {
-    let Some(first) = records.peek() else { return };
-    let base = (first.record.offset.0, first.timestamp());
-    let append_time_of =
-        |record: &FetchedRecord<'_>| is_append_time.then(|| record.append_time())?;
-    let append_time = append_time_of(first);
-    let start = out.bytes.len();
-    let mut count = 0;
-    let mut last_delta = 0;
-    let mut max_timestamp = base.1;
-    out.raw(&[0; HEADER_BYTES]);
-    // An offset delta has only 32 bits, so the batch also ends before a wider gap.
-    let belongs = |record: &FetchedRecord<'_>| {
-        append_time_of(record) == append_time && record.record.offset.0 - base.0 <= i32::MAX as u64
-    };
-    while let Some(record) = records.next_if(belongs) {
+impl BatchWriter {
+    pub(crate) fn new(options: BatchOptions, n_expected: usize) -> BatchWriter {
+        BatchWriter { options, batches: Batches::default(), open: None, n_expected }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.batches.n_records == 0
+    }
+
+    /// Adds a record. If it exceeds the limit, the error has the number of bytes that it would have added.
+    #[inline(always)]
+    pub(crate) fn push(&mut self, record: &RecordRef<'_>) -> Result<(), usize> {
+        let fetched = FetchedRecord::of(record);
+        let offset = record.offset.0;
+        let timestamp = fetched.timestamp();
+        let is_append_time = self.options.is_append_time && fetched.has_log_time();
+        let attributes = if is_append_time { APPEND_TIME_BIT } else { 0 };
+        let deltas = self.open.as_ref().and_then(|(open, _)| {
+            let deltas = (offset - open.base_offset, timestamp.wrapping_sub(open.base_timestamp));
+            let shares_time = open.attributes == attributes && (!is_append_time || deltas.1 == 0);
+            // An offset delta has only 32 bits, so the batch also ends before a wider gap.
+            (shares_time && deltas.0 <= i32::MAX as u64).then_some(deltas)
+        });
         let mut length = 0;
-        record.encode(base, &mut |part| length += part.len());
-        let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
-        put_varint(length as i64, put);
-        record.encode(base, put);
-        count += 1;
-        last_delta = (record.record.offset.0 - base.0) as i32;
-        max_timestamp = max_timestamp.max(record.timestamp());
+        fetched.encode(deltas.unwrap_or_default(), &mut length);
+        let mut n_bytes = length + if deltas.is_some() { 0 } else { HEADER_BYTES };
+        n_bytes.varint(length as i64);
+        let is_needed = self.options.needs_record && self.is_empty();
+        if self.batches.plain_bytes + n_bytes > self.options.max_bytes && !is_needed {
+            return Err(n_bytes);
+        }
+        if deltas.is_none() {
+            self.begin_batch(BatchHeader::new(offset, timestamp, attributes), n_bytes);
+        }
+        self.batches.bytes.varint(length as i64);
+        fetched.encode(deltas.unwrap_or_default(), &mut self.batches.bytes);
+        self.count(record, timestamp, n_bytes);
+        Ok(())
     }
-    let header = BatchHeader {
-        base_offset: base.0,
-        attributes: if append_time.is_some() { APPEND_TIME_BIT } else { 0 },
-        last_delta,
-        timestamps: [base.1, max_timestamp],
-        producer: -1,
-        count,
-    };
-    header.write_to(&mut out.bytes[start..]);
+
+    #[inline(always)]
+    fn count(&mut self, record: &RecordRef<'_>, timestamp: i64, n_bytes: usize) {
+        if let Some((header, _)) = &mut self.open {
+            header.add(record.offset.0, timestamp);
+        }
+        let mut content_bytes = record.value.len() + record.key.map_or(0, <[u8]>::len);
+        if !record.headers.is_empty() {
+            let headers = record.headers.iter();
+            content_bytes += headers.map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        }
+        self.batches.plain_bytes += n_bytes;
+        self.batches.n_records += 1;
+        self.batches.content_bytes += content_bytes as u64;
+    }
+
+    /// `n_bytes` is the length of the batch with its first record.
+    #[cold]
+    fn begin_batch(&mut self, header: BatchHeader, n_bytes: usize) {
+        self.end_batch();
+        if self.is_empty() {
+            let expected_bytes = n_bytes.saturating_mul(self.n_expected);
+            self.batches.bytes.reserve(expected_bytes.min(self.options.max_bytes).max(n_bytes));
+        }
+        self.open = Some((header, self.batches.bytes.len()));
+        self.batches.bytes.raw(&[0; HEADER_BYTES]);
+    }
+
+    fn end_batch(&mut self) {
+        if let Some((header, start)) = self.open.take() {
+            header.write_to(&mut self.batches.bytes[start..]);
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Batches {
+        self.end_batch();
+        self.batches
+    }
 }
 
-/// Writes the abort marker of an empty transaction. Clients deliver nothing for it, but move past its offset.
-pub(crate) fn write_abort_marker(out: &mut Writer, offset: u64) {
-    let start = out.bytes.len();
-    out.raw(&[0; HEADER_BYTES]);
-    let put = &mut |part: &[u8]| out.bytes.extend_from_slice(part);
-    put_varint(16, put);
+/// The abort marker of an empty transaction. Clients deliver nothing for it, but move past its offset.
+pub(crate) fn abort_marker(offset: u64) -> Vec<u8> {
+    let mut batch = vec![0; HEADER_BYTES];
+    batch.varint(16);
     // The attributes, and the deltas of the timestamp and the offset.
-    put(&[0; 3]);
+    batch.raw(&[0; 3]);
     // The key has a version and the type "abort", the value a version and the coordinator's epoch.
-    put_bytes(Some(&[0; 4]), put);
-    put_bytes(Some(&[0; 6]), put);
+    batch.bytes(Some(&[0; 4]));
+    batch.bytes(Some(&[0; 6]));
     // No headers.
-    put_varint(0, put);
-    let header = BatchHeader {
-        base_offset: offset,
-        attributes: TRANSACTION_BITS,
-        last_delta: 0,
-        timestamps: [-1, -1],
-        producer: 0,
-        count: 1,
-    };
-    header.write_to(&mut out.bytes[start..]);
+    batch.varint(0);
+    let mut header = BatchHeader { producer: 0, ..BatchHeader::new(offset, -1, TRANSACTION_BITS) };
+    header.add(offset, -1);
+    header.write_to(&mut batch);
+    batch
 }
 
-/// The header of a fetched batch.
-struct BatchHeader {
-    base_offset: u64,
-    attributes: i16,
-    last_delta: i32,
-    /// The timestamp of the first record, and the greatest timestamp.
-    timestamps: [i64; 2],
-    /// Both the id and the epoch of the producer; -1 for none.
-    producer: i16,
-    count: i32,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl BatchHeader {
-    /// Writes this header and the checksum into the start of a batch whose records are complete.
-    fn write_to(&self, batch: &mut [u8]) {
-        let mut header = Writer::bare();
-        header.i64(self.base_offset.cast_signed()).count(batch.len() - 12).i32(-1).i8(2).i32(0);
-        header
-            .i16(self.attributes)
-            .i32(self.last_delta)
-            .i64(self.timestamps[0])
-            .i64(self.timestamps[1]);
-        header.i64(self.producer.into()).i16(self.producer).i32(-1).i32(self.count);
-        batch[..HEADER_BYTES].copy_from_slice(&header.bytes);
-        let checksum = extend_checksum(0, &batch[CHECKSUMMED_AT..]);
-        batch[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
+    #[test]
+    fn a_varint_is_counted_with_its_true_length() {
+        for number in (0..64).flat_map(|bit| [(1_u64 << bit) - 1, 1 << bit]).chain([u64::MAX]) {
+            let mut bytes = Vec::new();
+            let mut length = 0_usize;
+            bytes.unsigned(number);
+            length.unsigned(number);
+            assert_eq!(length, bytes.len(), "{number}");
+        }
     }
 }

@@ -5,11 +5,15 @@
 
 pub(crate) mod api_key;
 pub(crate) mod batch;
+mod batch_header;
 mod compression;
+pub(crate) mod compressor;
 mod decode;
 pub(crate) mod error_code;
 pub(crate) mod fetched;
+mod framing;
 pub(crate) mod reader;
 pub(crate) mod request;
+pub(crate) mod resendable;
 mod unsupported;
 pub(crate) mod writer;

@@ -20,7 +20,10 @@ pub(crate) struct Header {
 /// huge response by repeating one name.
 #[derive(Debug)]
 pub(crate) enum Request {
-    ApiVersions,
+    ApiVersions {
+        /// The name of the client's library. It is empty before version 3.
+        software: String,
+    },
     SaslHandshake {
         mechanism: String,
     },

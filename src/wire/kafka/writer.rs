@@ -166,25 +166,6 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
-    /// Lets `write` append bytes directly to the response, puts their length before them, and returns that length.
-    /// `expected` is an estimate of the length. The bytes have to be moved only if the true length, as a varint, takes
-    /// more or fewer bytes than the estimate.
-    pub(crate) fn bytes_with(&mut self, expected: usize, write: impl FnOnce(&mut Writer)) -> usize {
-        let length_at = self.bytes.len();
-        self.count(expected);
-        let start = self.bytes.len();
-        write(self);
-        let end = self.bytes.len();
-        // The true length is written at the end, and then replaces the estimate.
-        self.count(end - start);
-        let mut length = [0; 5];
-        let length = &mut length[..self.bytes.len() - end];
-        length.copy_from_slice(&self.bytes[end..]);
-        self.bytes.truncate(end);
-        self.bytes.splice(length_at..start, length.iter().copied());
-        end - start
-    }
-
     /// Begins an array. If its elements are structures, each needs an [`Writer::end`].
     pub(crate) fn count(&mut self, count: usize) -> &mut Writer {
         if self.is_flexible { self.compact(count) } else { self.i32(count as i32) }
@@ -219,20 +200,6 @@ impl Writer {
 mod tests {
     use super::super::error_code::{REQUEST_TIMED_OUT, UNKNOWN_TOPIC_OR_PARTITION};
     use super::*;
-
-    #[test]
-    fn bytes_get_their_true_length_whatever_was_expected() {
-        for is_flexible in [false, true] {
-            let lengths = [0, 126, 127, 16_382, 16_383, 20_000];
-            for (length, expected) in lengths.iter().flat_map(|a| lengths.map(|b| (*a, b))) {
-                let bytes = Vec::from_iter((0..length).map(|number| number as u8));
-                let mut out = Writer::response(1, 0, is_flexible);
-                let mut wanted = out.clone();
-                assert_eq!(out.bytes_with(expected, |out| out.bytes.extend(&bytes)), length);
-                assert!(out.bytes == wanted.bytes(&bytes).bytes, "{length}, {expected} expected");
-            }
-        }
-    }
 
     #[test]
     fn a_retry_is_noticed_behind_another_error() {

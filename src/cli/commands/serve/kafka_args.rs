@@ -50,6 +50,10 @@ pub(super) struct KafkaArgs {
     #[arg(long)]
     no_kafka_auto_create: bool,
 
+    /// Send all consumers uncompressed records, even those of a compressed topic
+    #[arg(long, env = "PROGLOG_NO_KAFKA_FETCH_COMPRESSION")]
+    no_kafka_fetch_compression: bool,
+
     /// Delete the offsets of a group that has had no members and no commits for this long; by default never
     ///
     /// Holding cursors stay, and so do cursors that are no group's.
@@ -104,6 +108,7 @@ impl KafkaArgs {
         let topics = TopicDefaults {
             n_partitions,
             auto_create,
+            compresses_fetches: !self.no_kafka_fetch_compression,
             settings,
             syncs_appends,
             max_timestamp_ahead,

@@ -11,24 +11,32 @@
 //!    [`ACCUMULATION`], so that the same records aren't read again after every append.
 //! 5. The fetch goes back to step 2. As a shortcut, an attempt without records is kept during the wait, and is sent as
 //!    it is if the wait times out.
+//!
+//! An attempt leaves out records whose batch is about to enter the cache. If it has no others, the fetch waits for that
+//! batch and makes another attempt.
 
+use std::ops::Range;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::log::Offset;
+use crate::log::{BatchCodec, Offset};
 use crate::server::admission::Action;
+use crate::server::kafka::batch_cache::{BatchCache, Key};
+use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::compressions::Compressions;
+use crate::server::kafka::partition_read::{Fetched, PartitionRead};
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Chunk, LogInfo, Record, ScanLimits, ServiceError};
+use crate::service::{LogHandle, LogInfo, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::fetched::{write_abort_marker, write_batches};
+use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition};
 use crate::wire::kafka::writer::Writer;
 
-/// The most bytes of records in a response, unless its only record is longer.
+/// The most bytes of batches in a response before compression, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
 
 pub(in crate::server::kafka) const MAX_WAIT: Duration = Duration::from_secs(30);
@@ -39,24 +47,41 @@ const MAX_SLACK: Duration = Duration::from_millis(100);
 /// The pause before a response that is still below `min_bytes` is read again.
 const ACCUMULATION: Duration = Duration::from_millis(25);
 
+/// The longest wait for a batch that the cache expects. It normally comes within microseconds. But the records may be
+/// another producer's, and the expected batch then comes only with its own commit.
+const MAX_CACHE_WAIT: Duration = Duration::from_millis(100);
+
+/// An upper bound on the fields of a partition in a response, without its batches.
+const PARTITION_BYTES: usize = 48;
+
 struct Partition {
     request: FetchPartition,
     log: Result<WatchedLog, Failure>,
 }
 
+/// The bounds of a partition's log, and its records in a response.
+type Found = (Range<Offset>, Fetched);
+
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
-struct Attempt {
-    out: Writer,
-    /// The memory that the records take. The upper limits on a response apply to this number.
+struct Attempt<'a> {
+    fetch: &'a Fetch,
+    cache: &'a BatchCache,
+    /// The limit on `n_bytes`.
+    max_bytes: usize,
+    /// Whether records may be left out because the cache expects their batch.
+    may_defer: bool,
+    /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
     n_bytes: usize,
-    /// The length of the batches as they are sent. `min_bytes` is compared with this number.
-    n_batch_bytes: usize,
+    n_cached_records: u64,
+    n_built_records: u64,
     /// True if waiting can't improve the response, because it has an error or a limit has left records out.
     is_final: bool,
     /// True if the records of a partition didn't fit into the response. Later partitions aren't read then.
     is_full: bool,
     /// What the fetch can wait for: the index of each watched log, and the offset of the next record to read from it.
     awaited: Vec<(usize, Offset)>,
+    /// The first batch that the cache expects, and whose records were left out.
+    deferred: Option<Key>,
 }
 
 /// Serves a fetch, and returns the memory that is reserved for the response, or `None` if none could be reserved.
@@ -82,17 +107,14 @@ pub(super) async fn fetch(
     }
     let mut may_wait = true;
     loop {
-        let read = || async { Ok(read_all(call, &topics, request, out.clone()).await) };
-        let (attempt, memory) =
-            call.broker.response_budget.read(None, read, |it| it.out.bytes.len()).await.ok()?;
-        if attempt.is_final
-            || attempt.n_batch_bytes >= request.min_bytes.max(0) as usize
-            || !may_wait
-        {
-            *out = attempt.out;
+        let (attempt, response, memory) = attempt(call, request, &topics, out).await?;
+        if attempt.is_final || attempt.n_bytes >= request.min_bytes.max(0) as usize || !may_wait {
+            call.broker.fetched.from_cache.inc_by(attempt.n_cached_records);
+            call.broker.fetched.from_log.inc_by(attempt.n_built_records);
+            *out = response;
             return Some(memory);
         }
-        let Attempt { n_bytes, awaited, out: response, .. } = attempt;
+        let Attempt { n_bytes, awaited, .. } = attempt;
         // A response with records isn't kept during the wait, because other fetches may need its memory.
         let unchanged = (n_bytes == 0).then_some(response);
         drop(memory);
@@ -107,6 +129,31 @@ pub(super) async fn fetch(
             return Some(ResponseReservation::default());
         }
         may_wait = matches!(waited, Ok(Ok(()))) && Instant::now() < deadline;
+    }
+}
+
+/// Builds a response that begins with `out`, and reserves its memory. Returns `None` if there is none.
+async fn attempt<'a>(
+    call: &Call<'a>,
+    fetch: &'a Fetch,
+    topics: &Topics<Partition>,
+    out: &Writer,
+) -> Option<(Attempt<'a>, Writer, ResponseReservation)> {
+    let broker = call.broker;
+    let mut may_defer = true;
+    loop {
+        let read = || async {
+            let mut attempt = Attempt::new(broker, fetch, may_defer);
+            let found = attempt.read_all(call, topics, out.version).await;
+            Ok((attempt, write_response(out.clone(), fetch, topics, found)))
+        };
+        let read = broker.response_budget.read(None, read, |(_, out)| out.bytes.len());
+        let ((attempt, response), memory) = read.await.ok()?;
+        let Some(key) = attempt.deferred.filter(|_| attempt.n_bytes == 0) else {
+            return Some((attempt, response, memory));
+        };
+        drop((response, memory));
+        may_defer = timeout(MAX_CACHE_WAIT, broker.batch_cache.wait_for(key)).await.is_ok();
     }
 }
 
@@ -129,148 +176,173 @@ async fn wait_for_any(
     watched.wait_for_any(awaited).await
 }
 
-async fn read_all(
-    call: &Call<'_>,
-    topics: &Topics<Partition>,
-    fetch: &Fetch,
-    out: Writer,
-) -> Attempt {
-    let mut attempt = Attempt {
-        out,
-        n_bytes: 0,
-        n_batch_bytes: 0,
-        is_final: topics.is_empty(),
-        is_full: false,
-        awaited: Vec::new(),
-    };
-    let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
-    let max_bytes = max_bytes.min(call.broker.response_budget.room());
-    attempt
-        .out
-        .throttle(0)
-        .since(7, |session| session.error(code::NONE).i32(0))
-        .count(topics.len());
-    // While the request waited, leadership may have moved, or the permission may have been revoked.
-    let is_leader = call.set.backend.leading_term().is_some();
-    for (name, partitions) in topics {
-        attempt.out.string(name).count(partitions.len());
-        let is_allowed =
-            call.topic_name(name).is_ok_and(|topic| call.caller.may(&topic, Action::Consume));
-        for Partition { request, log } in partitions {
-            let log = match log {
-                Ok(_) if !is_allowed => Err(code::TOPIC_AUTHORIZATION_FAILED
-                    .because("the permission `consume` was revoked while the fetch waited")),
-                Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
-                log => log.as_ref().map_err(Failure::clone),
-            };
-            let watched = log.as_ref().ok().copied();
-            let read = async {
-                let log = log?;
-                attempt.read_if_changed(log, request, max_bytes).await
-            };
-            let read = read.await;
-            attempt.is_final |= read.is_err();
-            attempt.out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
-            let has_records = read.as_ref().is_ok_and(|(chunk, _)| !chunk.records.is_empty());
-            let is_append_time =
-                has_records && watched.is_some_and(|(_, log)| log.time_rules().is_append_time);
-            attempt.write(read.ok(), request, fetch.is_read_committed, is_append_time);
+impl<'a> Attempt<'a> {
+    fn new(broker: &'a Broker, fetch: &'a Fetch, may_defer: bool) -> Attempt<'a> {
+        let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
+        Attempt {
+            fetch,
+            cache: &broker.batch_cache,
+            max_bytes: max_bytes.min(broker.response_budget.room()),
+            may_defer,
+            n_bytes: 0,
+            n_cached_records: 0,
+            n_built_records: 0,
+            is_final: fetch.topics.is_empty(),
+            is_full: false,
+            awaited: Vec::new(),
+            deferred: None,
         }
-        attempt.out.end();
     }
-    attempt
-}
 
-impl Attempt {
+    /// Reads all partitions, in the order of the request, and compresses what has come from their logs.
+    async fn read_all(
+        &mut self,
+        call: &Call<'_>,
+        topics: &Topics<Partition>,
+        version: i16,
+    ) -> Vec<Result<Found, Failure>> {
+        let mut found = Vec::with_capacity(topics.iter().map(|(_, it)| it.len()).sum());
+        // While the request waited, leadership may have moved, or the permission may have been revoked.
+        let is_leader = call.set.backend.leading_term().is_some();
+        let catalog = call.set.backend.cached_catalog();
+        let mut compressions = Compressions::new(&call.broker.compressions);
+        for (name, partitions) in topics {
+            let topic = call.topic_name(name).ok();
+            let topic = topic.filter(|topic| call.caller.may(topic, Action::Consume));
+            let codec = topic.as_ref().and_then(|topic| catalog.as_ref()?.codec(topic));
+            let codec = codec.filter(|codec| call.codecs.allows(*codec, version));
+            for Partition { request, log } in partitions {
+                let mut read = match log {
+                    Ok(_) if topic.is_none() => Err(code::TOPIC_AUTHORIZATION_FAILED
+                        .because("the permission `consume` was revoked while the fetch waited")),
+                    Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
+                    Ok(log) => self.read_if_changed(log, request, codec).await,
+                    Err(failure) => Err(failure.clone()),
+                };
+                self.is_final |= read.is_err();
+                if let (Some(codec), Ok((_, fetched))) = (codec, &mut read) {
+                    compressions.start(found.len(), codec, &mut fetched.built.bytes).await;
+                }
+                found.push(read);
+            }
+        }
+        while let Some((number, compressed)) = compressions.next().await {
+            match (compressed, &mut found[number]) {
+                (Ok(bytes), Ok((_, fetched))) => fetched.built.bytes = bytes,
+                (Err(error), read) => *read = Err(error.into()),
+                (Ok(_), Err(_)) => {}
+            }
+        }
+        found
+    }
+
     /// Reads a partition, unless the consumer is at the end of the log. That common case only checks the log's next
     /// offset.
     async fn read_if_changed(
         &mut self,
         watched: &WatchedLog,
         request: &FetchPartition,
-        max_bytes: usize,
-    ) -> Result<(Chunk, LogInfo), Failure> {
+        codec: Option<BatchCodec>,
+    ) -> Result<Found, Failure> {
         let (number, log) = watched;
-        let info = log.info();
-        if u64::try_from(request.offset) == Ok(info.next.0) {
-            self.awaited.push((*number, info.next));
-            return Ok((Chunk { next: info.next, ..Chunk::default() }, info));
-        }
-        let chunk = self.read(watched, request, max_bytes).await?;
-        // The log's state is taken after the records, so that no record is past the reported high watermark.
-        Ok((chunk, log.info()))
-    }
-
-    /// Reads a partition within the size limits. The first record of a response is returned even if it exceeds them,
-    /// because its consumer could otherwise never get past it.
-    async fn read(
-        &mut self,
-        (number, log): &WatchedLog,
-        request: &FetchPartition,
-        max_bytes: usize,
-    ) -> Result<Chunk, Failure> {
         let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
-        let room = max_bytes.saturating_sub(self.n_bytes);
-        let own_limit = request.max_bytes.max(0) as usize;
-        let nothing = Chunk { next: from, ..Chunk::default() };
-        // The end is taken before the records, so that a record which arrives meanwhile doesn't seem to have been left
+        // This end is taken before the records, so that a record which arrives meanwhile doesn't seem to have been left
         // out by a limit.
-        let end = log.info().next;
-        let chunk = if from == end {
-            nothing.clone()
-        } else if self.is_full {
-            return Ok(nothing);
-        } else {
-            // In a cluster, `scan` confirms with a read index that an offset is out of range before it says so.
-            let max_bytes = room.min(own_limit);
-            log.scan(
-                from,
-                ScanLimits { end: None, max_records: usize::MAX, max_bytes, skips_corrupt: false },
-            )
-            .await?
-        };
-        let n_bytes: usize = chunk.records.iter().map(Record::memory_bytes).sum();
-        let is_too_long =
-            chunk.records.first().is_some_and(|it| it.content_bytes() > own_limit as u64);
-        if self.n_bytes > 0 && (n_bytes > room || is_too_long) {
-            self.is_final = true;
-            self.is_full = n_bytes > room;
-            return Ok(nothing);
+        let info = log.info();
+        if from == info.next || self.is_full {
+            self.awaited.push((*number, info.next));
+            return Ok((info.lowest..info.next, Fetched::nothing(from)));
         }
-        self.is_final |= n_bytes > 0 && chunk.next < end;
-        self.n_bytes += n_bytes;
-        self.awaited.push((*number, chunk.next));
-        Ok(chunk)
+        let own_limit = request.max_bytes.max(0) as usize;
+        let fetched = self.plan(log, &info, own_limit, codec).read(from).await?;
+        let fetched = self.count(fetched, from, info.next);
+        self.awaited.push((*number, fetched.next));
+        // This end is taken after the records, so that no record is past the reported high watermark.
+        let info = log.info();
+        Ok((info.lowest..info.next, fetched))
     }
 
-    /// Writes the fields of a partition that follow its error code.
-    fn write(
-        &mut self,
-        read: Option<(Chunk, LogInfo)>,
-        request: &FetchPartition,
-        is_read_committed: bool,
-        is_append_time: bool,
-    ) {
-        let (chunk, info) = read.unzip();
-        let lowest = info.as_ref().map_or(-1, |info| info.lowest.0.cast_signed());
-        let next = info.as_ref().map_or(-1, |info| info.next.0.cast_signed());
-        let out = self.out.i64(next).i64(next).since(5, |out| out.i64(lowest));
-        let has_aborted_list = is_read_committed && chunk.is_some();
-        let out = if has_aborted_list { out.count(0) } else { out.null_array() };
-        out.since(11, |preferred_replica| preferred_replica.i32(-1));
-        let Chunk { records, next, .. } = chunk.unwrap_or_default();
-        out.bytes.reserve(records.iter().map(Record::memory_bytes).sum());
-        let content_bytes: u64 = records.iter().map(Record::content_bytes).sum();
-        self.n_batch_bytes += out.bytes_with(content_bytes as usize, |out| {
-            write_batches(out, records.iter().map(Record::borrowed), is_append_time);
-            // The offsets up to `next` have no records, for example after a repair. An abort marker moves the consumer
-            // past them. Without it, the consumer's position would never reach the end of the log.
-            if records.is_empty() && next.0 > request.offset.cast_unsigned() {
-                write_abort_marker(out, next.0 - 1);
-            }
-        });
+    fn plan<'b>(
+        &'b self,
+        log: &'b LogHandle,
+        info: &'b LogInfo,
+        own_limit: usize,
+        codec: Option<BatchCodec>,
+    ) -> PartitionRead<'b> {
+        let options = BatchOptions {
+            max_bytes: self.room().min(own_limit),
+            // The first record of a response may exceed the limits, because its consumer could otherwise never get
+            // past it.
+            needs_record: self.n_bytes == 0,
+            is_append_time: log.time_rules().is_append_time,
+        };
+        // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until it is
+        // large enough, and give up beyond a limit that may be as low as that of the whole fetch.
+        let max_cached_bytes = own_limit.min(self.fetch.max_bytes.max(0) as usize / 4);
+        let Attempt { cache, may_defer, .. } = *self;
+        PartitionRead { log, info, cache, codec, options, max_cached_bytes, may_defer }
+    }
+
+    const fn room(&self) -> usize {
+        self.max_bytes.saturating_sub(self.n_bytes)
+    }
+
+    /// Adds the records of a partition to the totals. They were read from `from`, when the log ended at `end`.
+    fn count(&mut self, mut fetched: Fetched, from: Offset, end: Offset) -> Fetched {
+        if fetched.plain_bytes == 0 && fetched.left_out_bytes > 0 {
+            self.is_final = true;
+            self.is_full = fetched.left_out_bytes > self.room();
+            return Fetched::nothing(from);
+        }
+        // The offsets up to `next` have no records, for example after a repair. An abort marker moves the consumer past
+        // them. Without it, the consumer's position would never reach the end of the log.
+        if fetched.plain_bytes == 0 && fetched.next > from {
+            fetched.built.bytes = abort_marker(fetched.next.0 - 1);
+            fetched.plain_bytes = fetched.built.bytes.len();
+        }
+        self.is_final |= fetched.next < end && fetched.deferred.is_none();
+        self.deferred = self.deferred.or(fetched.deferred);
+        self.n_bytes += fetched.plain_bytes;
+        self.n_cached_records += fetched.cached.iter().map(|it| it.n_records).sum::<u64>();
+        self.n_built_records += fetched.built.n_records;
+        fetched
+    }
+}
+
+/// Writes the body of a response into a buffer that is allocated once.
+fn write_response(
+    mut out: Writer,
+    fetch: &Fetch,
+    topics: &Topics<Partition>,
+    found: Vec<Result<Found, Failure>>,
+) -> Writer {
+    let batch_bytes: usize = found.iter().flatten().map(|(_, fetched)| fetched.n_bytes()).sum();
+    let name_bytes: usize = topics.iter().map(|(name, _)| name.len()).sum();
+    out.bytes.reserve(batch_bytes + name_bytes + (topics.len() + found.len()) * PARTITION_BYTES);
+    out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(topics.len());
+    let mut found = found.into_iter();
+    for (name, partitions) in topics {
+        out.string(name).count(partitions.len());
+        for (Partition { request, .. }, read) in partitions.iter().zip(found.by_ref()) {
+            out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
+            write_partition(&mut out, read.ok(), fetch.is_read_committed);
+        }
         out.end();
     }
+    out
+}
+
+/// Writes the fields of a partition that follow its error code.
+fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bool) {
+    let (offsets, fetched) = found.unzip();
+    let bounds = offsets.map(|it| [it.start, it.end].map(|offset| offset.0.cast_signed()));
+    let [lowest, next] = bounds.unwrap_or([-1; 2]);
+    out.i64(next).i64(next).since(5, |out| out.i64(lowest));
+    let has_aborted_list = is_read_committed && fetched.is_some();
+    let out = if has_aborted_list { out.count(0) } else { out.null_array() };
+    out.since(11, |preferred_replica| preferred_replica.i32(-1));
+    let fetched = fetched.unwrap_or_default();
+    fetched.batches().fold(out.count(fetched.n_bytes()), |out, it| out.raw(&it.bytes)).end();
 }
 
 #[cfg(test)]

@@ -130,7 +130,7 @@ async fn fold(
         skips_corrupt: false,
     };
     let time_and_offset = |record: &Record| {
-        (FetchedRecord::of(record.borrowed()).timestamp(), record.offset.0.cast_signed())
+        (FetchedRecord::of(&record.borrowed()).timestamp(), record.offset.0.cast_signed())
     };
     let mut from = range.start;
     let mut result = NOT_FOUND;

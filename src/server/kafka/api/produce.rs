@@ -235,6 +235,7 @@ async fn submit_batch(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
+    let resendable = batch.resendable.take().filter(|_| call.broker.topics.compresses_fetches);
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
     if timed_log.is_some() {
@@ -249,7 +250,8 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    Ok(Submitted { pending: log.submit_by(batch, producer).await?, is_pipelined, timed_log })
+    let pending = call.broker.batch_cache.keep(log, resendable, log.submit_by(batch, producer));
+    Ok(Submitted { pending: pending.await?, is_pipelined, timed_log })
 }
 
 fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {

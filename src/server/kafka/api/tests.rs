@@ -145,6 +145,7 @@ async fn a_request_takes_one_read_index() {
     let topics = TopicDefaults {
         n_partitions: 1,
         auto_create: true,
+        compresses_fetches: true,
         settings,
         syncs_appends: true,
         max_timestamp_ahead: None,
@@ -162,7 +163,15 @@ async fn a_request_takes_one_read_index() {
         let mut header = Header::default();
         let decoded = DecodedRequest::of(Bytes::from(bytes.bytes), &mut header).expect("a request");
         let Request::Other(request) = decoded.request else { panic!("{api:?} has no handler") };
-        let call = Call { broker, set, client, caller, client_id: "", confirmed: <_>::default() };
+        let call = Call {
+            broker,
+            set,
+            client,
+            caller,
+            client_id: "",
+            codecs: <_>::default(),
+            confirmed: <_>::default(),
+        };
         respond(&call, request, &mut Watched::default(), &mut header.response()).await;
         assert_eq!(counting.n_reads.swap(0, Ordering::Relaxed), n_reads, "{api:?}");
     }

@@ -38,6 +38,7 @@ impl Server {
             max_timestamp_ahead: None,
             n_partitions: 1,
             auto_create: false,
+            compresses_fetches: true,
             settings: LogSettings::default(),
             syncs_appends: true,
         };
