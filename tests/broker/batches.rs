@@ -6,12 +6,12 @@ use crate::broker::support::{Broker, TOPIC};
 use crate::kafka::{Batch, Connection, Fields, HEADER_BYTES, LATEST, Record, code, put_varint};
 
 /// The number of a codec, and its encoder.
-type Codec = (i16, fn(&[u8]) -> Vec<u8>);
+pub(super) type Codec = (i16, fn(&[u8]) -> Vec<u8>);
 
-const CODECS: [Codec; 6] =
+pub(super) const CODECS: [Codec; 6] =
     [(0, <[u8]>::to_vec), (1, gzip), (2, snappy), (2, snappy_in_blocks), (3, lz4), (4, zstd)];
 
-fn gzip(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(bytes).expect("compressed");
     encoder.finish().expect("compressed")
@@ -22,18 +22,18 @@ fn snappy(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// The framing of Java's clients.
-fn snappy_in_blocks(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn snappy_in_blocks(bytes: &[u8]) -> Vec<u8> {
     let header = Fields::default().raw(b"\x82SNAPPY\0").i32(1).i32(1);
     bytes.chunks(50).fold(header, |out, block| out.bytes(&snappy(block))).0
 }
 
-fn lz4(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn lz4(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
     encoder.write_all(bytes).expect("compressed");
     encoder.finish().expect("compressed")
 }
 
-fn zstd(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn zstd(bytes: &[u8]) -> Vec<u8> {
     ruzstd::encoding::compress_to_vec(bytes, ruzstd::encoding::CompressionLevel::Fastest)
 }
 

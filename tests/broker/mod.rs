@@ -16,17 +16,22 @@
 //! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
+//! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
+//! - `cached_fetches`: the cache of compressed batches serves only what the log would
 //! - `batches`: record batches with each codec, and damaged ones
 //!
-//! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, and `support` the broker
-//! and its consumers.
+//! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, `fetcher` a consumer that
+//! decompresses, and `support` the broker and its consumers.
 
 mod administration;
 mod batches;
+mod cached_fetches;
 mod commits;
+mod compressed_fetches;
 mod conformance;
 mod coordinator;
 mod definitions;
+mod fetcher;
 mod fetches;
 mod full_groups;
 mod layouts;

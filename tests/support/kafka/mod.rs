@@ -15,7 +15,7 @@ use std::time::Duration;
 
 pub(crate) use self::fields::{Fields, Response};
 pub(crate) use self::groups::{Commit, Join, Joined, Member};
-pub(crate) use self::records::{Batch, HEADER_BYTES, Record, put_varint};
+pub(crate) use self::records::{Batch, HEADER_BYTES, Record, decode, put_varint};
 pub(crate) use self::topics::{EARLIEST, LATEST};
 
 /// A result, or Kafka's error code.

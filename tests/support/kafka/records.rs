@@ -78,7 +78,7 @@ fn put_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
 }
 
 /// Decodes fetched batches, which have no compression, into records with their offsets.
-pub(super) fn decode(mut batches: &[u8]) -> Vec<(i64, Record)> {
+pub(crate) fn decode(mut batches: &[u8]) -> Vec<(i64, Record)> {
     let mut records = Vec::new();
     while !batches.is_empty() {
         let length = 12 + (&batches[8..]).get_u32() as usize;

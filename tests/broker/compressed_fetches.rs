@@ -1,0 +1,210 @@
+//! Fetches of a compressed topic: who gets which codec, and which of the producers' batches are sent again.
+
+use std::io::Write;
+
+use lz4_flex::frame::{BlockMode, FrameEncoder, FrameInfo};
+
+use super::batches::{CODECS, Codec, gzip, lz4, snappy_in_blocks, zstd};
+use super::fetcher::{
+    Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_cached_records, set,
+};
+use super::support::Broker;
+use crate::kafka::{Batch, Connection, Fields, Record, api};
+
+const ZSTD: Codec = (4, zstd);
+
+/// Returns the codec of each batch from offset 1 on, and checks that the batches have these records.
+fn codecs(fetcher: &mut Fetcher, records: &[Record]) -> Vec<i16> {
+    let batches = fetcher.fetch(1).expect("no error");
+    let fetched = batches.iter().flat_map(|it| &it.records).map(|(_, record)| record);
+    assert!(fetched.eq(records), "other records have come: {batches:?}");
+    batches.iter().map(|it| it.codec).collect()
+}
+
+#[test]
+fn a_client_gets_the_codec_only_if_its_software_and_its_version_have_it() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    // These take several blocks of snappy and lz4.
+    let records = compressible(700);
+    for codec in 1..=4 {
+        create_topic(&mut producer, codec);
+        producer.produce(TOPIC, &Batch::of(&records).encode()).expect("stored");
+        for (software, version, wanted) in [
+            ("apache-kafka-java", 10, codec),
+            ("librdkafka", 9, if codec == 4 { 0 } else { codec }),
+            ("kafka-python", 10, 0),
+            ("", 10, 0),
+        ] {
+            let mut fetcher = Fetcher::new(broker.address(), software);
+            fetcher.version = version;
+            assert_eq!(codecs(&mut fetcher, &records), [wanted], "{software}, {version}");
+        }
+        producer.delete_topic(TOPIC).expect("deleted");
+    }
+}
+
+#[test]
+fn the_flag_turns_compression_off() {
+    let broker = Broker::start_with(&["--no-kafka-fetch-compression"]);
+    let mut producer = broker.connect();
+    let records = compressible(20);
+    create_topic(&mut producer, 4);
+    producer.produce(TOPIC, &batch_of(&records, ZSTD).encode()).expect("stored");
+    assert_eq!(codecs(&mut Fetcher::new(broker.address(), "librdkafka"), &records), [0]);
+}
+
+#[test]
+fn records_that_do_not_compress_are_sent_plain() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let mut random = fastrand::Rng::with_seed(1);
+    let records = [Record::of(&Vec::from_iter((0..50_000).map(|_| random.u8(..))))];
+    for codec in 1..=4 {
+        create_topic(&mut producer, codec);
+        producer.produce(TOPIC, &Batch::of(&records).encode()).expect("stored");
+        assert_eq!(codecs(&mut Fetcher::new(broker.address(), "kgo"), &records), [0], "{codec}");
+        producer.delete_topic(TOPIC).expect("deleted");
+    }
+}
+
+#[test]
+fn a_batch_is_sent_again_only_with_the_codec_of_its_topic() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let mut fetcher = Fetcher::new(broker.address(), "sarama");
+    for topic_codec in 1..=4 {
+        create_topic(&mut producer, topic_codec);
+        for codec in CODECS {
+            let batch = batch_of(&compressible(20), codec);
+            let n_before = n_cached_records(&broker.0);
+            let offset = producer.produce(TOPIC, &batch.encode()).expect("stored");
+            let fetched = fetcher.fetch(offset).expect("no error").remove(0);
+            let is_cached = n_cached_records(&broker.0) == n_before + 20;
+            assert_eq!((fetched.codec, is_cached), (topic_codec, codec.0 == topic_codec));
+            assert!(!is_cached || fetched.sent == batch.records);
+        }
+        producer.delete_topic(TOPIC).expect("deleted");
+    }
+}
+
+fn linked_lz4(bytes: &[u8]) -> Vec<u8> {
+    let info = FrameInfo::new().block_mode(BlockMode::Linked);
+    let mut encoder = FrameEncoder::with_frame_info(info, Vec::new());
+    encoder.write_all(bytes).expect("compressed");
+    encoder.finish().expect("compressed")
+}
+
+fn with_byte(bytes: &[u8], position: usize, byte: u8) -> Vec<u8> {
+    [&bytes[..position], &[byte], &bytes[position + 1..]].concat()
+}
+
+/// Encodings that the server accepts, and some consumer may not. The length of the first record takes two bytes.
+const UNUSUAL: [Codec; 10] = [
+    (1, |bytes| [gzip(&bytes[..50]), gzip(&bytes[50..])].concat()),
+    (1, |bytes| [gzip(&[]), gzip(bytes)].concat()),
+    // The version of the format is 0.
+    (2, |bytes| with_byte(&snappy_in_blocks(bytes), 11, 0)),
+    (3, linked_lz4),
+    // The end mark is missing.
+    (3, |bytes| lz4(bytes).split_last_chunk::<4>().expect("an end").0.to_vec()),
+    (4, |bytes| [zstd(&bytes[..50]), zstd(&bytes[50..])].concat()),
+    // An empty skippable frame follows.
+    (4, |bytes| [&zstd(bytes)[..], b"\x50\x2A\x4D\x18\0\0\0\0"].concat()),
+    // The window has 1 GiB.
+    (4, |bytes| with_byte(&zstd(bytes), 5, 20 << 3)),
+    // The first record has attributes, or a length of six bytes.
+    (4, |bytes| zstd(&with_byte(bytes, 2, 1))),
+    (4, |bytes| zstd(&[&[bytes[0], bytes[1] | 0x80, 0x80, 0x80, 0x80, 0], &bytes[2..]].concat())),
+];
+
+#[test]
+fn an_unusual_encoding_is_not_sent_again() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let mut fetcher = Fetcher::new(broker.address(), "apache-kafka-java");
+    let records = compressible(20);
+    for (number, codec) in UNUSUAL.into_iter().enumerate() {
+        create_topic(&mut producer, codec.0);
+        assert_eq!(producer.produce(TOPIC, &batch_of(&records, codec).encode()), Ok(1), "{number}");
+        assert_eq!(codecs(&mut fetcher, &records), [codec.0], "{number}");
+        assert_eq!(n_cached_records(&broker.0), 0, "{number}");
+        producer.delete_topic(TOPIC).expect("deleted");
+    }
+}
+
+#[test]
+fn a_duplicate_is_not_cached() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let records = compressible(20);
+    create_topic(&mut producer, 4);
+    for codec in [CODECS[0], ZSTD] {
+        let batch = Batch { producer: (7, 0, 0), ..batch_of(&records, codec) };
+        assert_eq!(producer.produce(TOPIC, &batch.encode()), Ok(1));
+    }
+    assert_eq!(codecs(&mut Fetcher::new(broker.address(), "kgo"), &records), [4]);
+    assert_eq!(n_cached_records(&broker.0), 0);
+}
+
+#[test]
+fn a_consumer_in_the_middle_of_a_batch_is_led_back_to_the_cache() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    for _ in 0..3 {
+        producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    }
+    let records = Fetcher::new(broker.address(), "kgo").read_from(5).expect("no error");
+    assert_eq!((records[0].0, records.len(), n_cached_records(&broker.0)), (5, 56, 40));
+}
+
+#[test]
+fn min_bytes_counts_the_records_before_compression() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let mut fetcher = Fetcher::new(broker.address(), "kgo");
+    create_topic(&mut producer, 4);
+    fetcher.min_bytes = 4000;
+    fetcher.send(1, 30_000);
+    let started = std::time::Instant::now();
+    for _ in 0..2 {
+        producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    }
+    let batches = fetcher.receive().expect("no error");
+    assert_eq!(batches.iter().map(|it| it.records.len()).sum::<usize>(), 40);
+    assert!(started.elapsed().as_secs() < 20, "the fetch has waited for more");
+}
+
+#[test]
+fn log_append_time_is_compressed_but_not_cached() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    set(&mut producer, "message.timestamp.type", "LogAppendTime");
+    producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    let batch = Fetcher::new(broker.address(), "kgo").fetch(1).expect("no error").remove(0);
+    assert_eq!((batch.codec, batch.is_append_time, n_cached_records(&broker.0)), (4, true, 0));
+}
+
+/// The producer reads no response, and with `acks=0` there is none.
+#[test]
+fn a_waiting_consumer_gets_the_producers_batches() {
+    let Broker(standalone) = Broker::start();
+    let address = standalone.kafka[0].clone();
+    for (servers, address) in [(standalone, address), cluster()] {
+        let mut producer = Connection::to(&address);
+        let mut fetcher = Fetcher::new(&address, "librdkafka");
+        create_topic(&mut producer, 4);
+        let batch = batch_of(&compressible(10), ZSTD).encode();
+        for round in 0..40 {
+            fetcher.send(1 + round * 10, 30_000);
+            let head = Fields::default().nullable_string(None).i16(round as i16 % 2).i32(30_000);
+            producer.send(api::PRODUCE, 8, &head.partition(TOPIC, 0).bytes(&batch));
+            assert_eq!(fetcher.receive().expect("no error")[0].records.len(), 10);
+        }
+        // A fetch waits only briefly for the cache, so a busy machine may cause a miss.
+        let n_cached = n_cached_records(&servers);
+        assert!(n_cached >= 380, "{n_cached} of 400");
+    }
+}
