@@ -238,6 +238,7 @@ async fn submit_batch(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
+    let resendable = batch.resendable.take().filter(|_| call.broker.topics.compresses_fetches);
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
     if timed_log.is_some() {
@@ -252,7 +253,8 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let pending = log.submit_by(batch, producer).await?;
+    let pending =
+        call.broker.batch_cache.keep(log, resendable, log.submit_by(batch, producer)).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
