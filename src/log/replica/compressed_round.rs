@@ -30,7 +30,9 @@ pub(super) struct CompressedRound<'a> {
 pub(crate) fn compress_round(plain: &[u8]) -> Option<Vec<u8>> {
     let round = Round::decode(plain).ok()?;
     let creates_log = round.commands.iter().any(|(_, it)| matches!(it, Command::Create(..)));
-    if creates_log || plain.len() > MAX_PLAIN_BYTES {
+    // Pausing the appends has to be enough before a rollback to a version that can't decompress rounds.
+    let appends = round.commands.iter().any(|(_, it)| matches!(it, Command::Append(_)));
+    if creates_log || !appends || plain.len() > MAX_PLAIN_BYTES {
         return None;
     }
     let data = compression::compress(plain)?;

@@ -23,6 +23,9 @@ use crate::wire::kafka::resendable::Resendable;
 /// The most memory of the cache, for all topics together.
 const MAX_BYTES: usize = 16 << 20;
 
+/// The part of that memory which expected batches may take. They pile up while a disk stalls.
+const MAX_EXPECTED_BYTES: usize = MAX_BYTES / 2;
+
 /// An upper bound on the memory of an entry apart from the bytes of its batch.
 const BYTES_PER_ENTRY: usize = 320;
 
@@ -67,6 +70,7 @@ struct State {
     n_bytes: usize,
     /// For each expected batch, the lowest offset at which it can begin, and a number that tells it from others.
     expected: BTreeSet<(Key, u64)>,
+    n_expected_bytes: usize,
     next_number: u64,
 }
 
@@ -74,11 +78,15 @@ struct State {
 struct Expectation {
     cache: Arc<BatchCache>,
     id: (Key, u64),
+    n_bytes: usize,
 }
 
 impl Drop for Expectation {
     fn drop(&mut self) {
-        self.cache.state.lock().expected.remove(&self.id);
+        let mut state = self.cache.state.lock();
+        state.expected.remove(&self.id);
+        state.n_expected_bytes -= self.n_bytes;
+        drop(state);
         self.cache.settled.notify_waiters();
     }
 }
@@ -92,9 +100,11 @@ impl BatchCache {
         batch: Option<Resendable>,
         submit: impl Future<Output = Result<PendingAppend, ServiceError>>,
     ) -> Result<PendingAppend, ServiceError> {
-        let filed = batch.and_then(|batch| Some((Series::of(log, batch.codec)?, batch)));
-        let Some((series, batch)) = filed else { return submit.await };
-        let expectation = self.expect((series, log.info().next));
+        let expected = batch.and_then(|batch| {
+            let series = Series::of(log, batch.codec)?;
+            Some((self.expect((series, log.info().next), batch.memory_bytes())?, series, batch))
+        });
+        let Some((expectation, series, batch)) = expected else { return submit.await };
         let pending = submit.await?;
         let (answer, forwarded) = PendingAppend::new();
         let log = log.clone();
@@ -114,12 +124,18 @@ impl BatchCache {
         Ok(forwarded)
     }
 
-    fn expect(self: &Arc<Self>, lowest: Key) -> Expectation {
+    /// Returns `None` if there is no room for a batch of `n_bytes`.
+    fn expect(self: &Arc<Self>, lowest: Key, n_bytes: usize) -> Option<Expectation> {
         let mut state = self.state.lock();
+        if state.n_expected_bytes + n_bytes > MAX_EXPECTED_BYTES {
+            return None;
+        }
+        state.make_room(n_bytes);
+        state.n_expected_bytes += n_bytes;
         let id = (lowest, state.next_number);
         state.next_number += 1;
         state.expected.insert(id);
-        Expectation { cache: Arc::clone(self), id }
+        Some(Expectation { cache: Arc::clone(self), id, n_bytes })
     }
 
     pub(super) fn look_up(&self, key: Key) -> Lookup {
@@ -146,14 +162,18 @@ impl BatchCache {
 }
 
 impl State {
-    fn insert(&mut self, key: Key, batch: Batches) {
-        let n_bytes = batch.bytes.capacity() + BYTES_PER_ENTRY;
-        while self.n_bytes + n_bytes > MAX_BYTES
+    fn make_room(&mut self, n_bytes: usize) {
+        while self.n_bytes + self.n_expected_bytes + n_bytes > MAX_BYTES
             && let Some((oldest, freed_bytes)) = self.order.pop_front()
         {
             self.batches.remove(&oldest);
             self.n_bytes -= freed_bytes;
         }
+    }
+
+    fn insert(&mut self, key: Key, batch: Batches) {
+        let n_bytes = batch.bytes.capacity() + BYTES_PER_ENTRY;
+        self.make_room(n_bytes);
         self.batches.insert(key, Arc::new(batch));
         self.order.push_back((key, n_bytes));
         self.n_bytes += n_bytes;

@@ -3,46 +3,71 @@
 //! A partition is compressed while the fetch reads the next one. A consumer has only one fetch in flight, so its rate
 //! would otherwise be that of one core which does both.
 
+use std::mem;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::{JoinSet, spawn_blocking};
 
+use super::partition_read::Found;
 use crate::log::BatchCodec;
 use crate::service::ServiceError;
 use crate::wire::kafka::compressor::{MIN_BYTES, compress_batches};
+use crate::wire::kafka::error_code::Failure;
 
-/// The compressions of one response.
-pub(super) struct Compressions<'a> {
+/// The compressions of one response. Those that still wait for a permit end when this is dropped.
+pub(super) struct Compressions {
     /// Each running compression of the server holds one permit.
-    permits: &'a Arc<Semaphore>,
-    /// Each with the number that the caller has given it.
-    started: Vec<(usize, JoinHandle<Vec<u8>>)>,
+    permits: Arc<Semaphore>,
+    /// The positions of the partitions that are to be compressed if the response is sent.
+    planned: Vec<(usize, BatchCodec)>,
+    started: JoinSet<Option<(usize, Vec<u8>)>>,
 }
 
-impl<'a> Compressions<'a> {
-    pub(super) const fn new(permits: &'a Arc<Semaphore>) -> Compressions<'a> {
-        Compressions { permits, started: Vec::new() }
+impl Compressions {
+    pub(super) fn new(permits: &Arc<Semaphore>) -> Compressions {
+        Compressions { permits: Arc::clone(permits), planned: Vec::new(), started: JoinSet::new() }
     }
 
-    /// Takes the batches and starts to compress them, once there is a permit. Leaves them if they are too short.
-    pub(super) async fn start(&mut self, number: usize, codec: BatchCodec, batches: &mut Vec<u8>) {
-        if batches.len() < MIN_BYTES {
-            return;
+    /// Notes that the partition at this position of the response is to be compressed.
+    pub(super) fn plan(&mut self, position: usize, codec: BatchCodec) {
+        self.planned.push((position, codec));
+    }
+
+    /// Takes the built batches of the planned partitions, unless they are too short, and compresses them as permits
+    /// become free. Never waits, because the caller holds a permit to read that other fetches need.
+    pub(super) fn start(&mut self, found: &mut [Result<Found, Failure>]) {
+        for (position, codec) in self.planned.drain(..) {
+            let Ok((_, fetched)) = &mut found[position] else { continue };
+            if fetched.built.bytes.len() < MIN_BYTES {
+                continue;
+            }
+            let plain = mem::take(&mut fetched.built.bytes);
+            let permits = Arc::clone(&self.permits);
+            self.started.spawn(async move {
+                let permit = permits.acquire_owned().await;
+                let compress = move || {
+                    let _permit = permit;
+                    (position, compress_batches(codec, &plain))
+                };
+                spawn_blocking(compress).await.ok()
+            });
         }
-        let permit = Arc::clone(self.permits).acquire_owned().await;
-        let plain = std::mem::take(batches);
-        let compress = move || {
-            let _permit = permit;
-            compress_batches(codec, &plain)
-        };
-        self.started.push((number, spawn_blocking(compress)));
     }
 
-    /// Waits for one of the compressions. Returns `None` once all have been returned.
-    pub(super) async fn next(&mut self) -> Option<(usize, Result<Vec<u8>, ServiceError>)> {
-        let (number, compression) = self.started.pop()?;
-        let compressed = compression.await;
-        Some((number, compressed.map_err(|it| ServiceError::Internal { message: it.to_string() })))
+    /// Compresses all planned partitions, and puts their batches back.
+    pub(super) async fn finish(
+        mut self,
+        found: &mut [Result<Found, Failure>],
+    ) -> Result<(), ServiceError> {
+        self.start(found);
+        while let Some(ended) = self.started.join_next().await {
+            let failed = || ServiceError::Internal { message: "compressing a fetch failed".into() };
+            let (position, compressed) = ended.ok().flatten().ok_or_else(failed)?;
+            if let Ok((_, fetched)) = &mut found[position] {
+                fetched.built.bytes = compressed;
+            }
+        }
+        Ok(())
     }
 }

@@ -42,6 +42,9 @@ pub(super) struct Fetched {
     pub(super) deferred: Option<Key>,
 }
 
+/// The bounds of a partition's log, and its records in a response.
+pub(super) type Found = (Range<Offset>, Fetched);
+
 impl Fetched {
     pub(super) fn nothing(next: Offset) -> Fetched {
         Fetched { next, ..Fetched::default() }

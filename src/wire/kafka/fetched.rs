@@ -223,6 +223,9 @@ impl BatchWriter {
 
     pub(crate) fn finish(mut self) -> Batches {
         self.end_batch();
+        // The buffer was sized by a range of offsets, of which a compacted log may have only a few records.
+        let bytes = &mut self.batches.bytes;
+        bytes.shrink_to(2 * bytes.len());
         self.batches
     }
 }

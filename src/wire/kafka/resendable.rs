@@ -46,12 +46,17 @@ impl Resendable {
         let mut bytes = [&[0; HEADER_BYTES], compressed].concat();
         header.write_to(&mut bytes);
         let batch = Batches {
+            // A batch that compression has made longer mustn't take a response beyond its limits.
+            plain_bytes: bytes.len().max(HEADER_BYTES + plain.len()),
             bytes,
-            plain_bytes: HEADER_BYTES + plain.len(),
             n_records: header.count as u64,
             content_bytes: rest.content_bytes,
         };
         Some(Resendable { codec, batch })
+    }
+
+    pub(crate) const fn memory_bytes(&self) -> usize {
+        self.batch.bytes.capacity()
     }
 
     /// The batch, once its offsets are known. Its checksum doesn't cover the first one.

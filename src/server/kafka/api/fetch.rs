@@ -3,9 +3,9 @@
 //! A fetch is served in these steps:
 //!
 //! 1. The logs of its partitions are looked up in [`Watched`], which remembers them from the connection's last fetch.
-//! 2. All partitions are read, and a complete response is built. This is called an attempt.
-//! 3. The attempt is sent if it has at least `min_bytes` of records, if the wait is over, or if waiting can't improve
-//!    it because a partition has an error or a size limit has left records out.
+//! 2. All partitions are read, and memory for the response is reserved. This is called an attempt.
+//! 3. The attempt is compressed and sent if it has at least `min_bytes` of records, if the wait is over, or if waiting
+//!    can't improve it because a partition has an error or a size limit has left records out.
 //! 4. Otherwise the attempt releases its memory, and the fetch waits until one of its logs grows, the node's role
 //!    changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
 //!    [`ACCUMULATION`], so that the same records aren't read again after every append.
@@ -15,7 +15,6 @@
 //! An attempt leaves out records whose batch is about to enter the cache. If it has no others, the fetch waits for that
 //! batch and makes another attempt.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -26,7 +25,7 @@ use crate::server::kafka::batch_cache::{BatchCache, Key};
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::compressions::Compressions;
-use crate::server::kafka::partition_read::{Fetched, PartitionRead};
+use crate::server::kafka::partition_read::{Fetched, Found, PartitionRead};
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::service::{LogHandle, LogInfo, ServiceError};
@@ -59,9 +58,6 @@ struct Partition {
     log: Result<WatchedLog, Failure>,
 }
 
-/// The bounds of a partition's log, and its records in a response.
-type Found = (Range<Offset>, Fetched);
-
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
 struct Attempt<'a> {
     fetch: &'a Fetch,
@@ -72,6 +68,8 @@ struct Attempt<'a> {
     may_defer: bool,
     /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
     n_bytes: usize,
+    /// The memory of the batches, of which only the cached ones are compressed so far.
+    memory_bytes: usize,
     n_cached_records: u64,
     n_built_records: u64,
     /// True if waiting can't improve the response, because it has an error or a limit has left records out.
@@ -82,6 +80,9 @@ struct Attempt<'a> {
     awaited: Vec<(usize, Offset)>,
     /// The first batch that the cache expects, and whose records were left out.
     deferred: Option<Key>,
+    /// The result for each partition, in the order of the request.
+    found: Vec<Result<Found, Failure>>,
+    compressions: Compressions,
 }
 
 /// Serves a fetch, and returns the memory that is reserved for the response, or `None` if none could be reserved.
@@ -107,17 +108,23 @@ pub(super) async fn fetch(
     }
     let mut may_wait = true;
     loop {
-        let (attempt, response, memory) = attempt(call, request, &topics, out).await?;
-        if attempt.is_final || attempt.n_bytes >= request.min_bytes.max(0) as usize || !may_wait {
+        let (attempt, memory) = attempt(call, request, &topics, out.version).await?;
+        let is_due = attempt.is_enough() || !may_wait;
+        let Attempt { n_bytes, awaited, mut found, compressions, .. } = attempt;
+        if is_due {
+            compressions.finish(&mut found).await.ok()?;
             call.broker.fetched.from_cache.inc_by(attempt.n_cached_records);
             call.broker.fetched.from_log.inc_by(attempt.n_built_records);
-            *out = response;
+            write_response(out, request, &topics, found);
             return Some(memory);
         }
-        let Attempt { n_bytes, awaited, .. } = attempt;
         // A response with records isn't kept during the wait, because other fetches may need its memory.
-        let unchanged = (n_bytes == 0).then_some(response);
-        drop(memory);
+        let unchanged = Some(found).filter(|_| n_bytes == 0).map(|found| {
+            let mut response = out.clone();
+            write_response(&mut response, request, &topics, found);
+            response
+        });
+        drop((compressions, memory));
         let waited = tokio::select! {
             biased;
             waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)) => waited,
@@ -132,27 +139,27 @@ pub(super) async fn fetch(
     }
 }
 
-/// Builds a response that begins with `out`, and reserves its memory. Returns `None` if there is none.
+/// Reads the records for a response of this version, and reserves their memory. Returns `None` if there is none.
 async fn attempt<'a>(
     call: &Call<'a>,
     fetch: &'a Fetch,
     topics: &Topics<Partition>,
-    out: &Writer,
-) -> Option<(Attempt<'a>, Writer, ResponseReservation)> {
+    version: i16,
+) -> Option<(Attempt<'a>, ResponseReservation)> {
     let broker = call.broker;
     let mut may_defer = true;
     loop {
         let read = || async {
             let mut attempt = Attempt::new(broker, fetch, may_defer);
-            let found = attempt.read_all(call, topics, out.version).await;
-            Ok((attempt, write_response(out.clone(), fetch, topics, found)))
+            attempt.read_all(call, topics, version).await;
+            Ok(attempt)
         };
-        let read = broker.response_budget.read(None, read, |(_, out)| out.bytes.len());
-        let ((attempt, response), memory) = read.await.ok()?;
+        let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(topics);
+        let (attempt, memory) = broker.response_budget.read(None, read, n_bytes).await.ok()?;
         let Some(key) = attempt.deferred.filter(|_| attempt.n_bytes == 0) else {
-            return Some((attempt, response, memory));
+            return Some((attempt, memory));
         };
-        drop((response, memory));
+        drop((attempt, memory));
         may_defer = timeout(MAX_CACHE_WAIT, broker.batch_cache.wait_for(key)).await.is_ok();
     }
 }
@@ -185,34 +192,35 @@ impl<'a> Attempt<'a> {
             max_bytes: max_bytes.min(broker.response_budget.room()),
             may_defer,
             n_bytes: 0,
+            memory_bytes: 0,
             n_cached_records: 0,
             n_built_records: 0,
             is_final: fetch.topics.is_empty(),
             is_full: false,
             awaited: Vec::new(),
             deferred: None,
+            found: Vec::with_capacity(fetch.topics.iter().map(|(_, it)| it.len()).sum()),
+            compressions: Compressions::new(&broker.compressions),
         }
     }
 
-    /// Reads all partitions, in the order of the request, and compresses what has come from their logs.
-    async fn read_all(
-        &mut self,
-        call: &Call<'_>,
-        topics: &Topics<Partition>,
-        version: i16,
-    ) -> Vec<Result<Found, Failure>> {
-        let mut found = Vec::with_capacity(topics.iter().map(|(_, it)| it.len()).sum());
+    /// Whether the attempt is sent without waiting for more records.
+    fn is_enough(&self) -> bool {
+        self.is_final || self.n_bytes >= self.fetch.min_bytes.max(0) as usize
+    }
+
+    /// Reads all partitions, in the order of the request. Compression begins once it is clear that they will be sent.
+    async fn read_all(&mut self, call: &Call<'_>, topics: &Topics<Partition>, version: i16) {
         // While the request waited, leadership may have moved, or the permission may have been revoked.
         let is_leader = call.set.backend.leading_term().is_some();
         let catalog = call.set.backend.cached_catalog();
-        let mut compressions = Compressions::new(&call.broker.compressions);
         for (name, partitions) in topics {
             let topic = call.topic_name(name).ok();
             let topic = topic.filter(|topic| call.caller.may(topic, Action::Consume));
             let codec = topic.as_ref().and_then(|topic| catalog.as_ref()?.codec(topic));
             let codec = codec.filter(|codec| call.codecs.allows(*codec, version));
             for Partition { request, log } in partitions {
-                let mut read = match log {
+                let read = match log {
                     Ok(_) if topic.is_none() => Err(code::TOPIC_AUTHORIZATION_FAILED
                         .because("the permission `consume` was revoked while the fetch waited")),
                     Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
@@ -220,20 +228,15 @@ impl<'a> Attempt<'a> {
                     Err(failure) => Err(failure.clone()),
                 };
                 self.is_final |= read.is_err();
-                if let (Some(codec), Ok((_, fetched))) = (codec, &mut read) {
-                    compressions.start(found.len(), codec, &mut fetched.built.bytes).await;
+                if let Some(codec) = codec {
+                    self.compressions.plan(self.found.len(), codec);
                 }
-                found.push(read);
+                self.found.push(read);
+                if self.is_enough() {
+                    self.compressions.start(&mut self.found);
+                }
             }
         }
-        while let Some((number, compressed)) = compressions.next().await {
-            match (compressed, &mut found[number]) {
-                (Ok(bytes), Ok((_, fetched))) => fetched.built.bytes = bytes,
-                (Err(error), read) => *read = Err(error.into()),
-                (Ok(_), Err(_)) => {}
-            }
-        }
-        found
     }
 
     /// Reads a partition, unless the consumer is at the end of the log. That common case only checks the log's next
@@ -303,33 +306,37 @@ impl<'a> Attempt<'a> {
         self.is_final |= fetched.next < end && fetched.deferred.is_none();
         self.deferred = self.deferred.or(fetched.deferred);
         self.n_bytes += fetched.plain_bytes;
+        self.memory_bytes += fetched.n_bytes();
         self.n_cached_records += fetched.cached.iter().map(|it| it.n_records).sum::<u64>();
         self.n_built_records += fetched.built.n_records;
         fetched
     }
 }
 
+/// An upper bound on the length of a response without its batches.
+fn bytes_of_fields(topics: &Topics<Partition>) -> usize {
+    topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
+}
+
 /// Writes the body of a response into a buffer that is allocated once.
 fn write_response(
-    mut out: Writer,
+    out: &mut Writer,
     fetch: &Fetch,
     topics: &Topics<Partition>,
     found: Vec<Result<Found, Failure>>,
-) -> Writer {
+) {
     let batch_bytes: usize = found.iter().flatten().map(|(_, fetched)| fetched.n_bytes()).sum();
-    let name_bytes: usize = topics.iter().map(|(name, _)| name.len()).sum();
-    out.bytes.reserve(batch_bytes + name_bytes + (topics.len() + found.len()) * PARTITION_BYTES);
+    out.bytes.reserve(batch_bytes + bytes_of_fields(topics));
     out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(topics.len());
     let mut found = found.into_iter();
     for (name, partitions) in topics {
         out.string(name).count(partitions.len());
         for (Partition { request, .. }, read) in partitions.iter().zip(found.by_ref()) {
             out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
-            write_partition(&mut out, read.ok(), fetch.is_read_committed);
+            write_partition(out, read.ok(), fetch.is_read_committed);
         }
         out.end();
     }
-    out
 }
 
 /// Writes the fields of a partition that follow its error code.

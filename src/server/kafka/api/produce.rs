@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{Appended, LogError, LogName, Offset, ProducerError};
+use crate::log::{Appended, BatchCodec, LogError, LogName, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
@@ -238,9 +238,11 @@ async fn submit_batch(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
-    let resendable = batch.resendable.take().filter(|_| call.broker.topics.compresses_fetches);
-    let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
+    let resendable = batch.resendable.take();
+    let resendable =
+        resendable.filter(|it| timed_log.is_none() && is_fetched(call, name, it.codec));
+    let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     if timed_log.is_some() {
         // The log would do this too, but on a copy of the records.
         batch.records.iter_mut().for_each(NewRecord::forget_times);
@@ -257,6 +259,14 @@ async fn submit_batch(
         call.broker.batch_cache.keep(log, resendable, log.submit_by(batch, producer)).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+}
+
+/// Whether fetches of a log's topic have this codec, or are about to get it. Other batches would only fill the cache.
+fn is_fetched(call: &Call<'_>, name: &LogName, codec: BatchCodec) -> bool {
+    let catalog = call.set.backend.cached_catalog();
+    let topic = catalog.and_then(|it| Some(it.get(&name.topic_name()).ok()?.compression()));
+    call.broker.topics.compresses_fetches
+        && topic.is_some_and(|topic| topic.codec.map_or(topic.follows_producers, |it| it == codec))
 }
 
 fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {

@@ -70,3 +70,17 @@ async fn new_batches_push_out_the_oldest() {
         assert_eq!((state.batches.len(), oldest), (n_kept, Some(&(series, Offset(3)))));
     }
 }
+
+#[tokio::test]
+async fn expected_batches_count_towards_the_bound() {
+    let (_, series) = open_log(&LargeLogs::new().await).await;
+    let key = (series, Offset(0));
+    let cache = Arc::<BatchCache>::default();
+    let large = Batches { bytes: vec![0; MAX_BYTES - 1000], ..Batches::default() };
+    cache.state.lock().insert(key, large);
+    let first = cache.expect(key, MAX_EXPECTED_BYTES).expect("room");
+    assert_eq!(cache.state.lock().n_bytes, 0);
+    assert!(cache.expect(key, 1).is_none());
+    drop(first);
+    assert!(cache.expect(key, 1).is_some());
+}
