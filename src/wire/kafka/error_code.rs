@@ -127,7 +127,7 @@ codes! {
 mod tests {
     #[test]
     fn the_alert_counts_the_faults_of_the_server() {
-        let alerts = include_str!("../../../../deploy/helm/proglog/files/alerts.yml");
+        let alerts = include_str!("../../../deploy/helm/proglog/files/alerts.yml");
         let names = super::SERVER_FAULTS.map(|code| code.name).join("|");
         assert!(alerts.contains(&format!("code=~\"{names}\"")), "{names}");
     }
