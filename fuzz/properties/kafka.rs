@@ -5,12 +5,12 @@ use bytes::Bytes;
 use crate::log::{Headers, Offset, Position, RecordRef, extend_checksum};
 use crate::text::NewRecord;
 #[cfg(feature = "program")]
-use crate::wire::kafka as protocol;
+pub(super) use crate::wire::kafka as protocol;
 
 #[cfg(not(feature = "program"))]
 #[allow(dead_code, reason = "the server isn't built")]
 #[path = "../../src/wire/kafka/mod.rs"]
-mod protocol;
+pub(super) mod protocol;
 
 use protocol::batch::RecordBatch;
 use protocol::fetched::write_batches;

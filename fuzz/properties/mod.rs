@@ -11,6 +11,8 @@ mod http_body;
 mod json_lines;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 mod kafka;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+mod kafka_client;
 mod offset_expression;
 mod open_dir;
 mod passwords;
@@ -25,6 +27,8 @@ pub use http_body::http_body;
 pub use json_lines::json_lines;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub use kafka::kafka;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub use kafka_client::{kafka_properties, kafka_response};
 pub use offset_expression::offset_expression;
 pub use open_dir::{open_dir, repair_dir};
 pub use passwords::{scram, users_file};

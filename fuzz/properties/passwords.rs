@@ -15,11 +15,11 @@ mod syntax;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use syntax::scram::{ClientFinal, ClientFirst};
+use syntax::scram::{ClientFinal, ClientFirst, ServerFirst};
 use syntax::users_file::{UsersFile, check_user_name};
 
-/// Takes `bytes` as either message of a client. The signed parts have to be the message's own bytes, and to contain the
-/// name and the nonce that the server acts on.
+/// Takes `bytes` as each message of an exchange. The signed parts have to be the message's own bytes, and to contain
+/// the name and the nonce that the other side acts on.
 ///
 /// # Panics
 /// A property doesn't hold.
@@ -30,6 +30,10 @@ pub fn scram(bytes: &[u8]) {
         assert!(format!("{bare},").starts_with(&format!("n={escaped},r={nonce},")));
         assert!([",,".to_owned(), format!(",a={escaped},")].contains(&header[1..].to_owned()));
         assert!(!name.is_empty() && !nonce.is_empty() && !nonce.contains(','));
+    }
+    if let Ok(ServerFirst { message, nonce, salt, .. }) = ServerFirst::parse(bytes) {
+        assert_eq!(message.as_bytes(), bytes);
+        assert!(message.starts_with(&format!("r={nonce},s={},i=", STANDARD.encode(salt))));
     }
     if let Ok(ClientFinal { without_proof, header, nonce, proof }) = ClientFinal::parse(bytes) {
         assert_eq!(format!("{without_proof},p={}", STANDARD.encode(proof)).as_bytes(), bytes);

@@ -80,6 +80,18 @@ fn kafka_requests() {
 }
 
 #[test]
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+fn kafka_responses() {
+    play_back("kafka_response", super::kafka_response);
+}
+
+#[test]
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+fn kafka_properties_files() {
+    play_back("kafka_properties", super::kafka_properties);
+}
+
+#[test]
 fn scram_messages() {
     play_back("scram", super::scram);
 }

@@ -46,6 +46,7 @@ mod dialer;
 mod error;
 mod frames;
 mod groups;
+pub(crate) mod kafka;
 mod kafka_port;
 mod logs;
 mod mixed_clusters;

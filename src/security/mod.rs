@@ -9,7 +9,8 @@
 //!
 //! Invariants
 //! - A secret is read only from a file that nobody but its owner can read or write, or the group that root gave it to.
-//!   It appears in no message and in no `Debug` output.
+//!   It appears in no message and in no `Debug` output. The files that Kafka's own clients share with `backup` are
+//!   read whatever their permissions, and the user is told if those are too open.
 //! - The crypto provider is chosen here and passed explicitly. Nothing depends on a process-wide default.
 //! - A key is for one algorithm. The header of a token can't choose another.
 //! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
@@ -41,11 +42,12 @@ pub use guard::{Guard, GuardConfig};
 pub(crate) use login::Login;
 pub use reload::Reload;
 pub(crate) use reload::reload_every;
+pub(crate) use secret::read_shared_secret;
 pub(crate) use text::clean_pem;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
 pub(crate) use users::{
-    LoginError, MAX_PASSWORD_BYTES, Password, ScramExchange, Session, new_user, random,
-    read_users_file,
+    LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_user,
+    random, read_users_file,
 };
 pub use users::{PasswordError, Users, UsersError};
 

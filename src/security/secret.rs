@@ -15,9 +15,15 @@ pub struct Secret(Vec<u8>);
 /// # Errors
 /// [`FileError`]. [`FileError::Exposed`] names the permissions that the file needs.
 pub fn read_secret(path: &Path) -> Result<Secret, FileError> {
+    let (secret, exposure) = read_shared_secret(path)?;
+    exposure.map_or(Ok(secret), Err)
+}
+
+/// Reads a file that belongs to another program, whatever its permissions. Also returns why those are too open for a
+/// secret, if they are.
+pub(crate) fn read_shared_secret(path: &Path) -> Result<(Secret, Option<FileError>), FileError> {
     let (bytes, access) = file::read(path)?;
-    let secret = Secret(bytes);
-    exposure(path, access).map_or(Ok(secret), Err)
+    Ok((Secret(bytes), exposure(path, access)))
 }
 
 impl Secret {

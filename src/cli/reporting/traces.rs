@@ -1,6 +1,5 @@
 //! Exports traces as the variables `OTEL_*` ask for: over gRPC or HTTP, with or without TLS.
 
-mod ca_bundle;
 mod variables;
 
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithHttpConfig, WithTon
 use tonic::transport::Endpoint;
 
 use self::variables::{Destination, Protocol, Variables};
-use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions};
+use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, system_ca_bundle};
 use crate::telemetry::{HttpExport, TracesResource};
 
 pub(crate) use crate::telemetry::{SPANS, Traces};
@@ -90,7 +89,8 @@ fn tcp(timeout: Duration) -> HttpConnector {
 
 fn load_tls() -> Result<Arc<ClientTls>, String> {
     let variables = Variables::of_process();
-    let ca = variables.ca_file().map_or_else(ca_bundle::of_system, Ok)?;
+    let ca = variables.ca_file().or_else(system_ca_bundle);
+    let ca = ca.ok_or("the system has no CA bundle; name one in OTEL_EXPORTER_OTLP_CERTIFICATE")?;
     let options = ClientTlsOptions { ca, identity: variables.identity()?, server_name: None };
     ClientTls::load(options).map(Arc::new).map_err(|error| error.to_string())
 }

@@ -2,7 +2,7 @@
 //!
 //! - `credential`: what a server stores in place of a password
 //! - `users_file`: the file that has the credentials of each user
-//! - `scram`: the messages that a client sends in a SCRAM exchange
+//! - `scram`: the messages of a SCRAM exchange
 
 pub(crate) mod credential;
 pub(crate) mod scram;

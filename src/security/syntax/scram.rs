@@ -1,6 +1,9 @@
-//! Parses the two messages that a client sends in a SCRAM exchange (RFC 5802, section 7).
+//! Parses the messages of a SCRAM exchange (RFC 5802, section 7).
 //!
 //! As in Kafka, there is no channel binding, names aren't normalized with SASLprep, and extensions are ignored.
+
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -68,6 +71,35 @@ impl ClientFinal<'_> {
             nonce: attribute(attributes.next(), "r=")?,
             proof: attribute(Some(proof), "p=").and_then(decode)?,
         })
+    }
+}
+
+/// The iteration counts that a client accepts. Fewer would make the password easy to guess from the proof, and more
+/// would keep the client busy. Kafka allows 4,096 to 16,384.
+const ITERATION_COUNTS: RangeInclusive<u32> = 4096..=1_000_000;
+
+/// The server's first message, such as `r=NONCE,s=SALT,i=4096`.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct ServerFirst<'a> {
+    /// The whole message, which both sides sign.
+    pub(crate) message: &'a str,
+    pub(crate) nonce: &'a str,
+    pub(crate) salt: Vec<u8>,
+    pub(crate) iterations: NonZeroU32,
+}
+
+impl ServerFirst<'_> {
+    pub(crate) fn parse(message: &[u8]) -> Result<ServerFirst<'_>, Malformed> {
+        let message = str::from_utf8(message).map_err(|_| MALFORMED)?;
+        let mut attributes = message.split(',');
+        let nonce = attribute(attributes.next(), "r=")?;
+        let salt = STANDARD.decode(attribute(attributes.next(), "s=")?).map_err(|_| MALFORMED)?;
+        let iterations: NonZeroU32 =
+            attribute(attributes.next(), "i=")?.parse().map_err(|_| MALFORMED)?;
+        if !ITERATION_COUNTS.contains(&iterations.get()) {
+            return Err("the server asks for fewer than 4096 or more than 1000000 iterations");
+        }
+        Ok(ServerFirst { message, nonce, salt, iterations })
     }
 }
 

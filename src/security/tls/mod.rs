@@ -25,10 +25,12 @@
 //!   error.
 
 mod accept;
+mod ca_bundle;
 mod client;
 mod connect;
 mod error;
 mod load;
+mod other_client;
 mod pem;
 mod server;
 mod subject;
@@ -36,10 +38,12 @@ mod subject;
 mod tests;
 mod validity;
 
+pub(crate) use ca_bundle::system_ca_bundle;
 pub use client::{ClientTls, ClientTlsOptions};
 pub(crate) use connect::open;
 pub use error::TlsError;
 pub use load::{IdentityFiles, Reloaded};
+pub(crate) use other_client::{NamedPem, client_config};
 pub use server::{ServerTls, TlsFiles};
 
 // Internals of the program, which were released as public.

@@ -21,7 +21,7 @@ pub(super) fn sign(hash: ScramHash, key: &[u8], message: &[u8]) -> hmac::Tag {
     hmac::sign(&hmac::Key::new(algorithms(hash).0, key), message)
 }
 
-fn stored_key(hash: ScramHash, client_key: &[u8]) -> digest::Digest {
+pub(super) fn stored_key(hash: ScramHash, client_key: &[u8]) -> digest::Digest {
     digest::digest(algorithms(hash).0.digest_algorithm(), client_key)
 }
 
@@ -36,12 +36,22 @@ pub(crate) fn random<const N: usize>() -> [u8; N] {
     bytes
 }
 
+/// Computes the salted password, from which both keys are derived.
+pub(super) fn salt_password(
+    hash: ScramHash,
+    password: &[u8],
+    salt: &[u8],
+    iterations: NonZeroU32,
+) -> Secret {
+    let mut salted = vec![0; hash.n_bytes()];
+    pbkdf2::derive(algorithms(hash).1, iterations, salt, password, &mut salted);
+    Secret::from(salted)
+}
+
 /// Hashes a password. This is slow on purpose, so async code must not call it.
 pub(super) fn derive(hash: ScramHash, password: &[u8], salt: [u8; SALT_BYTES]) -> Credential {
     let iterations = const { NonZeroU32::new(ITERATIONS).expect("it isn't zero") };
-    let mut salted = vec![0; hash.n_bytes()];
-    pbkdf2::derive(algorithms(hash).1, iterations, &salt, password, &mut salted);
-    let salted = Secret::from(salted);
+    let salted = salt_password(hash, password, &salt, iterations);
     let client_key = sign(hash, salted.expose(), b"Client Key");
     Credential {
         hash,

@@ -5,6 +5,7 @@
 //! - `keys`: SCRAM's cryptography
 //! - `accounts`: the users of the file as it is now, and their sessions
 //! - `exchange`: the server's side of a SCRAM login
+//! - `scram_client`: the client's side
 //! - `verifier`: reloads the file, and checks plain passwords
 //!
 //! Invariants
@@ -16,6 +17,7 @@ mod error;
 mod exchange;
 mod keys;
 mod password;
+mod scram_client;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -26,5 +28,6 @@ pub use error::{PasswordError, UsersError};
 pub(crate) use exchange::ScramExchange;
 pub(crate) use keys::{new_user, random};
 pub(crate) use password::{MAX_PASSWORD_BYTES, Password};
+pub(crate) use scram_client::ScramClient;
 pub use verifier::Users;
 pub(crate) use verifier::read_users_file;

@@ -211,11 +211,11 @@ type Parsed<T> = Result<T, &'static str>;
 const MALFORMED: &str = "is malformed";
 
 /// The unread bytes of a batch or of a record.
-struct Fields<'a>(&'a [u8]);
+pub(super) struct Fields<'a>(pub(super) &'a [u8]);
 
 impl<'a> Fields<'a> {
     /// A signed number in zigzag encoding.
-    fn varint(&mut self) -> Parsed<i64> {
+    pub(super) fn varint(&mut self) -> Parsed<i64> {
         let mut number = 0_u64;
         for shift in (0..64).step_by(7) {
             let (byte, rest) = self.0.split_first().ok_or(MALFORMED)?;
@@ -229,7 +229,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads length-prefixed bytes. Returns `None` for null.
-    fn bytes(&mut self) -> Parsed<Option<&'a [u8]>> {
+    pub(super) fn bytes(&mut self) -> Parsed<Option<&'a [u8]>> {
         let length = match self.varint()? {
             -1 => return Ok(None),
             length => usize::try_from(length).map_err(|_| MALFORMED)?,

@@ -6,9 +6,11 @@
 pub(crate) mod api_key;
 pub(crate) mod batch;
 mod compression;
+pub(crate) mod consumed;
 mod decode;
 pub(crate) mod error_code;
 pub(crate) mod fetched;
+pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;
 mod unsupported;

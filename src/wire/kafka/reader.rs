@@ -1,4 +1,4 @@
-//! Reads the fields of a request, in either encoding.
+//! Reads the fields of a request or a response, in either encoding.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,12 @@ use bytes::{Buf, Bytes};
 
 /// The most elements that all arrays of a request may have together. The request's length isn't enough of a limit,
 /// because a decoded element may take far more memory than its bytes.
-const MAX_ELEMENTS: usize = 100_000;
+const REQUEST_LIMIT: (usize, Malformed) =
+    (100_000, Malformed("its arrays have more than 100000 elements"));
+
+/// The same for a response. It suffices for the metadata of 140,000 partitions with three replicas.
+const RESPONSE_LIMIT: (usize, Malformed) =
+    (1_000_000, Malformed("its arrays have more than 1000000 elements"));
 
 /// Why a request can't be decoded. The text completes a message such as "a request is malformed: ...".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,11 +38,17 @@ pub(crate) struct Reader {
     pub(crate) version: i16,
     is_flexible: bool,
     n_elements: usize,
+    /// The most elements, and the error beyond that.
+    limit: (usize, Malformed),
 }
 
 impl Reader {
     pub(crate) const fn new(rest: Bytes) -> Reader {
-        Reader { rest, version: 0, is_flexible: false, n_elements: 0 }
+        Reader { rest, version: 0, is_flexible: false, n_elements: 0, limit: REQUEST_LIMIT }
+    }
+
+    pub(super) const fn of_response(rest: Bytes, version: i16) -> Reader {
+        Reader { rest, version, is_flexible: false, n_elements: 0, limit: RESPONSE_LIMIT }
     }
 
     /// Finishes the header, and switches to the encoding of the body. The client id, which is read before this call,
@@ -47,8 +58,8 @@ impl Reader {
         self.end()
     }
 
-    /// Ends a structure by skipping its tagged fields. The server needs none of those that Kafka defines.
-    fn end(&mut self) -> Decoded<()> {
+    /// Ends a structure by skipping its tagged fields. None of those that Kafka defines is needed.
+    pub(super) fn end(&mut self) -> Decoded<()> {
         let n_fields = if self.is_flexible { self.varint()? } else { 0 };
         // The count needs no check: each field takes at least two bytes, so a false count soon runs out of input.
         for _ in 0..n_fields {
@@ -156,8 +167,8 @@ impl Reader {
     ) -> Decoded<Option<Vec<T>>> {
         let Some(count) = self.length(Reader::i32)? else { return Ok(None) };
         self.n_elements += count;
-        if self.n_elements > MAX_ELEMENTS {
-            return Err(Malformed("its arrays have more than 100000 elements"));
+        if self.n_elements > self.limit.0 {
+            return Err(self.limit.1);
         }
         (0..count).map(|_| read(self)).collect::<Decoded<_>>().map(Some)
     }

@@ -1,4 +1,4 @@
-//! Writes the fields of a response, in either encoding.
+//! Writes the fields of a response or a request, in either encoding.
 
 use std::fmt::Display;
 

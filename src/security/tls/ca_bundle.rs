@@ -14,13 +14,10 @@ const FILES: [&str; 5] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// The path of the file.
-pub(super) fn of_system() -> Result<PathBuf, String> {
+/// The path of the file, if the system has one.
+pub(crate) fn system_ca_bundle() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) {
-        return Ok(named.into());
+        return Some(named.into());
     }
-    let found = FILES.iter().map(Path::new).find(|path| path.is_file());
-    found.map(Path::to_owned).ok_or_else(|| {
-        "the system has no CA bundle; name one in OTEL_EXPORTER_OTLP_CERTIFICATE".into()
-    })
+    FILES.iter().map(Path::new).find(|path| path.is_file()).map(Path::to_owned)
 }

@@ -1,0 +1,133 @@
+//! The connections to a cluster's brokers. They are opened on demand, and kept for the next request.
+//!
+//! A request takes its connection out of the pool, so one that fails or is cancelled leaves no response behind.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::config::{Address, KafkaConfig};
+use super::connection::Connection;
+use super::error::{KafkaError, unavailable};
+use super::layout::Layout;
+use super::login::log_in;
+use super::retries::Retries;
+use crate::locks::Mutex;
+use crate::net::first_success;
+use crate::wire::kafka::queries::Query;
+use crate::wire::kafka::queries::topics::Metadata;
+
+pub(super) struct Brokers {
+    config: Arc<KafkaConfig>,
+    idle: Mutex<BTreeMap<Address, Session>>,
+    /// The broker that has last sent metadata, and then those in that metadata. Empty before the first contact.
+    known: Mutex<Vec<Address>>,
+}
+
+/// A connection after its login.
+struct Session {
+    connection: Connection,
+    /// When the connection is replaced, because its login is about to expire.
+    renew_at: Option<Instant>,
+}
+
+impl Brokers {
+    pub(super) fn new(config: KafkaConfig) -> Brokers {
+        Brokers {
+            config: Arc::new(config),
+            idle: Mutex::new(BTreeMap::new()),
+            known: Mutex::default(),
+        }
+    }
+
+    /// The retries of a new call.
+    pub(super) fn retries(&self) -> Retries {
+        Retries::new(self.config.retry_for)
+    }
+
+    /// Makes the first contact, without retries, so that a mistake in the address or the login is reported at once.
+    pub(super) async fn contact(&self) -> Result<(), KafkaError> {
+        let is_first = self.known.lock().is_empty();
+        if is_first { self.layout(Some(&[])).await.map(drop) } else { Ok(()) }
+    }
+
+    /// Sends a request to one broker.
+    pub(super) async fn ask<Q: Query>(
+        &self,
+        address: &Address,
+        query: &Q,
+    ) -> Result<Q::Response, KafkaError> {
+        let idle = self.idle.lock().remove(address);
+        if let Some(session) = idle.filter(|it| it.renew_at.is_none_or(|at| Instant::now() < at)) {
+            match self.ask_in(session, query).await {
+                // Brokers close idle connections, so only the failure of a new one counts.
+                Err(error) if error.is_transient() => {}
+                result => return result,
+            }
+        }
+        let session = self.open(address).await?;
+        self.ask_in(session, query).await
+    }
+
+    async fn ask_in<Q: Query>(
+        &self,
+        mut session: Session,
+        query: &Q,
+    ) -> Result<Q::Response, KafkaError> {
+        let response = session.connection.ask(query).await?;
+        self.idle.lock().insert(session.connection.address.clone(), session);
+        Ok(response)
+    }
+
+    async fn open(&self, address: &Address) -> Result<Session, KafkaError> {
+        let mut connection = Connection::open(address, &self.config).await?;
+        let start = Instant::now();
+        let lifetime: Option<Duration> = match &self.config.sasl {
+            Some(sasl) => log_in(&mut connection, sasl).await?,
+            None => None,
+        };
+        let renew_at = lifetime.and_then(|lifetime| start.checked_add(lifetime / 4 * 3));
+        Ok(Session { connection, renew_at })
+    }
+
+    /// Sends a request to whichever broker responds first, and returns its address, too.
+    pub(super) async fn ask_any<Q: Query>(
+        &self,
+        query: &Q,
+    ) -> Result<(Address, Q::Response), KafkaError> {
+        let mut addresses = self.known.lock().clone();
+        let others = self.config.bootstrap.iter().filter(|it| !addresses.contains(it));
+        addresses.extend(Vec::from_iter(others.cloned()));
+        let mut attempts = Vec::new();
+        for address in addresses {
+            attempts.push(async move { self.ask(&address, query).await.map(|it| (address, it)) });
+        }
+        first_success(attempts).await.map_err(|errors| {
+            // A rejection tells more than a broker that is down.
+            let error = errors.into_iter().min_by_key(KafkaError::is_transient);
+            error.unwrap_or_else(|| unavailable("no broker is known"))
+        })
+    }
+
+    /// The current metadata of these topics, or of all.
+    pub(super) async fn layout(&self, topics: Option<&[String]>) -> Result<Layout, KafkaError> {
+        self.describe(&Metadata { topics, with_permissions: false }).await
+    }
+
+    pub(super) async fn describe(&self, query: &Metadata<'_>) -> Result<Layout, KafkaError> {
+        let (source, metadata) = self.ask_any(query).await?;
+        let layout = Layout::of(metadata);
+        // A broker that has just started knows no topics either, which must not be taken for an empty cluster.
+        if layout.brokers.is_empty() {
+            return Err(unavailable(format!("{source} has no metadata yet")));
+        }
+        let mut known =
+            Vec::from_iter(layout.brokers.values().filter(|it| **it != source).cloned());
+        known.insert(0, source);
+        self.idle.lock().retain(|address, _| known.contains(address));
+        *self.known.lock() = known;
+        Ok(layout)
+    }
+}

@@ -1,0 +1,151 @@
+//! The client's calls. They block, retry what may pass, and end promptly when the caller asks them to stop.
+
+use std::panic::resume_unwind;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::mpsc::{self, Receiver};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::brokers::Brokers;
+use super::config::KafkaConfig;
+use super::error::{KafkaError, KafkaErrorKind};
+use super::reading::{Delivery, Reading};
+use super::topics::Each;
+use super::types::{Cluster, Groups, Offsets, PartitionId, PartitionRange, Setting, Topic};
+use super::{groups, topics};
+
+/// How often a call looks whether it should stop.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A client of one Kafka cluster.
+pub(crate) struct KafkaClient {
+    brokers: Arc<Brokers>,
+    is_stopped: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Its one thread fetches and decodes records.
+    runtime: Runtime,
+}
+
+impl KafkaClient {
+    /// Makes a client, which connects with its first call. Calls fail with `Interrupted` once `is_stopped` is true.
+    pub(crate) fn new(
+        config: KafkaConfig,
+        is_stopped: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Result<KafkaClient, KafkaError> {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        let runtime = runtime.map_err(|error| {
+            KafkaErrorKind::Unavailable.because(format!("can't start the runtime: {error}"))
+        })?;
+        let brokers = Arc::new(Brokers::new(config));
+        Ok(KafkaClient { brokers, is_stopped: Box::new(is_stopped), runtime })
+    }
+
+    /// The cluster's id, and all topics that the user may describe.
+    pub(crate) fn metadata(&self) -> Result<Cluster, KafkaError> {
+        self.call(|| topics::cluster(&self.brokers, None), topic_errors)
+    }
+
+    /// Describes topics by name, in this order. The error of a topic tells whether it is missing or hidden by the ACL.
+    pub(crate) fn topics(&self, names: &[String]) -> Result<Vec<Topic>, KafkaError> {
+        Ok(self.call(|| topics::cluster(&self.brokers, Some(names)), topic_errors)?.topics)
+    }
+
+    /// The bounds of partitions, in this order.
+    pub(crate) fn offsets(&self, partitions: &[PartitionId]) -> Result<Each<Offsets>, KafkaError> {
+        self.call(|| topics::offsets(&self.brokers, partitions), |each| errors(each))
+    }
+
+    /// All settings of topics, in this order.
+    pub(crate) fn settings(&self, names: &[String]) -> Result<Each<Vec<Setting>>, KafkaError> {
+        self.call(|| topics::settings(&self.brokers, names), |each| errors(each))
+    }
+
+    /// All groups that the user may see, with their members and committed offsets.
+    pub(crate) fn groups(&self) -> Result<Groups, KafkaError> {
+        self.call(|| groups::groups(&self.brokers), |_| Vec::new())
+    }
+
+    /// Begins to read the committed records of these ranges.
+    pub(crate) fn read(&self, ranges: Vec<PartitionRange>) -> Chunks<'_> {
+        let skipped: Arc<[_]> = ranges.iter().map(|_| AtomicBool::new(false)).collect();
+        // With the chunk that the task holds, two are ready while the caller stores a third.
+        let (sender, receiver) = mpsc::channel(1);
+        let reading = Reading::new(Arc::clone(&self.brokers), ranges, Arc::clone(&skipped), sender);
+        Chunks { client: self, receiver, skipped, task: Some(self.runtime.spawn(reading.run())) }
+    }
+
+    fn call<T, F: Future<Output = Result<T, KafkaError>>>(
+        &self,
+        attempt: impl Fn() -> F,
+        errors: impl Fn(&T) -> Vec<&KafkaError>,
+    ) -> Result<T, KafkaError> {
+        self.wait_for(async {
+            self.brokers.contact().await?;
+            self.brokers.retries().run(attempt, errors).await
+        })?
+    }
+
+    fn wait_for<F: Future>(&self, future: F) -> Result<F::Output, KafkaError> {
+        self.runtime.block_on(async {
+            let mut future = pin!(future);
+            while !(self.is_stopped)() {
+                if let Ok(output) = timeout(CHECK_INTERVAL, &mut future).await {
+                    return Ok(output);
+                }
+            }
+            Err(KafkaErrorKind::Interrupted.because("the request to Kafka was interrupted"))
+        })
+    }
+}
+
+fn topic_errors(cluster: &Cluster) -> Vec<&KafkaError> {
+    cluster.topics.iter().filter_map(|topic| topic.error.as_ref()).collect()
+}
+
+fn errors<T>(each: &[Result<T, KafkaError>]) -> Vec<&KafkaError> {
+    each.iter().filter_map(|result| result.as_ref().err()).collect()
+}
+
+/// The chunks of several ranges. One range follows the other, in an order that suits the brokers. Each ends either with
+/// a chunk that reaches its end, or with its own error. Dropping this cancels the rest.
+pub(crate) struct Chunks<'a> {
+    client: &'a KafkaClient,
+    receiver: Receiver<Delivery>,
+    skipped: Arc<[AtomicBool]>,
+    task: Option<JoinHandle<()>>,
+}
+
+impl Chunks<'_> {
+    /// Returns the index of a range with its next chunk, or `None` after the last. The outer error is `Interrupted`.
+    pub(crate) fn next_chunk(&mut self) -> Result<Option<Delivery>, KafkaError> {
+        while let Some(delivery) = self.client.wait_for(self.receiver.recv())? {
+            if !self.skipped[delivery.0].load(Ordering::Relaxed) {
+                return Ok(Some(delivery));
+            }
+        }
+        // A panic closes the channel, too, and must not look like the end of the records.
+        if let Some(task) = self.task.take()
+            && let Err(failure) = self.client.wait_for(task)?
+        {
+            resume_unwind(failure.into_panic());
+        }
+        Ok(None)
+    }
+
+    /// Gives up a range, so that nothing more of it is returned.
+    pub(crate) fn skip(&mut self, index: usize) {
+        self.skipped[index].store(true, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Chunks<'_> {
+    fn drop(&mut self) {
+        if let Some(task) = &self.task {
+            task.abort();
+        }
+    }
+}

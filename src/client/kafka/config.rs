@@ -1,0 +1,207 @@
+//! The client's settings: the addresses of the brokers, and the login from a properties file.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::certificates;
+use super::error::{KafkaError, bad_config};
+use super::properties::{Jaas, Properties};
+use crate::net::strip_brackets;
+use crate::security::syntax::credential::ScramHash;
+use crate::security::{Secret, read_shared_secret};
+
+/// The port of an address without one, as in librdkafka.
+const DEFAULT_PORT: u16 = 9092;
+
+/// The keys that name Java classes, which take part in a SASL login.
+const LOGIN_CLASSES: [&str; 3] =
+    ["sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class"];
+
+const OTHER_LOGIN: &str = "use a listener with SCRAM, PLAIN or client certificates; \
+    `kafka-configs.sh --alter --entity-type users` creates a user for SCRAM";
+
+/// How to reach a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct KafkaConfig {
+    /// What the user should know about the properties file, such as the keys that have no effect.
+    pub(crate) notes: Vec<String>,
+    /// How long a call is retried without progress. The first contact with the cluster isn't retried.
+    pub(crate) retry_for: Duration,
+    pub(super) bootstrap: Vec<Address>,
+    pub(super) client_id: String,
+    pub(super) tls: Option<Arc<rustls::ClientConfig>>,
+    pub(super) sasl: Option<Arc<Sasl>>,
+}
+
+/// The host and port of a broker. An IPv6 address has no brackets.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Address {
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+#[derive(Debug)]
+pub(super) struct Sasl {
+    /// `None` stands for PLAIN.
+    pub(super) scram: Option<ScramHash>,
+    pub(super) user: String,
+    pub(super) password: Secret,
+}
+
+impl KafkaConfig {
+    /// `bootstrap` is a list like `HOST:PORT,HOST:PORT`. Without it, the file has to name the brokers.
+    pub(crate) fn load(
+        bootstrap: Option<&str>,
+        file: Option<&Path>,
+    ) -> Result<KafkaConfig, KafkaError> {
+        let mut config = KafkaConfig {
+            notes: Vec::new(),
+            retry_for: Duration::from_secs(60),
+            bootstrap: addresses(bootstrap.unwrap_or_default())?,
+            client_id: "proglog-backup".to_owned(),
+            tls: None,
+            sasl: None,
+        };
+        if let Some(path) = file {
+            config.read(path)?;
+        }
+        if config.bootstrap.is_empty() {
+            let error = bad_config("no address of a Kafka broker is given");
+            return Err(error.hint("name one, as in `--kafka localhost:9092`"));
+        }
+        Ok(config)
+    }
+
+    fn read(&mut self, path: &Path) -> Result<(), KafkaError> {
+        let (bytes, exposure) =
+            read_shared_secret(path).map_err(|it| bad_config(it.to_string()))?;
+        let in_file = |error: KafkaError| KafkaError {
+            message: format!("{}: {error}", path.display()),
+            ..error
+        };
+        let mut properties =
+            Properties::parse(bytes.expose()).map_err(bad_config).map_err(in_file)?;
+        self.apply(&mut properties).map_err(in_file)?;
+        let has_secret = self.sasl.is_some() || certificates::contains(&bytes, "PRIVATE KEY");
+        self.notes.extend(exposure.filter(|_| has_secret).map(|it| it.to_string()));
+        let unused = properties.unused();
+        if !unused.is_empty() {
+            let unused = unused.join(", ");
+            self.notes.push(format!("{}: these settings aren't used: {unused}", path.display()));
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, properties: &mut Properties) -> Result<(), KafkaError> {
+        if properties.take("config.providers").is_some() {
+            let error = bad_config("config.providers can't be used, because it names Java classes");
+            return Err(error.hint("remove it, and replace each ${...} by its value"));
+        }
+        if self.bootstrap.is_empty() {
+            let list = properties.take("bootstrap.servers");
+            let list = list.or_else(|| properties.take("metadata.broker.list"));
+            self.bootstrap = addresses(&list.unwrap_or_default())?;
+        }
+        if let Some(client_id) = properties.take("client.id") {
+            self.client_id = client_id;
+        }
+        let protocol = properties.take("security.protocol").map(|it| it.to_ascii_uppercase());
+        let protocol = protocol.as_deref().unwrap_or("PLAINTEXT");
+        if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&protocol) {
+            let error = bad_config("security.protocol has an unknown value");
+            return Err(error.hint("use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
+        }
+        if protocol.starts_with("SASL") {
+            self.sasl = Some(Arc::new(sasl(properties)?));
+        }
+        if protocol.ends_with("SSL") {
+            self.tls = Some(certificates::tls(properties, &mut self.notes)?);
+        }
+        Ok(())
+    }
+}
+
+fn sasl(properties: &mut Properties) -> Result<Sasl, KafkaError> {
+    let scram = mechanism(properties)?;
+    if let Some(key) = LOGIN_CLASSES.iter().find(|key| properties.take(key).is_some()) {
+        let error = bad_config(format!("{key} can't be used, because it names a Java class"));
+        return Err(error.hint("remove it, and set sasl.username and sasl.password"));
+    }
+    let credentials = match properties.take("sasl.username") {
+        Some(user) => properties.take("sasl.password").map(|password| (user, password)),
+        None => properties.take("sasl.jaas.config").map(|it| jaas_credentials(&it)).transpose()?,
+    };
+    let (user, password) = credentials.ok_or_else(|| {
+        bad_config("security.protocol asks for SASL, but the user or the password is missing")
+            .hint("set sasl.jaas.config, or sasl.username and sasl.password")
+    })?;
+    Ok(Sasl { scram, user, password: password.into_bytes().into() })
+}
+
+fn mechanism(properties: &mut Properties) -> Result<Option<ScramHash>, KafkaError> {
+    let name = properties.take("sasl.mechanism").or_else(|| properties.take("sasl.mechanisms"));
+    let unsupported = |what: &str| {
+        Err(bad_config(format!("sasl.mechanism is {what}, which isn't supported"))
+            .hint(OTHER_LOGIN))
+    };
+    match name.map(|name| name.to_ascii_uppercase()).as_deref() {
+        Some("PLAIN") => Ok(None),
+        Some("SCRAM-SHA-256") => Ok(Some(ScramHash::Sha256)),
+        Some("SCRAM-SHA-512") => Ok(Some(ScramHash::Sha512)),
+        Some("GSSAPI") => unsupported("GSSAPI (Kerberos)"),
+        Some(known @ ("OAUTHBEARER" | "AWS_MSK_IAM")) => unsupported(known),
+        _ => Err(bad_config("sasl.mechanism is missing, or has an unknown value")
+            .hint("use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; Kerberos isn't supported")),
+    }
+}
+
+fn jaas_credentials(text: &str) -> Result<(String, String), KafkaError> {
+    let malformed = || {
+        bad_config("sasl.jaas.config is malformed, or lacks the user or the password").hint(
+            "write it as `MODULE required username=\"NAME\" password=\"PASSWORD\";`, \
+             and end each of its lines but the last with a backslash",
+        )
+    };
+    let Jaas { module, mut options } = Jaas::parse(text).ok_or_else(malformed)?;
+    let is_token = options.get("tokenauth").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    if is_token || !(module.ends_with("PlainLoginModule") || module.ends_with("ScramLoginModule")) {
+        let message = "sasl.jaas.config can only be used with a password, \
+            for PlainLoginModule or ScramLoginModule";
+        return Err(bad_config(message).hint(OTHER_LOGIN));
+    }
+    options.remove("username").zip(options.remove("password")).ok_or_else(malformed)
+}
+
+fn addresses(list: &str) -> Result<Vec<Address>, KafkaError> {
+    let parse = |(index, text)| {
+        // The text isn't quoted, since a URL or a wrongly continued line may hold a password.
+        let error = || bad_config(format!("address {index} of the Kafka brokers is malformed"));
+        Address::parse(text)
+            .ok_or_else(|| error().hint("write it as HOST:PORT, as in kafka-1:9092"))
+    };
+    (1..).zip(list.split(',').map(str::trim).filter(|text| !text.is_empty())).map(parse).collect()
+}
+
+impl Address {
+    /// Like Kafka's clients, this ignores a listener's name in front, as in `SASL_SSL://HOST:PORT`.
+    fn parse(text: &str) -> Option<Address> {
+        let text = text.split_once("://").map_or(text, |(_, rest)| rest);
+        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
+            Some((host, port)) => (host, port.parse().ok()?),
+            None => (text, DEFAULT_PORT),
+        };
+        let host = strip_brackets(host);
+        let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:%".contains(&byte);
+        (!host.is_empty() && host.bytes().all(is_valid))
+            .then(|| Address { host: host.to_owned(), port })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Address { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+    }
+}

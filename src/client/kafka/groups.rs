@@ -1,0 +1,119 @@
+//! Asks every broker for the groups that it coordinates, and for their members and offsets. This is one attempt.
+//!
+//! A group whose coordinator is down or moving is in no broker's list. So the leaders of the topic that stores the
+//! groups have to be known, and to be the same before and after.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::try_join_all;
+
+use super::brokers::Brokers;
+use super::config::Address;
+use super::error::{KafkaError, KafkaErrorKind, check_code, unavailable};
+use super::layout::Layout;
+use super::types::{CommittedOffset, Group, Groups, PartitionId};
+use crate::wire::kafka::error_code::GROUP_ID_NOT_FOUND;
+use crate::wire::kafka::queries::groups::{
+    ConsumerGroupDescribe, DescribeGroups, DescribedGroup, ListGroups, ListedGroup, OffsetFetch,
+};
+use crate::wire::kafka::queries::topics::{Metadata, PartitionMetadata};
+
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+const PERMISSION: &str = "Describe on the group";
+
+pub(super) async fn groups(brokers: &Brokers) -> Result<Groups, KafkaError> {
+    let topics = [OFFSETS_TOPIC.to_owned()];
+    let query = Metadata { topics: Some(&topics), with_permissions: true };
+    let layout = brokers.describe(&query).await?;
+    let before = coordinators(&layout)?;
+    let lists = try_join_all(layout.brokers.values().map(|it| groups_at(brokers, it))).await?;
+    if coordinators(&brokers.describe(&query).await?)? != before {
+        return Err(unavailable("the coordinators of the groups are moving"));
+    }
+    let by_name = lists.into_iter().flatten().map(|group| (group.name.clone(), group));
+    let maybe_hidden = (layout.may_describe == Some(false)).then(|| {
+        let message =
+            "Kafka lists only the groups that this user may describe, and there may be others";
+        let hint = "allow Describe on the cluster for this user, with kafka-acls.sh";
+        KafkaErrorKind::Denied.because(message).hint(hint)
+    });
+    Ok(Groups { groups: BTreeMap::from_iter(by_name).into_values().collect(), maybe_hidden })
+}
+
+/// The partitions of the offsets topic. There are none if no group has ever existed, or if the ACL hides the topic.
+fn coordinators(layout: &Layout) -> Result<&[PartitionMetadata], KafkaError> {
+    let partitions = layout.topics.get(OFFSETS_TOPIC).map_or(&[][..], |topic| &topic.partitions);
+    if layout.has_controller && partitions.iter().all(|it| layout.brokers.contains_key(&it.leader))
+    {
+        Ok(partitions)
+    } else {
+        Err(unavailable("some groups have no coordinator"))
+    }
+}
+
+async fn groups_at(brokers: &Brokers, broker: &Address) -> Result<Vec<Group>, KafkaError> {
+    let (code, listed) = brokers.ask(broker, &ListGroups).await?;
+    check_code(code, "Describe on the cluster")?;
+    let mut groups = Vec::with_capacity(listed.len());
+    for listed in listed {
+        let group = Group { name: listed.name.clone(), ..Group::default() };
+        groups.push(match details(brokers, broker, &listed).await {
+            Ok((n_members, offsets)) => Group { n_members, offsets, ..group },
+            // The broker's other groups would fail in the same way, each perhaps after a timeout.
+            Err(error) if error.is_transient() => return Err(error),
+            Err(error) => Group { error: Some(error), ..group },
+        });
+    }
+    Ok(groups)
+}
+
+/// The number of a group's members, and its offsets.
+async fn details(
+    brokers: &Brokers,
+    broker: &Address,
+    listed: &ListedGroup,
+) -> Result<(usize, Vec<CommittedOffset>), KafkaError> {
+    let group = &listed.name;
+    let described = match listed.group_type.to_ascii_lowercase().as_str() {
+        "" | "classic" => brokers.ask(broker, &DescribeGroups { group }).await?,
+        "consumer" => brokers.ask(broker, &ConsumerGroupDescribe { group }).await?,
+        _ => {
+            let n_members = usize::from(listed.state != "Empty");
+            DescribedGroup { error: 0, state: listed.state.clone(), n_members }
+        }
+    };
+    // Since it was listed, the group has been deleted or has changed its protocol. The next list tells which.
+    if described.error == GROUP_ID_NOT_FOUND.number || described.state == "Dead" {
+        return Err(unavailable(format!("the group {group} is changing")));
+    }
+    check_code(described.error, PERMISSION)?;
+    // The members come first: the offsets of a group that was empty then include its members' last commits.
+    Ok((described.n_members, offsets(brokers, broker, group).await?))
+}
+
+async fn offsets(
+    brokers: &Brokers,
+    broker: &Address,
+    group: &str,
+) -> Result<Vec<CommittedOffset>, KafkaError> {
+    let (topics, code) = brokers.ask(broker, &OffsetFetch { group }).await?;
+    // A share group has no offsets of this kind.
+    if code != GROUP_ID_NOT_FOUND.number {
+        check_code(code, PERMISSION)?;
+    }
+    let mut offsets = Vec::new();
+    for (topic, partitions) in topics {
+        for fetched in partitions {
+            check_code(fetched.error, "Describe on a topic of the group")?;
+            if let (Ok(partition), Ok(offset)) =
+                (fetched.index.try_into(), fetched.offset.try_into())
+            {
+                let partition = PartitionId { topic: topic.clone(), partition };
+                offsets.push(CommittedOffset { partition, offset, metadata: fetched.metadata });
+            }
+        }
+    }
+    offsets.sort_by(|a, b| a.partition.cmp(&b.partition));
+    Ok(offsets)
+}

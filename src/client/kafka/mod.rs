@@ -1,0 +1,47 @@
+//! A client that reads a Kafka cluster: its topics, their settings and committed records, and its groups' offsets.
+//! Its calls block.
+//!
+//! It is built on the encoding in `wire::kafka`, because no crate fits. `rdkafka` needs a C library. `rskafka` has
+//! neither transactions nor groups' offsets. Both `rskafka` and `kafka-protocol` keep a record's headers in a map,
+//! which loses repeated names, and `kafka-protocol` allocates whatever a count in a response claims.
+//!
+//! - `types`, `error`: what the calls take and return
+//! - `properties`, `config`, `certificates`: the properties file of Kafka's tools or of kcat
+//! - `connection`, `login`: one connection to one broker
+//! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
+//! - `topics`, `groups`, `reading`: the operations
+//! - `calls`: their blocking form
+//!
+//! Invariants
+//! - The client only reads. It joins no group, and sends no request that could create a topic. That rules out even
+//!   FindCoordinator, which creates `__consumer_offsets`.
+//! - A denied or failed request is an error, and never an empty result.
+//! - No message and no `Debug` output holds a password or a key.
+//! - The memory for records doesn't depend on the number of partitions or brokers.
+
+mod brokers;
+mod calls;
+mod certificates;
+mod config;
+mod connection;
+mod error;
+mod groups;
+mod layout;
+mod login;
+pub(crate) mod properties;
+mod reading;
+mod retries;
+#[cfg(test)]
+mod tests;
+mod topics;
+mod types;
+
+pub(crate) use calls::{Chunks, KafkaClient};
+pub(crate) use config::KafkaConfig;
+pub(crate) use error::{KafkaError, KafkaErrorKind};
+pub(crate) use types::{
+    Chunk, Cluster, CommittedOffset, Group, Groups, Offsets, PartitionId, PartitionRange, Setting,
+    SettingSource, Topic,
+};
+
+pub(crate) use crate::wire::kafka::consumed::ConsumedRecord;

@@ -1,0 +1,319 @@
+//! Decodes the batches that a broker has returned for one partition, as a `read_committed` consumer does.
+//!
+//! Unlike a producer's batch, a stored one may be part of a transaction, and compaction may have removed some or all of
+//! its records. The last batch of a response may be cut off.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::iter;
+use std::ops::Range;
+
+use bytes::{Buf, Bytes};
+
+use super::batch::{CHECKSUMMED_AT, Fields, HEADER_BYTES, MAGIC_AT};
+use super::compression::decompress;
+use super::error_code::MESSAGE_TOO_LARGE;
+use crate::log::{BatchCodec, extend_checksum};
+
+/// A batch begins with its base offset and its length, which doesn't count these two fields.
+const PREFIX_BYTES: usize = 12;
+
+const CODEC_BITS: i16 = 0x07;
+const APPEND_TIME_BIT: i16 = 0x08;
+const TRANSACTIONAL_BIT: i16 = 0x10;
+const CONTROL_BIT: i16 = 0x20;
+
+/// A transaction whose batches a consumer has to drop, from this offset up to its producer's next abort marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AbortedTransaction {
+    pub(crate) producer: i64,
+    pub(crate) first_offset: i64,
+}
+
+/// A batch that can't be consumed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BadBatch {
+    pub(crate) offset: u64,
+    pub(crate) defect: Defect,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Defect {
+    /// It is a message of format 0 or 1.
+    OldFormat,
+    /// It exceeds the limit when it is decompressed.
+    TooLarge,
+    /// The text says what is wrong.
+    Corrupt(String),
+}
+
+fn corrupt(reason: &str) -> Defect {
+    Defect::Corrupt(reason.to_owned())
+}
+
+/// The batches of one partition in one response. The iteration ends at the first error.
+#[derive(Debug)]
+pub(crate) struct ConsumedBatches {
+    rest: Bytes,
+    /// The offsets that are still wanted.
+    wanted: Range<u64>,
+    /// The offset after the previous batch.
+    previous_end: u64,
+    /// The aborted transactions that haven't begun yet, the earliest last.
+    aborted: Vec<AbortedTransaction>,
+    /// The producers whose current transaction is an aborted one.
+    aborting: BTreeSet<i64>,
+    max_batch_bytes: usize,
+}
+
+impl ConsumedBatches {
+    pub(crate) fn new(
+        bytes: Bytes,
+        mut aborted: Vec<AbortedTransaction>,
+        wanted: Range<u64>,
+        max_batch_bytes: usize,
+    ) -> ConsumedBatches {
+        aborted.sort_by_key(|transaction| Reverse(transaction.first_offset));
+        let aborting = BTreeSet::new();
+        ConsumedBatches { rest: bytes, wanted, previous_end: 0, aborted, aborting, max_batch_bytes }
+    }
+
+    /// The offset after the batches that were returned so far, within the wanted range.
+    pub(crate) const fn position(&self) -> u64 {
+        self.wanted.start
+    }
+
+    /// Takes the next batch, unless it is cut off or lies after the wanted range.
+    fn take(&mut self, base_offset: u64) -> Result<Option<ConsumedBatch>, Defect> {
+        if self.rest[MAGIC_AT] < 2 {
+            return Err(Defect::OldFormat);
+        }
+        let length = usize::try_from((&self.rest[8..]).get_i32()).unwrap_or(0) + PREFIX_BYTES;
+        if self.rest[MAGIC_AT] > 2 || length < HEADER_BYTES || base_offset < self.previous_end {
+            return Err(corrupt("its header is malformed"));
+        }
+        if base_offset >= self.wanted.end {
+            self.wanted.start = self.wanted.end;
+            return Ok(None);
+        }
+        if length > self.rest.len() {
+            return Ok(None);
+        }
+        let bytes = self.rest.split_to(length);
+        let header = BatchHeader::check(&bytes)?;
+        let batch = self.consume(&header, &bytes)?;
+        self.previous_end = header.offsets.end;
+        self.wanted.start = header.offsets.end.clamp(self.wanted.start, self.wanted.end);
+        Ok(Some(batch))
+    }
+
+    /// Follows the transactions as Java's consumer does, and leaves only committed records in the batch.
+    fn consume(&mut self, header: &BatchHeader, bytes: &Bytes) -> Result<ConsumedBatch, Defect> {
+        let last_offset = (header.offsets.end - 1).cast_signed();
+        while let Some(begun) = self.aborted.pop_if(|it| it.first_offset <= last_offset) {
+            self.aborting.insert(begun.producer);
+        }
+        let mut batch = ConsumedBatch {
+            codec: BatchCodec::with_number((header.attributes & CODEC_BITS) as u64),
+            n_present: header.n_present(&self.wanted),
+            base_offset: header.offsets.start,
+            base_timestamp: header.base_timestamp,
+            append_time: header.has(APPEND_TIME_BIT).then_some(header.max_timestamp),
+            records: Bytes::new(),
+        };
+        let is_aborted = header.has(TRANSACTIONAL_BIT) && self.aborting.contains(&header.producer);
+        if header.n_records == 0 || (is_aborted && !header.has(CONTROL_BIT)) {
+            return Ok(batch);
+        }
+        batch.records = header.decompress(bytes.slice(HEADER_BYTES..), self.max_batch_bytes)?;
+        let kept = batch.validate(header, &self.wanted);
+        let (kept, n_present) = kept.ok_or_else(|| corrupt("its records are malformed"))?;
+        if !header.has(CONTROL_BIT) {
+            return Ok(ConsumedBatch { records: batch.records.slice(kept), n_present, ..batch });
+        }
+        // A marker's key has a version and a type, and type 0 is an abort.
+        if matches!(batch.records().next().and_then(|marker| marker.key), Some([_, _, 0, 0, ..])) {
+            self.aborting.remove(&header.producer);
+        }
+        Ok(ConsumedBatch { records: Bytes::new(), ..batch })
+    }
+}
+
+impl Iterator for ConsumedBatches {
+    type Item = Result<ConsumedBatch, BadBatch>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.wanted.is_empty() || self.rest.len() <= MAGIC_AT {
+            return None;
+        }
+        let base_offset = u64::try_from((&self.rest[..]).get_i64());
+        let taken = base_offset.map_err(|_| corrupt("its offset is negative"));
+        let taken = taken.and_then(|base_offset| self.take(base_offset));
+        let bad = |defect| {
+            self.rest.clear();
+            BadBatch { offset: base_offset.unwrap_or(0).max(self.wanted.start), defect }
+        };
+        taken.map_err(bad).transpose()
+    }
+}
+
+struct BatchHeader {
+    /// Compaction leaves this range as it was, whichever records it removes.
+    offsets: Range<u64>,
+    attributes: i16,
+    /// What the records' times are relative to. After compaction this may be the batch's delete horizon.
+    base_timestamp: i64,
+    max_timestamp: i64,
+    producer: i64,
+    n_records: usize,
+}
+
+impl BatchHeader {
+    /// Verifies the checksum of a whole batch, and reads its header.
+    fn check(batch: &[u8]) -> Result<BatchHeader, Defect> {
+        let base_offset = (&batch[..]).get_i64();
+        let mut fields = &batch[MAGIC_AT + 1..HEADER_BYTES];
+        if fields.get_u32() != extend_checksum(0, &batch[CHECKSUMMED_AT..]) {
+            return Err(corrupt("its checksum is wrong"));
+        }
+        let attributes = fields.get_i16();
+        let n_offsets = i64::from(fields.get_i32()) + 1;
+        let base_timestamp = fields.get_i64();
+        let max_timestamp = fields.get_i64();
+        let producer = fields.get_i64();
+        let _epoch_and_sequence = (fields.get_i16(), fields.get_i32());
+        let end = base_offset.checked_add(n_offsets).filter(|end| *end > base_offset);
+        let (Some(end), Ok(n_records)) = (end, fields.get_i32().try_into()) else {
+            return Err(corrupt("its header is malformed"));
+        };
+        let offsets = base_offset.cast_unsigned()..end.cast_unsigned();
+        Ok(BatchHeader { offsets, attributes, base_timestamp, max_timestamp, producer, n_records })
+    }
+
+    const fn has(&self, attribute: i16) -> bool {
+        self.attributes & attribute != 0
+    }
+
+    /// How many of the wanted offsets have a record, as far as the header tells. It doesn't if any record is missing.
+    fn n_present(&self, wanted: &Range<u64>) -> u64 {
+        let Range { start, end } = self.offsets;
+        let is_whole = self.n_records as u64 == end - start;
+        if is_whole { end.min(wanted.end).saturating_sub(start.max(wanted.start)) } else { 0 }
+    }
+
+    fn decompress(&self, records: Bytes, max_bytes: usize) -> Result<Bytes, Defect> {
+        if !self.has(CODEC_BITS) {
+            return Ok(records);
+        }
+        match decompress(self.attributes & CODEC_BITS, &records, max_bytes) {
+            Ok(records) => Ok(records.into()),
+            Err(failure) if failure.code == MESSAGE_TOO_LARGE => Err(Defect::TooLarge),
+            Err(failure) => Err(Defect::Corrupt(failure.message.unwrap_or_default())),
+        }
+    }
+}
+
+/// A batch with only its committed and wanted records. A marker or an aborted batch has none.
+#[derive(Debug)]
+pub(crate) struct ConsumedBatch {
+    pub(crate) codec: Option<BatchCodec>,
+    /// How many of the wanted offsets still have a record in the broker, be it committed, aborted or a marker.
+    pub(crate) n_present: u64,
+    base_offset: u64,
+    base_timestamp: i64,
+    /// The time of all records, if the topic has `LogAppendTime`.
+    append_time: Option<i64>,
+    /// Uncompressed and validated. They are decoded again when they are read, which needs no memory.
+    records: Bytes,
+}
+
+impl ConsumedBatch {
+    pub(crate) fn records(&self) -> impl Iterator<Item = ConsumedRecord<'_>> {
+        let mut rest = Fields(&self.records);
+        iter::from_fn(move || self.decode(&mut rest))
+    }
+
+    /// About how much memory the batch holds.
+    pub(crate) const fn memory_bytes(&self) -> usize {
+        size_of::<ConsumedBatch>() + self.records.len()
+    }
+
+    /// Checks all records, and returns where the bytes of the wanted ones are, and how many those are.
+    fn validate(&self, header: &BatchHeader, wanted: &Range<u64>) -> Option<(Range<usize>, u64)> {
+        let mut rest = Fields(&self.records);
+        let mut free_offsets = header.offsets.clone();
+        let mut kept = 0..0;
+        let mut n_kept = 0;
+        for _ in 0..header.n_records {
+            let ConsumedRecord { offset, mut headers, .. } = self.decode(&mut rest)?;
+            let n_headers = headers.len();
+            let has_headers = headers.by_ref().count() == n_headers && headers.rest.is_empty();
+            if !has_headers || !free_offsets.contains(&offset) {
+                return None;
+            }
+            free_offsets.start = offset + 1;
+            let end = self.records.len() - rest.0.len();
+            if offset < wanted.start {
+                kept = end..end;
+            } else if offset < wanted.end {
+                kept.end = end;
+                n_kept += 1;
+            }
+        }
+        rest.0.is_empty().then_some((kept, n_kept))
+    }
+
+    /// Decodes the next record, up to its headers.
+    fn decode<'a>(&self, rest: &mut Fields<'a>) -> Option<ConsumedRecord<'a>> {
+        let (_attributes, fields) = rest.bytes().ok()??.split_first()?;
+        let mut fields = Fields(fields);
+        let created_ms = self.base_timestamp.wrapping_add(fields.varint().ok()?);
+        let offset = self.base_offset.checked_add_signed(fields.varint().ok()?)?;
+        let key = fields.bytes().ok()?;
+        let value = fields.bytes().ok()?;
+        let n_left = usize::try_from(fields.varint().ok()?).ok()?;
+        Some(ConsumedRecord {
+            offset,
+            timestamp_ms: self.append_time.unwrap_or(created_ms),
+            key,
+            value,
+            headers: ConsumedHeaders { n_left, rest: fields.0 },
+        })
+    }
+}
+
+/// A record as a consumer sees it.
+#[derive(Clone, Debug)]
+pub(crate) struct ConsumedRecord<'a> {
+    pub(crate) offset: u64,
+    /// The producer's time, or the broker's with `LogAppendTime`, in Unix milliseconds. -1 stands for none.
+    pub(crate) timestamp_ms: i64,
+    pub(crate) key: Option<&'a [u8]>,
+    pub(crate) value: Option<&'a [u8]>,
+    pub(crate) headers: ConsumedHeaders<'a>,
+}
+
+/// The names and values of a record's headers, in order. A name may be repeated, and need not be UTF-8.
+#[derive(Clone, Debug)]
+pub(crate) struct ConsumedHeaders<'a> {
+    n_left: usize,
+    rest: &'a [u8],
+}
+
+impl<'a> Iterator for ConsumedHeaders<'a> {
+    type Item = (&'a [u8], Option<&'a [u8]>);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.n_left = self.n_left.checked_sub(1)?;
+        let mut fields = Fields(self.rest);
+        let header = (fields.bytes().ok()??, fields.bytes().ok()?);
+        self.rest = fields.0;
+        Some(header)
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        (self.n_left, Some(self.n_left))
+    }
+}
+
+impl ExactSizeIterator for ConsumedHeaders<'_> {}
