@@ -14,7 +14,7 @@ use super::layout::Layout;
 use super::types::{CommittedOffset, Group, Groups, PartitionId};
 use crate::wire::kafka::error_code::GROUP_ID_NOT_FOUND;
 use crate::wire::kafka::queries::groups::{
-    ConsumerGroupDescribe, DescribeGroups, DescribedGroup, ListGroups, ListedGroup, OffsetFetch,
+    ConsumerGroupDescribe, DescribeGroups, ListGroups, ListedGroup, OffsetFetch,
 };
 use crate::wire::kafka::queries::topics::{Metadata, PartitionMetadata};
 
@@ -57,39 +57,52 @@ async fn groups_at(brokers: &Brokers, broker: &Address) -> Result<Vec<Group>, Ka
     check_code(code, "Describe on the cluster")?;
     let mut groups = Vec::with_capacity(listed.len());
     for listed in listed {
-        let group = Group { name: listed.name.clone(), ..Group::default() };
-        groups.push(match details(brokers, broker, &listed).await {
-            Ok((n_members, offsets)) => Group { n_members, offsets, ..group },
+        match details(brokers, broker, &listed).await {
+            Ok(group) => groups.extend(group),
             // The broker's other groups would fail in the same way, each perhaps after a timeout.
             Err(error) if error.is_transient() => return Err(error),
-            Err(error) => Group { error: Some(error), ..group },
-        });
+            Err(error) => {
+                groups.push(Group { name: listed.name, error: Some(error), ..Group::default() });
+            }
+        }
     }
     Ok(groups)
 }
 
-/// The number of a group's members, and its offsets.
+/// Asks for a group's members and offsets. Returns `None` if it has been deleted since it was listed.
 async fn details(
     brokers: &Brokers,
     broker: &Address,
     listed: &ListedGroup,
-) -> Result<(usize, Vec<CommittedOffset>), KafkaError> {
+) -> Result<Option<Group>, KafkaError> {
+    // The members come first: the offsets of a group that was empty then include its members' last commits.
+    let n_members = count_members(brokers, broker, listed).await?;
+    let offsets = offsets(brokers, broker, &listed.name).await?;
+    let name = listed.name.clone();
+    match n_members {
+        Some(n_members) => Ok(Some(Group { name, n_members, offsets, error: None })),
+        None if offsets.is_empty() => Ok(None),
+        None => Err(unavailable(format!("the group {name} is changing its protocol"))),
+    }
+}
+
+/// Returns `None` if the broker has no such group of the listed type.
+async fn count_members(
+    brokers: &Brokers,
+    broker: &Address,
+    listed: &ListedGroup,
+) -> Result<Option<usize>, KafkaError> {
     let group = &listed.name;
     let described = match listed.group_type.to_ascii_lowercase().as_str() {
+        _ if listed.state == "Empty" => return Ok(Some(0)),
         "" | "classic" => brokers.ask(broker, &DescribeGroups { group }).await?,
         "consumer" => brokers.ask(broker, &ConsumerGroupDescribe { group }).await?,
-        _ => {
-            let n_members = usize::from(listed.state != "Empty");
-            DescribedGroup { error: 0, state: listed.state.clone(), n_members }
-        }
+        _ => return Ok(Some(1)),
     };
-    // Since it was listed, the group has been deleted or has changed its protocol. The next list tells which.
     if described.error == GROUP_ID_NOT_FOUND.number || described.state == "Dead" {
-        return Err(unavailable(format!("the group {group} is changing")));
+        return Ok(None);
     }
-    check_code(described.error, PERMISSION)?;
-    // The members come first: the offsets of a group that was empty then include its members' last commits.
-    Ok((described.n_members, offsets(brokers, broker, group).await?))
+    check_code(described.error, PERMISSION).map(|()| Some(described.n_members))
 }
 
 async fn offsets(
@@ -98,7 +111,7 @@ async fn offsets(
     group: &str,
 ) -> Result<Vec<CommittedOffset>, KafkaError> {
     let (topics, code) = brokers.ask(broker, &OffsetFetch { group }).await?;
-    // A share group has no offsets of this kind.
+    // The group has been deleted, or is a share group, which has no offsets of this kind.
     if code != GROUP_ID_NOT_FOUND.number {
         check_code(code, PERMISSION)?;
     }

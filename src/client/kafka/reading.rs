@@ -331,7 +331,7 @@ fn bad_batch(BadBatch { offset, defect }: BadBatch) -> KafkaError {
             .because(format!("the batch at offset {offset} is damaged: {reason}")),
     };
     error.hint(
-        "leave the topic out with --exclude, or delete the records up to there with kafka-delete-records.sh \
-         and run again with --accept-loss",
+        "leave the topic out with --exclude; or delete all records up to there with kafka-delete-records.sh, \
+         and run again with --accept-loss, which for a compacted topic also removes them from the copy",
     )
 }

@@ -10,7 +10,7 @@ use super::cluster::{Cluster, Fault};
 use super::recorded::{TOPICS, end, line, seen};
 use crate::client::kafka::{KafkaClient, KafkaConfig, KafkaErrorKind, PartitionId, PartitionRange};
 
-const PATIENT: Duration = Duration::from_secs(600);
+const PATIENT: Duration = Duration::from_secs(60);
 
 fn range(topic: &str, from: u64, until: u64) -> PartitionRange {
     let partition = PartitionId { topic: topic.to_owned(), partition: 0 };
