@@ -7,6 +7,13 @@
 //! - An existing backup is marked in the same way while a compacted log in it isn't *whole*. A copy is whole once it
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
 
+#[cfg(feature = "program")]
+pub(crate) mod kafka_copy;
+#[cfg(feature = "program")]
+pub(crate) mod kafka_record;
+#[cfg(feature = "program")]
+pub(crate) mod kafka_source;
+
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +29,7 @@ use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, MAX_ACTIVE_BYTE
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
 use crate::log::receiver::Receiver;
-use crate::log::system::dir::{BACKUP_ID_FILE, LogDir, SegmentFiles};
+use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SegmentFiles};
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
 use crate::log::system::writer_lock::WriterLock;
@@ -112,6 +119,12 @@ impl BackupDir {
     /// Whether the backup is marked as incomplete.
     pub(crate) fn is_incomplete(&self) -> Result<bool, LogError> {
         Ok(self.default.dir().list()?.is_incomplete)
+    }
+
+    /// Whether the backup was made from a Kafka cluster.
+    pub(crate) fn is_of_kafka(&self) -> bool {
+        let dir = self.default.dir();
+        dir.fs.is_dir(&dir.path.join(KAFKA_SOURCE_FILE)).is_ok()
     }
 
     pub(crate) fn has_default_records(&self) -> bool {

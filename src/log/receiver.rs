@@ -52,6 +52,13 @@ impl Receiver {
         self.pack.as_ref().map_or_else(|| self.log.next_offset(), |pack| pack.head().end)
     }
 
+    /// The size of the frames in the pack that is being written, or else in the active segment.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn newest_bytes(&self) -> u64 {
+        let of_active = || self.log.view().segments().last().map_or(0, |it| it.frame_bytes());
+        self.pack.as_ref().map_or_else(of_active, |pack| pack.head().frame_bytes)
+    }
+
     /// Whether these frames must not continue the copy: rule 1.
     pub(in crate::log) fn is_stale_for(&self, frames: &Frames) -> bool {
         let of_pack = self.pack.as_ref().map_or(Offset(u64::MAX), |pack| pack.head().clean_to());

@@ -28,6 +28,8 @@ pub(in crate::log) enum FileKind {
     Catalog = 7,
     Checkpoint = 8,
     Producers = 9,
+    #[cfg(feature = "program")]
+    KafkaSource = 10,
 }
 
 impl FileKind {
@@ -42,6 +44,8 @@ impl FileKind {
             FileKind::Catalog => "catalog",
             FileKind::Checkpoint => "checkpoint",
             FileKind::Producers => "producers",
+            #[cfg(feature = "program")]
+            FileKind::KafkaSource => "kafka-source",
         }
     }
 }

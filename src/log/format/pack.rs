@@ -27,6 +27,11 @@ pub(in crate::log) const MAX_DECODED_BYTES: u64 = 16 << 20;
 /// The bytes at the start of a block's frame that [`claimed_position`] needs.
 pub(in crate::log) const BLOCK_START_BYTES: usize = 8 + 1 + 5 + 2 + 9;
 
+/// The `compacted_to` of a pack that may have gaps, although no pass has compacted it. It isn't 0, so the pack is
+/// copied as a pack. And no record has a successor below offset 1, so it hides no key from the first pass.
+#[cfg(feature = "program")]
+pub(in crate::log) const ONLY_GAPS: Offset = Offset(1);
+
 const KIND_HEAD: u64 = 1;
 const KIND_COMPRESSED_HEAD: u64 = 2;
 const KIND_TABLE: u64 = 3;

@@ -10,6 +10,8 @@ use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
+#[cfg(feature = "program")]
+use crate::log::packing::merge;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
@@ -150,6 +152,22 @@ impl Log {
         let mut new = NewPack::create(&self.dir, head)?;
         new.note_time(self.last_timestamp_us().unwrap_or(0));
         Ok(new)
+    }
+
+    /// Merges small sealed segments, until the log has only a few of them.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn merge_small_segments(&self) -> Result<(), LogError> {
+        let _packing = self.packing.lock();
+        loop {
+            let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
+            sealed.pop();
+            let Some(inputs) = merge::choose(&sealed) else { return Ok(()) };
+            let mut new = merge::write(&self.dir, inputs)?;
+            let pack = new.finish()?;
+            if !self.swap(inputs, &new, &pack)? {
+                return Ok(());
+            }
+        }
     }
 
     /// Appends a pack durably, in place of the empty active segment.

@@ -53,7 +53,7 @@ impl LogSet {
         let mut marks = Vec::new();
         for change in plan {
             if let Change::Create { name, id, .. } = change {
-                new_logs.push((name, *id));
+                new_logs.push(((name, *id), Offset(0)));
                 // Creating and deleting a log in one change leaves only its mark.
                 marks.extend([change.clone(), Change::Delete { name: name.clone(), id: *id }]);
             }
@@ -65,13 +65,17 @@ impl LogSet {
         commit(Change::All(plan.to_vec()))
     }
 
-    fn create_directories(&self, logs: Vec<(&LogName, LogId)>) -> Result<(), LogError> {
+    /// Creates the directories of empty logs that begin at these offsets, durably.
+    pub(in crate::log) fn create_directories(
+        &self,
+        logs: Vec<((&LogName, LogId), Offset)>,
+    ) -> Result<(), LogError> {
         let n_threads = logs.len().div_ceil(LOGS_PER_THREAD).min(MAX_THREADS);
         let waiting = Mutex::new(logs);
         let take_next = || waiting.lock().pop();
         let work = || {
-            while let Some(log) = take_next() {
-                self.create_directory(log, Offset(0)).inspect_err(|_| waiting.lock().clear())?;
+            while let Some((log, start)) = take_next() {
+                self.create_directory(log, start).inspect_err(|_| waiting.lock().clear())?;
             }
             Ok(())
         };

@@ -73,7 +73,8 @@
 //! each pack, so that they survive a restart. The others are computed for each pass.
 //!
 //! - `compacted_to` (stored) is the limit of the last pass that compacted the pack, so it may lie far beyond the pack's
-//!   own end. No record in the pack has a successor below this offset.
+//!   own end. No record in the pack has a successor below this offset. A pack that was copied from Kafka has 1 here,
+//!   which allows gaps but claims nothing about its keys.
 //! - `clean_to` (computed) is the offset up to which the whole log is compacted: below it, each key has at most one
 //!   record. It is the lowest `compacted_to` of all segments that have records, where a segment that was never
 //!   compacted counts with its base offset. So if a pass stops before it has finished all groups, `clean_to` stays
@@ -138,6 +139,8 @@
 
 pub(in crate::log) mod control;
 mod key_map;
+#[cfg(feature = "program")]
+pub(in crate::log) mod merge;
 pub(in crate::log) mod new_pack;
 pub(in crate::log) mod options;
 pub(in crate::log) mod pass;

@@ -248,7 +248,9 @@ impl View {
 
     /// The newest timestamp of the pack at `base`.
     pub(in crate::log) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
-        Some(self.segments().holding(base)?.pack.as_ref()?.last_timestamp_us)
+        let head = **self.segments().holding(base)?.pack.as_ref()?;
+        // A copy of Kafka may begin with a pack that has only gaps. Its offsets aren't old, and groups may be at them.
+        Some(if head.last_timestamp_us == 0 { head.written_us } else { head.last_timestamp_us })
     }
 
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {

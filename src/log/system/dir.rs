@@ -33,6 +33,9 @@ const INCOMPLETE_FILE: &str = "incomplete";
 /// The file with a backup's random id, which distinguishes it from other backups.
 pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
 
+/// The file that names the Kafka cluster of which this directory is a backup.
+pub(in crate::log) const KAFKA_SOURCE_FILE: &str = "kafka-source";
+
 /// The file with the log's saved producer table.
 const PRODUCERS_FILE: &str = "producers";
 
@@ -301,7 +304,8 @@ impl LogDir {
                 Some(name) if !entry.is_dir => note(&mut segments, name),
                 _ if entry.is_dir
                     && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR, WAL_DIR].contains(&&*entry.name) => {}
-                _ if is_systems(&entry.name) || entry.name == BACKUP_ID_FILE => {}
+                _ if is_systems(&entry.name)
+                    || [BACKUP_ID_FILE, KAFKA_SOURCE_FILE].contains(&&*entry.name) => {}
                 _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
                 _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
@@ -340,10 +344,11 @@ fn parse_name(name: &str) -> Option<FileName> {
     }
 }
 
-/// Whether this is the name of a new file that has to take the place of a segment's, or of the producer table.
+/// Whether this is the name of a new file that has to take the place of one of the directory's own files.
 fn is_unfinished(name: &str) -> bool {
-    name.strip_suffix(UNFINISHED)
-        .is_some_and(|old| old == PRODUCERS_FILE || parse_name(old).is_some())
+    name.strip_suffix(UNFINISHED).is_some_and(|old| {
+        [PRODUCERS_FILE, KAFKA_SOURCE_FILE].contains(&old) || parse_name(old).is_some()
+    })
 }
 
 fn note(segments: &mut BTreeMap<Offset, SegmentFiles>, name: FileName) {

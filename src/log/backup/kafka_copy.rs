@@ -1,0 +1,193 @@
+//! The copy of a Kafka partition, whose records keep their offsets although these have gaps.
+//!
+//! Records without gaps go into plain segments, unless they are to be compressed. All others go into packs whose
+//! `compacted_to` is [`ONLY_GAPS`], so that the first compaction still reads all their keys.
+
+use std::ops::Range;
+
+use super::kafka_record::{Encoder, KafkaRecord, Unstorable, digest_of};
+use super::{BackupDir, LogCopy};
+use crate::log::catalog::LogEntry;
+use crate::log::format::pack::ONLY_GAPS;
+use crate::log::format::record::TYPE_LOST;
+use crate::log::packing::options::MAX_ACTIVE_BYTES;
+use crate::log::reading::frames::Frames;
+use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, DEFAULT_SEGMENT_BYTES, LogError, Offset};
+use crate::log::writing::writer::unix_micros;
+
+/// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
+const WRITE_BYTES: usize = 256 << 10;
+
+/// The copy of a partition, open for writing.
+#[derive(Debug)]
+pub(crate) struct KafkaCopy {
+    copy: LogCopy,
+    encoder: Encoder,
+    /// The records that the log doesn't have yet. `next` is the offset up to which the partition has been read.
+    frames: Frames,
+    /// Whether records go into packs. This stays set after the first gap, because more are likely to follow.
+    writes_packs: bool,
+    segment_bytes: u64,
+}
+
+/// What a copy has at an offset at which Kafka has a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Found {
+    /// A record with this [`KafkaRecord::digest`].
+    Record(u64),
+    /// Kafka had no record there when the offset was copied.
+    Gap,
+    /// The record may have been lost, or removed from the copy.
+    Unknown,
+}
+
+impl BackupDir {
+    /// Creates empty logs that begin at these offsets, with one write of the catalog.
+    pub(crate) fn create_all(&self, logs: &[(LogEntry, Offset)]) -> Result<(), LogError> {
+        if logs.is_empty() {
+            return Ok(());
+        }
+        let file = &self.logs.catalog().file;
+        // The catalog is written first, so that a log's directory without a catalog always means damage.
+        file.create()?;
+        let directories = logs.iter().map(|(log, start)| ((&log.name, log.id), *start));
+        self.logs.create_directories(directories.collect())?;
+        file.update(|catalog| logs.iter().for_each(|(log, _)| catalog.put_entry(log.clone())))
+    }
+
+    pub(crate) fn open_kafka_copy(&self, entry: &LogEntry) -> Result<KafkaCopy, LogError> {
+        let copy = self.open_log(entry)?;
+        let max_record_bytes =
+            entry.settings.max_record_bytes.unwrap_or(0).max(DEFAULT_MAX_RECORD_BYTES);
+        let time_us = copy.log().last_timestamp_us().unwrap_or(0);
+        Ok(KafkaCopy {
+            encoder: Encoder::new(time_us, unix_micros(), max_record_bytes),
+            frames: Frames { next: copy.offsets().end, ..Frames::default() },
+            writes_packs: copy.receiver.compresses,
+            segment_bytes: entry.settings.segment_bytes.unwrap_or(DEFAULT_SEGMENT_BYTES),
+            copy,
+        })
+    }
+}
+
+impl KafkaCopy {
+    pub(crate) fn offsets(&self) -> Range<Offset> {
+        self.copy.offsets().start..self.frames.next
+    }
+
+    /// The size of the segments that have offsets from `start` on.
+    pub(crate) fn size_from(&self, start: Offset) -> u64 {
+        let segments = self.copy.log().segments().into_iter();
+        let needed = segments.filter(|segment| segment.next_offset > start);
+        needed.map(|segment| segment.store_bytes + segment.index_bytes).sum()
+    }
+
+    pub(crate) fn find(&self, offset: Offset) -> Result<Found, LogError> {
+        let view = self.copy.log().view();
+        match view.with_record(offset, |it| (it.record_type != TYPE_LOST).then(|| digest_of(it))) {
+            Ok(digest) => Ok(digest.map_or(Found::Unknown, Found::Record)),
+            Err(LogError::Compacted { .. }) if self.copy.whole_at() <= ONLY_GAPS => Ok(Found::Gap),
+            Err(
+                LogError::Compacted { .. } | LogError::Lost { .. } | LogError::OutOfRange { .. },
+            ) => Ok(Found::Unknown),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Compresses the records that are added from now on.
+    pub(crate) fn compress(&mut self) -> Result<(), LogError> {
+        if !self.copy.receiver.compresses {
+            self.end_pack()?;
+            self.copy.receiver.compresses = true;
+            self.writes_packs = true;
+        }
+        Ok(())
+    }
+
+    /// Adds a record after all others. If it can't be stored, the copy ends at its offset.
+    pub(crate) fn put<'a>(
+        &mut self,
+        record: KafkaRecord<'a, impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>>,
+    ) -> Result<Result<(), Unstorable>, LogError> {
+        let offset = record.offset;
+        self.skip_to(offset);
+        if let Err(reason) = self.encoder.encode(record, &mut self.frames.bytes) {
+            return Ok(Err(reason));
+        }
+        self.frames.next = offset.next();
+        if self.frames.bytes.len() >= WRITE_BYTES {
+            self.flush()?;
+        }
+        Ok(Ok(()))
+    }
+
+    /// Leaves the offsets up to `end` without records.
+    pub(crate) fn skip_to(&mut self, end: Offset) {
+        if end > self.frames.next {
+            self.frames.next = end;
+            self.writes_packs = true;
+        }
+    }
+
+    /// Marks the offsets up to `end` as lost. They share one block, so there may be any number of them.
+    pub(crate) fn mark_lost(&mut self, end: Offset) -> Result<(), LogError> {
+        self.flush()?;
+        let next = self.frames.next;
+        let lost = Frames { next, compacted_to: ONLY_GAPS, lost_to: end, ..Frames::default() };
+        self.copy.receiver.append(&lost)?;
+        self.frames.next = lost.end();
+        Ok(())
+    }
+
+    /// Hands the encoded records to the log. They aren't durable yet.
+    pub(crate) fn flush(&mut self) -> Result<(), LogError> {
+        let receiver = &mut self.copy.receiver;
+        if self.frames.next == receiver.next() {
+            return Ok(());
+        }
+        let max_bytes = if self.writes_packs { MAX_ACTIVE_BYTES } else { self.segment_bytes };
+        self.frames.starts_segment =
+            receiver.newest_bytes() + self.frames.bytes.len() as u64 > max_bytes;
+        self.frames.compacted_to = if self.writes_packs { ONLY_GAPS } else { Offset(0) };
+        let appended = receiver.append(&self.frames);
+        // After a failure, the copy continues from what the log really has.
+        self.frames.next = receiver.next();
+        self.frames.bytes.clear();
+        self.encoder.now_us = unix_micros();
+        appended
+    }
+
+    fn end_pack(&mut self) -> Result<(), LogError> {
+        self.flush()?;
+        let ended = self.copy.receiver.end_pack();
+        self.frames.next = self.copy.receiver.next();
+        ended
+    }
+
+    /// Removes the segments that lie wholly below `offset`.
+    pub(crate) fn prune(&mut self, offset: Offset) -> Result<(), LogError> {
+        self.end_pack()?;
+        self.copy.prune(offset)
+    }
+
+    /// Merges small packs, and then compresses the copy as its settings say. With `may_compact`, it also compacts a
+    /// copy that has grown enough for that.
+    pub(crate) fn pack(
+        &mut self,
+        entry: &LogEntry,
+        may_compact: bool,
+        is_stopped: &dyn Fn() -> bool,
+    ) -> Result<(), LogError> {
+        self.end_pack()?;
+        if self.copy.log().pack_status().n_packs > 0 {
+            self.copy.log().merge_small_segments()?;
+        }
+        self.copy.pack(entry, may_compact && self.copy.is_dirty(), unix_micros(), is_stopped)
+    }
+
+    /// Syncs all records, and returns their offsets.
+    pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
+        self.flush()?;
+        self.copy.finish()
+    }
+}
