@@ -258,7 +258,9 @@ mod tests {
                     && command.get_name() == "add"
                     && command.get_arguments().any(|arg| arg.get_long() == Some("users-file"));
                 // `--sort` has none, since topics and groups are sorted by different columns.
+                // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
                 if has_none
+                    || long == "kafka"
                     || is_of_one_run
                     || is_reset
                     || long == "sort"

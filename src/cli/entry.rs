@@ -152,6 +152,8 @@ fn complete(
         // A default for other commands, from the environment or a file, must not leave logs out of a backup.
         cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
         args.only.clone_from(&cli.global.log);
+        #[cfg(feature = "program")]
+        args.check_source(matches)?;
     }
     if let Command::Pack(args) = &mut cli.command {
         args.only.clone_from(&cli.global.log);

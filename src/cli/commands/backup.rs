@@ -1,21 +1,22 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
 mod destination;
+#[cfg(feature = "program")]
+mod kafka;
 mod mismatch;
 mod outcome;
 mod pass;
+mod session;
 mod source;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
 
 use clap::Args;
-use rustix::fs::Mode;
 
-use self::outcome::{Outcome, is_of_one_log};
-use self::pass::{BackupPass, Options};
+use self::outcome::is_of_one_log;
+use self::pass::BackupPass;
+use self::session::{Options, is_signal, open_backup};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
@@ -26,7 +27,6 @@ use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::log::backup::{self, BackupDir};
-use crate::log::fs::OsFileSystem;
 use crate::log::{LogName, Offset};
 
 const DETAILS: &str = "\
@@ -37,17 +37,18 @@ others. `proglog restore` copies a backup back.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 
+With --kafka, the source is an Apache Kafka cluster. Its committed records keep their partitions and
+offsets, and its topics' settings and its groups' offsets are copied, too. Nothing changes in Kafka.
+
 Examples:
   proglog backup /backup/proglog
   proglog backup /backup/orders --log orders --server a:8400,b:8400,c:8400
   proglog backup /backup/proglog --exclude debug --exclude metrics
-  proglog backup /standby --follow --prune";
+  proglog backup /standby --follow --prune
+  proglog backup /var/lib/proglog --kafka kafka-1:9092,kafka-2:9092 --follow";
 
 const OLD_SERVER: &str =
     "back up the server's directory with --dir instead, which also works while the server runs";
-
-/// The pause between two passes of `--follow`.
-const PAUSE: Duration = Duration::from_millis(500);
 
 /// Copy logs, settings and cursors into a directory, incrementally, even while in use
 #[derive(Args, Clone, Debug)]
@@ -78,12 +79,24 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     accept_loss: bool,
 
+    #[cfg(feature = "program")]
+    #[command(flatten)]
+    kafka: kafka::KafkaArgs,
+
     #[command(flatten)]
     pub(crate) server: ServerArgs,
 
     /// The log that `--log` names, which may be the default one.
     #[arg(skip)]
     pub(crate) only: Option<LogName>,
+}
+
+impl BackupArgs {
+    /// Rejects flags on the command line that are for another source than the chosen one.
+    #[cfg(feature = "program")]
+    pub(crate) fn check_source(&self, matches: &clap::ArgMatches) -> Result<(), Failure> {
+        matches.subcommand().map_or(Ok(()), |(_, matches)| self.kafka.check_flags(matches))
+    }
 }
 
 /// Runs one backup pass. With `--follow`, repeats it until the command is interrupted.
@@ -104,6 +117,11 @@ pub(crate) fn run(
     let mut back_up = || {
         destination::check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
+        #[cfg(feature = "program")]
+        if let Some(run) = args.kafka.to_run(args.follow, args.server.retry_for)? {
+            destination::check_outside_servers(path)?;
+            return run.copy_to(path, options, context, stop, out);
+        }
         if args.server.server.is_some() {
             destination::check_outside_servers(path)?;
         } else {
@@ -148,10 +166,6 @@ pub(super) fn restore(
     run_passes(&BackupPass { source, backup, path, options, context, stop }, false, out)
 }
 
-fn is_signal(failure: &Failure) -> bool {
-    failure.code == "interrupted"
-}
-
 /// Opens the destination. It is created only if the source has something to copy.
 fn open_destination(
     path: &Path,
@@ -178,52 +192,19 @@ fn open_destination(
         // If only the default log can't be read, continue: the pass reports that failure and copies the other logs.
         _ => Offset(0),
     };
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
-    let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
-        .map_err(|error| mismatch::in_backup(&error, path))?;
-    backup.compresses = options.compresses;
+    let backup = open_backup(path, options, first_offset)?;
+    if backup.is_of_kafka() {
+        return Err(mismatch::of_kafka(path));
+    }
     if !options.is_restore {
         backup.omit_cluster_id();
     }
     Ok(backup)
 }
 
-/// Runs one pass. With `follows`, runs more passes until a signal arrives, a whole pass fails, or every log fails.
+/// Runs the passes of a backup or a restore whose source is a directory or a server of proglog.
 fn run_passes(pass: &BackupPass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
-    let context = pass.context;
-    let mut previous = Outcome::default();
-    let mut is_first = true;
-    loop {
-        let mut outcome = Outcome::default();
-        let paused = if is_first { Ok(()) } else { pass.stop.sleep(PAUSE) };
-        let mut ended = paused.and_then(|()| pass.run(is_first, &mut outcome));
-        if !follows {
-            ended = ended.and_then(|()| pass.backup.close().map_err(|error| Failure::from(&error)));
-        }
-        let mut changed = outcome.logs.iter().filter(|log| is_first || log.has_changed());
-        let printed = match ended {
-            Ok(()) => changed.try_for_each(|log| log.print(context, out)),
-            Err(_) => Ok(()),
-        };
-        if follows && ended.is_ok() && printed.is_ok() && outcome.failures.len() < outcome.n_logs {
-            outcome.report_failures(&previous.failures, context);
-            previous = outcome;
-            is_first = false;
-            continue;
-        }
-        // A signal or a closed standard output may lead to exit code 0. If a log has failed, return that failure
-        // instead, so that the exit code shows it.
-        let failure = match ended {
-            Ok(()) => outcome.take_worst(),
-            Err(signal) if is_signal(&signal) => {
-                outcome.take_worst().or_else(|| previous.take_worst()).or(Some(signal))
-            }
-            Err(failure) => Some(failure),
-        };
-        outcome.report_failures(&previous.failures, context);
-        failure.map_or(Ok(()), Err)?;
-        return Ok(printed?);
-    }
+    pass.session().repeat(|is_first, outcome| pass.run(is_first, outcome), follows, out)
 }
 
 #[cfg(test)]

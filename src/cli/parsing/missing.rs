@@ -6,7 +6,7 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 15] = [
+const OF_PROGRAM: [&str; 18] = [
     "top",
     "serve",
     "users",
@@ -14,6 +14,9 @@ const OF_PROGRAM: [&str; 15] = [
     "acl",
     "certs",
     "--clients",
+    "--kafka",
+    "--kafka-config",
+    "--final",
     "--retry-for",
     "--tls-ca",
     "--client-cert",

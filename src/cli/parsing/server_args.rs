@@ -31,7 +31,7 @@ pub(crate) struct ServerArgs {
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
     /// forever; 3s for `logs`, `topics`, `cursors`, `groups`, `truncate` and `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
-    retry_for: Option<Duration>,
+    pub(crate) retry_for: Option<Duration>,
 
     #[command(flatten)]
     auth: AuthArgs,

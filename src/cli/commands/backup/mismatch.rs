@@ -12,8 +12,8 @@ use crate::log::{Catalog, LogError, LogName, Offset};
 /// The error code for a backup that doesn't match the start of the source's log.
 pub(super) const CODE: &str = "backup_mismatch";
 
-const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new one in \
-                          another directory";
+pub(super) const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new \
+                                     one in another directory";
 
 fn describe(offsets: &Range<Offset>) -> String {
     match offsets.end.since(offsets.start) {
@@ -23,12 +23,12 @@ fn describe(offsets: &Range<Offset>) -> String {
     }
 }
 
-fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
+pub(super) fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
     let failure = failure.field("log", log.as_str());
     failure.field("first_offset", offsets.start.0).field("end_offset", offsets.end.0)
 }
 
-fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
+pub(super) fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     let message =
         format!("the backup of {log} doesn't match the start of the source's log: {reason}");
     about(Failure::new(Exit::Precondition, CODE, message), log, offsets).hint(NEW_BACKUP)
@@ -155,6 +155,13 @@ pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: 
         "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
          backup in a new directory, or delete the log from this backup with `proglog -d {dir} {command} --yes`"
     ))
+}
+
+/// The backup was made from Kafka, and the source is proglog.
+pub(super) fn of_kafka(backup: &Path) -> Failure {
+    let message = format!("{} is a backup of a Kafka cluster", quoted(backup.as_os_str()));
+    Failure::new(Exit::Precondition, CODE, message)
+        .hint("continue it with --kafka, or name another directory as DEST")
 }
 
 /// If `failure` is a mismatch with a copy that was set aside in `dir`, gives it a hint for that case.

@@ -21,6 +21,8 @@ pub(super) struct Outcome {
     pub(super) logs: Vec<Copied>,
     /// At most one failure per log. A failure's field `log` names the log.
     pub(super) failures: Vec<Failure>,
+    /// Whether a later pass may copy something, even if every log has failed in this one.
+    pub(super) may_recover: bool,
 }
 
 /// What a pass has changed in the backup of one log.
@@ -48,6 +50,11 @@ pub(super) fn is_of_one_log(failure: &Failure) -> bool {
 }
 
 impl Outcome {
+    /// Whether `--follow` has a reason to run another pass.
+    pub(super) const fn may_continue(&self) -> bool {
+        self.may_recover || self.failures.len() < self.n_logs
+    }
+
     /// The position in `failures` of the first log whose backup doesn't match its source.
     pub(super) fn find_mismatch(&self) -> Option<usize> {
         self.failures.iter().position(|failure| failure.code == mismatch::CODE)

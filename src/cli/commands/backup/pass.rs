@@ -18,34 +18,15 @@ use std::path::Path;
 use indicatif::ProgressBar;
 
 use super::outcome::{Copied, Outcome, is_of_one_log};
+use super::session::{Options, Session};
 use super::{mismatch, source};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Bounds, Target};
 use crate::log::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
-
-#[derive(Default)]
-pub(super) struct Options {
-    pub(super) only: Option<LogName>,
-    pub(super) excluded: Vec<LogName>,
-    pub(super) prunes: bool,
-    pub(super) accepts_loss: bool,
-    pub(super) compresses: bool,
-    /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
-    /// because it is meant to replace a lost directory.
-    pub(super) is_restore: bool,
-}
-
-impl Options {
-    pub(super) fn selects(&self, name: &LogName) -> bool {
-        self.only.as_ref().is_none_or(|only| only.covers(name))
-            && !self.excluded.iter().any(|excluded| excluded.covers(name))
-    }
-}
 
 pub(super) struct BackupPass<'a> {
     pub(super) source: &'a Target,
@@ -113,12 +94,17 @@ impl BackupPass<'_> {
         if !self.options.is_restore {
             self.own(self.backup.ensure_id())?;
         }
-        self.finish_first_copy(&catalog, outcome)
+        self.session().finish_first_copy(&catalog, outcome)
     }
 
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.
     fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
-        result.map_err(|error| mismatch::in_backup(&error, self.path))
+        self.session().own(result)
+    }
+
+    pub(super) const fn session(&self) -> Session<'_> {
+        let &BackupPass { backup, path, options, context, stop, .. } = self;
+        Session { backup, path, options, context, stop }
     }
 
     /// Lets the pass continue after a failure that concerns only this log: adds the failure to `outcome`, and returns
@@ -129,7 +115,7 @@ impl BackupPass<'_> {
         result: Result<T, Failure>,
         outcome: &mut Outcome,
     ) -> Result<Option<T>, Failure> {
-        let mut failure = match result {
+        let failure = match result {
             Ok(value) => return Ok(Some(value)),
             Err(failure) if !is_of_one_log(&failure) => return Err(failure),
             Err(_) if self.options.only.is_none() && source::has_deleted(self.source, log) => {
@@ -137,12 +123,7 @@ impl BackupPass<'_> {
             }
             Err(failure) => failure,
         };
-        if !failure.fields.contains_key("log") {
-            failure.message = format!("{} wasn't copied completely: {}", log.name, failure.message);
-        }
-        let context = Context { log: log.name.clone(), ..self.context.clone() };
-        failure.hint = failure.hint.map(|hint| context.for_log(&hint));
-        outcome.failures.push(failure.field("log", log.name.as_str()));
+        outcome.failures.push(self.session().of_log(failure, &log.name));
         Ok(None)
     }
 
@@ -194,7 +175,7 @@ impl BackupPass<'_> {
         let (old, others): (Vec<_>, Vec<_>) =
             deleted.into_iter().partition(|name| recreated.contains(&name.topic_name()));
         for own in old.iter().filter_map(|name| catalog.get(name).ok()) {
-            let dir = self.set_aside(own, &format!("the topic of {}", own.name))?;
+            let dir = self.session().set_aside(own, &format!("the topic of {}", own.name))?;
             outcome.logs.push(Copied {
                 name: own.name.clone(),
                 set_aside: Some(dir),
@@ -222,34 +203,6 @@ impl BackupPass<'_> {
             } else if is_first {
                 self.context.note(&format!("the source no longer has {name}; the backup keeps it"));
             }
-        }
-        Ok(())
-    }
-
-    /// Removes the file `incomplete` from the destination, unless another run could still add something that is
-    /// missing.
-    ///
-    /// No run can copy past damage in the source, so a backup counts as complete in spite of it, and the exit code
-    /// reports the damage. A restore stays incomplete. The file also stays if an interrupted run has begun to copy a
-    /// log that this run leaves out, because this run can't tell whether that copy is complete.
-    fn finish_first_copy(&self, catalog: &Catalog, outcome: &mut Outcome) -> Result<(), Failure> {
-        let is_final =
-            |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;
-        if !outcome.failures.iter().all(is_final) {
-            return Ok(());
-        }
-        if let Some(log) = self.own(self.backup.find_partial())? {
-            if outcome.failures.is_empty() {
-                outcome.failures.push(mismatch::partial(&log, self.path));
-            }
-            return Ok(());
-        }
-        let is_begun = |name: &LogName| !name.is_default() || self.backup.has_default_records();
-        let left_out =
-            catalog.logs().find(|own| !self.options.selects(&own.name) && is_begun(&own.name));
-        let Some(own) = left_out else { return self.own(self.backup.mark_complete()) };
-        if self.own(self.backup.is_incomplete())? {
-            outcome.failures.push(mismatch::unfinished(&own.name, self.path));
         }
         Ok(())
     }

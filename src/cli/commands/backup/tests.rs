@@ -13,6 +13,9 @@ mod memory_disk;
 #[allow(dead_code, reason = "shared with other tests")]
 mod random;
 
+#[cfg(feature = "program")]
+mod kafka_copy;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +23,8 @@ use std::sync::Arc;
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use super::outcome::Outcome;
-use super::pass::{BackupPass, Options};
+use super::pass::BackupPass;
+use super::session::Options;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::OutputFormat;

@@ -22,7 +22,15 @@ pub(super) fn key_of(arg: &Arg) -> Option<&str> {
     arg.get_long().filter(|long| {
         !matches!(
             *long,
-            "config" | "check-config" | "help" | "version" | "yes" | "accept-loss" | "force"
+            "config"
+                | "check-config"
+                | "help"
+                | "version"
+                | "yes"
+                | "accept-loss"
+                | "force"
+                | "kafka"
+                | "final"
         )
     })
 }

@@ -1,7 +1,6 @@
 //! Copies the new records of a log that was checked.
 
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread;
 
@@ -11,7 +10,6 @@ use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome};
 use super::{BackupPass, Checked};
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::quoted;
 use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
@@ -94,23 +92,11 @@ impl BackupPass<'_> {
         if catalog.find(&log.name, Some(log.id)).is_err() {
             let lowest = self.source.bounds_to_copy(log, Offset(0))?.offsets.start;
             if let Ok(older) = catalog.get(&log.name) {
-                report.set_aside = Some(self.set_aside(older, log.name.as_str())?);
+                report.set_aside = Some(self.session().set_aside(older, log.name.as_str())?);
             }
             self.own(self.backup.create(log, lowest))?;
         }
         self.own(self.backup.open_log(log))
-    }
-
-    /// Takes the log `older` out of the backup's catalog, but keeps its files, and returns their directory. `recreated`
-    /// names the log or topic that the source has deleted and created again, for the warning.
-    pub(super) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
-        let dir = self.own(self.backup.set_aside(older))?;
-        tracing::warn!(
-            "{recreated} was deleted and created again, so its old copy is set aside. That copy stays until you \
-             remove it, and `proglog -d {} read` reads it",
-            quoted(dir.as_os_str())
-        );
-        Ok(dir)
     }
 
     /// Copies the records before `end`. The loop handles two things that the source may do meanwhile. Its retention may

@@ -1,0 +1,125 @@
+//! Checks that copies still belong to Kafka's partitions: nothing else has appended to them, and they have Kafka's
+//! newest record among the offsets that both sides have.
+
+use std::ops::Range;
+
+use super::super::session::Session;
+use super::errors;
+use super::partition::{CopyState, Partition};
+use super::transfer::to_stored;
+use crate::cli::reporting::failure::Failure;
+use crate::client::kafka::{KafkaClient, KafkaErrorKind};
+use crate::log::Offset;
+use crate::log::backup::kafka_copy::Found;
+
+/// The search for Kafka's newest record looks at this many offsets first, and then at this many times as many.
+const WINDOW_FACTOR: u64 = 4;
+
+/// The search in one partition. It goes backwards, since the last offsets may be markers, or removed by compaction.
+struct Search {
+    /// The position of the partition in its batch.
+    number: usize,
+    /// The common offsets that haven't been looked at.
+    rest: Range<Offset>,
+    /// The offset and the digest of the newest record found.
+    newest: Option<(Offset, u64)>,
+}
+
+impl Search {
+    /// Takes the newest offsets off `rest`.
+    fn take_window(&mut self, width: u64) -> Range<Offset> {
+        let window =
+            Offset(self.rest.end.0.saturating_sub(width)).max(self.rest.start)..self.rest.end;
+        self.rest.end = window.start;
+        window
+    }
+}
+
+/// Checks the partitions of one batch. Returns an error only for a failure that concerns all logs.
+pub(super) fn check_all(
+    session: &Session<'_>,
+    client: &KafkaClient,
+    batch: &mut [&mut Partition],
+) -> Result<(), Failure> {
+    let mut searches = Vec::new();
+    for (number, partition) in batch.iter_mut().enumerate() {
+        session.stop.check()?;
+        let common = inspect(session, partition);
+        searches.extend(partition.tolerate(common)?.map(|rest| Search {
+            number,
+            rest,
+            newest: None,
+        }));
+    }
+    let mut width = 1_u64;
+    while !searches.is_empty() {
+        width = width.saturating_mul(WINDOW_FACTOR);
+        read_windows(client, batch, &mut searches, width)?;
+        for search in searches.extract_if(.., |it| it.newest.is_some() || it.rest.is_empty()) {
+            let partition = &mut *batch[search.number];
+            let compared =
+                search.newest.map_or(Ok(()), |newest| compare(session, partition, newest));
+            partition.tolerate(compared)?;
+        }
+    }
+    Ok(())
+}
+
+/// Opens the copy, and returns the offsets that it has in common with Kafka.
+fn inspect(session: &Session<'_>, partition: &mut Partition) -> Result<Range<Offset>, Failure> {
+    let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
+    let needed_bytes = copy.size_from(partition.log_start());
+    let offsets = session.own(copy.finish())?;
+    partition.copy =
+        Some(CopyState { offsets: offsets.clone(), needed_bytes, ..CopyState::default() });
+    if offsets.end > partition.progress.max_end {
+        return Err(errors::changed(&partition.entry.name, session.path));
+    }
+    let start = offsets.start.max(partition.log_start());
+    Ok(start..offsets.end.min(Offset(partition.source.last_stable)).max(start))
+}
+
+/// Reads the next window of each search from Kafka.
+fn read_windows(
+    client: &KafkaClient,
+    batch: &mut [&mut Partition],
+    searches: &mut [Search],
+    width: u64,
+) -> Result<(), Failure> {
+    let windows = searches.iter_mut().map(|it| batch[it.number].range(&it.take_window(width)));
+    let mut chunks = client.read(windows.collect());
+    while let Some((index, chunk)) = chunks.next_chunk().map_err(errors::failure)? {
+        let search = &mut searches[index];
+        let partition = &mut *batch[search.number];
+        match chunk {
+            Ok(chunk) => {
+                // A killed run may have stored compressed records without noting their codec in the catalog.
+                partition.codec = chunk.codec().or(partition.codec);
+                let last = chunk.records().last().map(to_stored);
+                search.newest =
+                    last.map(|record| (record.offset, record.digest())).or(search.newest);
+            }
+            Err(error) => {
+                search.rest.end = search.rest.start;
+                // If Kafka's retention has just removed the records, they can't be compared.
+                if !matches!(error.kind, KafkaErrorKind::OutOfRange { .. }) {
+                    partition.fail(errors::failure(error));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn compare(
+    session: &Session<'_>,
+    partition: &Partition,
+    (offset, digest): (Offset, u64),
+) -> Result<(), Failure> {
+    let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
+    let found = session.own(copy.find(offset))?;
+    if found == Found::Record(digest) || found == Found::Unknown {
+        return Ok(());
+    }
+    Err(errors::other_record(&partition.entry.name, &partition.copied(), offset))
+}

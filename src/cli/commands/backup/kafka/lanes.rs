@@ -1,0 +1,87 @@
+//! Works on several partitions at once. A lane is a thread with a client of its own, so while one lane waits for Kafka
+//! or for a sync, the others use the processors.
+//!
+//! A lane has one log open at a time, so neither memory nor open files grow with the number of partitions.
+
+use std::cmp::Reverse;
+use std::panic::resume_unwind;
+use std::thread;
+
+use super::errors;
+use super::partition::Partition;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::stop::Stop;
+use crate::client::kafka::{KafkaClient, KafkaConfig};
+use crate::locks::Mutex;
+
+const N_LANES: usize = 4;
+
+/// A lane takes small partitions together, so that they share requests: up to this many partitions and offsets.
+const MAX_BATCH_PARTITIONS: usize = 64;
+const MAX_BATCH_OFFSETS: u64 = 100_000;
+
+pub(super) struct Lanes {
+    first: KafkaClient,
+    others: Vec<KafkaClient>,
+}
+
+impl Lanes {
+    /// A client connects only when it is first used.
+    pub(super) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Lanes, Failure> {
+        let client = || {
+            let stop = stop.clone();
+            KafkaClient::new(config.clone(), move || stop.check().is_err()).map_err(errors::failure)
+        };
+        let others = (1..N_LANES).map(|_| client()).collect::<Result<_, _>>()?;
+        Ok(Lanes { first: client()?, others })
+    }
+
+    /// The client for calls outside of [`Lanes::run`].
+    pub(super) const fn client(&self) -> &KafkaClient {
+        &self.first
+    }
+
+    /// Calls `work` for batches of the partitions, the largest partitions first. After a failure, no batch is begun.
+    pub(super) fn run(
+        &self,
+        mut partitions: Vec<&mut Partition>,
+        work: impl Fn(&KafkaClient, &mut [&mut Partition]) -> Result<(), Failure> + Sync,
+    ) -> Result<(), Failure> {
+        partitions.sort_by_key(|partition| Reverse(partition.n_missing()));
+        let n_helpers = partitions.len().saturating_sub(1);
+        let max_partitions = partitions.len().div_ceil(N_LANES).min(MAX_BATCH_PARTITIONS);
+        let waiting = Mutex::new(&mut partitions[..]);
+        let take_batch = || {
+            let mut waiting = waiting.lock();
+            let n_partitions = batch_len(&waiting[..max_partitions.min(waiting.len())]);
+            waiting.split_off_mut(..n_partitions).filter(|batch| !batch.is_empty())
+        };
+        let lane = |client: &KafkaClient| {
+            while let Some(batch) = take_batch() {
+                work(client, batch).inspect_err(|_| *waiting.lock() = &mut [])?;
+            }
+            Ok(())
+        };
+        thread::scope(|scope| {
+            let lane = &lane;
+            // At the limit of threads, those that have started do all the work.
+            let spawn =
+                |client| thread::Builder::new().spawn_scoped(scope, move || lane(client)).ok();
+            let helpers = Vec::from_iter(self.others.iter().take(n_helpers).map_while(spawn));
+            let own = lane(&self.first);
+            let joined = helpers.into_iter().map(|helper| helper.join());
+            joined.map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))).fold(own, Result::and)
+        })
+    }
+}
+
+/// How many of these partitions the next batch takes.
+fn batch_len(partitions: &[&mut Partition]) -> usize {
+    let mut n_offsets = 0_u64;
+    let fits = |partition: &&&mut Partition| {
+        let has_room = n_offsets < MAX_BATCH_OFFSETS;
+        n_offsets = n_offsets.saturating_add(partition.n_missing());
+        has_room
+    };
+    partitions.iter().take_while(fits).count()
+}

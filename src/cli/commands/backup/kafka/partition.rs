@@ -1,0 +1,226 @@
+//! One partition during a pass: what Kafka has of it, what its copy has, and whether the copy may be continued.
+
+use std::ops::Range;
+
+use super::super::mismatch;
+use super::super::outcome::{Copied, is_of_one_log};
+use super::errors;
+use crate::cli::reporting::failure::Failure;
+use crate::client::kafka::{Offsets, PartitionId, PartitionRange};
+use crate::log::backup::kafka_source::Progress;
+use crate::log::{BatchCodec, LogEntry, LogSettings, Offset};
+
+/// What a run remembers about a copy, so that a pass needn't open the logs that have no new records.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CopyState {
+    /// The offsets that are synced.
+    pub(super) offsets: Range<Offset>,
+    /// The size of the segments with offsets that Kafka still has.
+    pub(super) needed_bytes: u64,
+    /// Kafka's log start offset when the copy was last pruned.
+    pub(super) pruned_to: Offset,
+    /// Whether the copy was compared with Kafka, and nothing has failed since.
+    pub(super) is_checked: bool,
+}
+
+pub(super) struct Partition {
+    pub(super) id: PartitionId,
+    pub(super) topic_id: Option<u128>,
+    /// The log of the copy, with the settings that the topic has now.
+    pub(super) entry: LogEntry,
+    /// Kafka's bounds, and a time before they were requested.
+    pub(super) source: Offsets,
+    pub(super) source_us: u64,
+    /// `None` until the copy has been opened.
+    pub(super) copy: Option<CopyState>,
+    pub(super) progress: Progress,
+    /// Whether the copy had no offsets when this pass began to write it.
+    pub(super) is_fresh: bool,
+    /// Whether the next round of this pass has to copy the partition.
+    pub(super) is_due: bool,
+    /// Whether this pass has opened the copy for writing.
+    pub(super) is_written: bool,
+    /// The codec of a batch that this pass has read.
+    pub(super) codec: Option<BatchCodec>,
+    pub(super) report: Copied,
+    pub(super) failure: Option<Failure>,
+}
+
+impl Partition {
+    pub(super) fn new(id: PartitionId, topic_id: Option<u128>, entry: LogEntry) -> Partition {
+        Partition {
+            id,
+            topic_id,
+            source: Offsets::default(),
+            source_us: 0,
+            copy: None,
+            progress: Progress::default(),
+            is_fresh: false,
+            is_due: true,
+            is_written: false,
+            codec: None,
+            report: Copied { name: entry.name.clone(), ..Copied::default() },
+            failure: None,
+            entry,
+        }
+    }
+
+    pub(super) fn copied(&self) -> Range<Offset> {
+        self.copy.as_ref().map(|copy| copy.offsets.clone()).unwrap_or_default()
+    }
+
+    pub(super) const fn log_start(&self) -> Offset {
+        Offset(self.source.log_start)
+    }
+
+    /// The offsets that Kafka has and the copy lacks.
+    pub(super) fn missing(&self) -> Range<Offset> {
+        let start = self.copied().end.max(self.log_start());
+        start..Offset(self.source.last_stable).max(start)
+    }
+
+    pub(super) fn n_missing(&self) -> u64 {
+        self.missing().end.since(self.missing().start)
+    }
+
+    /// The request for these offsets.
+    pub(super) fn range(&self, offsets: &Range<Offset>) -> PartitionRange {
+        PartitionRange {
+            partition: self.id.clone(),
+            topic_id: self.topic_id,
+            from: offsets.start.0,
+            until: offsets.end.0,
+            is_compacted: self.entry.settings.compact,
+        }
+    }
+
+    pub(super) fn is_checked(&self) -> bool {
+        self.copy.as_ref().is_some_and(|copy| copy.is_checked)
+    }
+
+    /// Whether the first copy hasn't got anything yet. It then begins wherever Kafka does, without a gap.
+    pub(super) fn is_unbegun(&self) -> bool {
+        self.copied().is_empty() && !self.progress.has_reached_end
+    }
+
+    /// Whether the copy has to be opened for writing.
+    pub(super) fn has_work(&self, prunes: bool) -> bool {
+        let is_prunable =
+            |copy: &CopyState| copy.offsets.start.max(copy.pruned_to) < self.log_start();
+        self.copied().end < self.missing().end
+            || (prunes && self.copy.as_ref().is_some_and(is_prunable))
+    }
+
+    /// When Kafka may purge a delete marker that it gets at `time_us`, at the earliest. `None` if it never does.
+    fn purge_time(&self, time_us: u64) -> Option<u64> {
+        let LogSettings { compact, retain_deletes, .. } = self.entry.settings;
+        let micros = retain_deletes.filter(|_| compact)?.as_micros();
+        Some(time_us.saturating_add(micros.try_into().unwrap_or(u64::MAX)))
+    }
+
+    /// Notes that no delete marker from before `time_us` is missing for a value in the copy.
+    pub(super) fn note_complete(&mut self, time_us: u64) {
+        self.progress.complete_us = time_us;
+        self.progress.expires_us = self.purge_time(time_us);
+    }
+
+    /// Notes that the copy has reached the end that Kafka has reported.
+    pub(super) fn note_end(&mut self) {
+        let fresh_us = if self.is_fresh { self.progress.complete_us } else { 0 };
+        self.note_complete(self.source_us.max(fresh_us));
+        self.progress.has_reached_end = true;
+    }
+
+    /// Whether Kafka may have purged delete markers that the copy lacks. Kafka doesn't tell which ones it has purged.
+    pub(super) fn is_late(&self, now_us: u64) -> bool {
+        let times = [self.progress.expires_us, self.purge_time(self.progress.complete_us)];
+        times.into_iter().flatten().any(|time_us| time_us < now_us)
+    }
+
+    /// Fails if Kafka ends before the copy does.
+    pub(super) fn check_end(&self) -> Result<(), Failure> {
+        let beyond = Offset(self.source.high_watermark)..self.copied().end;
+        if beyond.is_empty() { Ok(()) } else { Err(mismatch::shorter(&self.entry.name, &beyond)) }
+    }
+
+    /// The error if Kafka has removed something that the copy needs.
+    ///
+    /// A copy that `is_resumed` fails as soon as it is late. One that this run has kept current fails only if it then
+    /// meets offsets that compaction has removed, so that `--follow` works with any `delete.retention.ms`.
+    pub(super) fn find_loss(&self, is_resumed: bool, now_us: u64) -> Option<Failure> {
+        let name = &self.entry.name;
+        let lost = self.copied().end..self.log_start();
+        if !lost.is_empty() && !self.is_unbegun() {
+            return Some(errors::gap(name, &lost, self.entry.settings.compact));
+        }
+        let may_lack_markers = !self.copied().is_empty() && self.n_missing() > 0;
+        (is_resumed && may_lack_markers && self.is_late(now_us))
+            .then(|| errors::stale(name, &self.missing()))
+    }
+
+    /// Ends the work on this partition for this pass.
+    pub(super) fn fail(&mut self, failure: Failure) {
+        self.failure.get_or_insert(failure);
+        self.is_due = false;
+    }
+
+    /// Lets the pass continue after a failure of the backup's files that concerns only this log.
+    pub(super) fn tolerate<T>(&mut self, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+        match result {
+            Err(failure) if is_of_one_log(&failure) => {
+                self.fail(failure);
+                Ok(None)
+            }
+            other => other.map(Some),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// A compacted partition that keeps delete markers for 100 µs. Its copy has reached the end 10 at the time 1,000.
+    fn compacted() -> Partition {
+        let mut entry = LogEntry::default();
+        entry.settings.compact = true;
+        entry.settings.retain_deletes = Some(Duration::from_micros(100));
+        let mut partition =
+            Partition::new(PartitionId { topic: "a".to_owned(), partition: 0 }, None, entry);
+        partition.copy = Some(CopyState { offsets: Offset(0)..Offset(10), ..CopyState::default() });
+        partition.source = Offsets { log_start: 0, last_stable: 20, high_watermark: 20 };
+        partition.source_us = 1_000;
+        partition.note_end();
+        partition
+    }
+
+    #[test]
+    fn a_compacted_partition_with_new_records_is_a_gap_after_its_delete_retention() {
+        let mut partition = compacted();
+        assert!(partition.find_loss(true, 1_100).is_none());
+        assert_eq!(partition.find_loss(true, 1_101).unwrap().code, "backup_gap");
+        partition.source.last_stable = 10;
+        assert!(partition.find_loss(true, 9_000).is_none());
+    }
+
+    #[test]
+    fn the_shorter_of_the_old_and_the_new_delete_retention_counts() {
+        let mut partition = compacted();
+        partition.entry.settings.retain_deletes = Some(Duration::from_secs(1));
+        assert!(partition.is_late(1_101));
+        partition.entry.settings.retain_deletes = Some(Duration::from_micros(10));
+        assert!(partition.is_late(1_011) && !partition.is_late(1_010));
+    }
+
+    #[test]
+    fn an_empty_copy_has_a_gap_only_if_it_has_reached_an_end_before() {
+        let mut partition = compacted();
+        partition.copy = Some(CopyState::default());
+        partition.source.log_start = 5;
+        assert!(partition.find_loss(true, 1_000).is_some());
+        partition.progress.has_reached_end = false;
+        assert!(partition.find_loss(true, 1_000).is_none());
+    }
+}

@@ -1,0 +1,303 @@
+//! One pass of a backup of Kafka. It lists the topics, creates the logs of new partitions, copies the new records, and
+//! finally stores the settings and the groups' offsets.
+//!
+//! Invariants
+//! - The file `kafka-source` lists a log before that is created, and covers its records before they are written.
+//! - The file says that a copy has reached an end only after those records are synced.
+//! - A partition that fails doesn't stop the others.
+
+mod rounds;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::super::mismatch;
+use super::super::outcome::{Copied, Outcome, is_of_one_log};
+use super::super::session::Session;
+use super::lanes::Lanes;
+use super::notes::Notes;
+use super::partition::{CopyState, Partition};
+use super::removed::OldLogs;
+use super::settings::{CopyFacts, translate};
+use super::source::{Listing, Source, SourceTopic};
+use super::{errors, groups};
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::counted;
+use crate::client::kafka::PartitionId;
+use crate::log::backup::kafka_source::KafkaSource;
+use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
+
+/// What the passes of one run share.
+pub(super) struct KafkaPass<'a> {
+    pub(super) session: Session<'a>,
+    pub(super) lanes: &'a Lanes,
+    source: Source<'a>,
+    follows: bool,
+    /// The file `kafka-source` as it should be. While no record is copied, it is written only now and then.
+    saved: KafkaSource,
+    copies: BTreeMap<LogId, (LogName, CopyState)>,
+    notes: Notes,
+    pub(super) has_finished_once: bool,
+}
+
+impl<'a> KafkaPass<'a> {
+    /// Fails unless the backup is new, or was made from Kafka.
+    pub(super) fn new(
+        session: Session<'a>,
+        lanes: &'a Lanes,
+        source: Source<'a>,
+        follows: bool,
+    ) -> Result<KafkaPass<'a>, Failure> {
+        let backup = session.backup;
+        let saved = match session.own(backup.kafka_source())? {
+            Some(saved) => saved,
+            None if backup.has_default_records()
+                || session.own(backup.catalog())?.n_named() > 0 =>
+            {
+                return Err(errors::other_source(None, &source.cluster_id, session.path));
+            }
+            None => KafkaSource { cluster_id: source.cluster_id.clone(), ..KafkaSource::default() },
+        };
+        let copies = BTreeMap::new();
+        let notes = Notes::default();
+        Ok(KafkaPass {
+            session,
+            lanes,
+            source,
+            follows,
+            saved,
+            copies,
+            notes,
+            has_finished_once: false,
+        })
+    }
+
+    /// The offsets of the copies that this run has seen.
+    pub(super) fn offsets(&self) -> BTreeMap<LogName, Range<Offset>> {
+        self.copies.values().map(|(name, copy)| (name.clone(), copy.offsets.clone())).collect()
+    }
+
+    /// Runs a pass. Returns an error only for a failure that concerns all logs. With `--follow`, an outage of Kafka
+    /// isn't one, because a later pass may succeed.
+    pub(super) fn run(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+        let result = self.copy_topics(is_first, outcome);
+        self.notes.print(self.session.context);
+        match result {
+            Err(failure) if self.follows && failure.code == errors::UNAVAILABLE => {
+                self.copies.values_mut().for_each(|(_, copy)| copy.is_checked = false);
+                outcome.failures.push(failure);
+                outcome.may_recover = true;
+                Ok(())
+            }
+            other => other.map_err(|failure| errors::unless_stopped(failure, self.session.stop)),
+        }
+    }
+
+    fn copy_topics(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+        let session = self.session;
+        let mut listing = self.source.list()?;
+        if listing.cluster_id != self.saved.cluster_id {
+            let own_id = Some(&*self.saved.cluster_id);
+            return Err(errors::other_source(own_id, &listing.cluster_id, session.path));
+        }
+        self.make_way(&mut listing, outcome)?;
+        let catalog = session.own(session.backup.catalog())?;
+        let partitions =
+            listing.topics.iter().flat_map(|topic| self.partitions_of(topic, &catalog));
+        let mut partitions = Vec::from_iter(partitions);
+        let copied = self.copy_partitions(&mut partitions, &catalog, is_first);
+        partitions.iter().for_each(|partition| self.remember(partition));
+        copied?;
+        self.update_catalog(&listing, &partitions)?;
+        if listing.is_refreshed || partitions.iter().any(|it| it.is_written) {
+            self.save_progress()?;
+        }
+        self.report(partitions, outcome);
+        self.finish(listing, outcome)
+    }
+
+    /// Handles the copies of topics that were created again. A topic whose name stays taken counts as failed.
+    fn make_way(&self, listing: &mut Listing, outcome: &mut Outcome) -> Result<(), Failure> {
+        let session = &self.session;
+        let catalog = &session.own(session.backup.catalog())?;
+        let old = OldLogs { session, catalog, saved: &self.saved };
+        for topic in std::mem::take(&mut listing.topics) {
+            match old.make_way_for(&topic, outcome) {
+                Ok(()) => listing.topics.push(topic),
+                Err(failure) if is_of_one_log(&failure) => {
+                    listing.failed.push((topic.name, failure))
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(())
+    }
+
+    fn partitions_of(&self, source: &SourceTopic, catalog: &Catalog) -> Vec<Partition> {
+        let SourceTopic { name, topic, settings } = source;
+        let old = catalog.get(name).ok();
+        let (settings, definition) =
+            translate(topic, settings, CopyFacts::default(), old, &mut Notes::default());
+        let partition = |number: u32| {
+            let log = name.partition(number.cast_signed())?;
+            let mut entry = LogEntry::new(log, source.log_id(number), settings);
+            if number == 0 {
+                entry.definition = definition.clone();
+            }
+            let id = PartitionId { topic: topic.name.clone(), partition: number };
+            let mut partition = Partition::new(id, topic.id, entry);
+            if let Ok(own) = catalog.get(&partition.entry.name) {
+                partition.copy = self.copies.get(&own.id).map(|(_, copy)| copy.clone());
+                partition.progress = self.saved.logs.get(&own.id).copied().unwrap_or_default();
+            }
+            Some(partition)
+        };
+        (0..topic.n_partitions).filter_map(partition).collect()
+    }
+
+    /// Keeps what the next pass has to know about a partition.
+    fn remember(&mut self, partition: &Partition) {
+        let LogEntry { id, name, .. } = &partition.entry;
+        self.saved.logs.insert(*id, partition.progress);
+        if let Some(copy) = partition.copy.clone() {
+            let is_checked = copy.is_checked && partition.failure.is_none();
+            self.copies.insert(*id, (name.clone(), CopyState { is_checked, ..copy }));
+        }
+    }
+
+    fn save(&self) -> Result<(), Failure> {
+        self.session.own(self.session.backup.save_kafka_source(&self.saved))
+    }
+
+    /// Saves the file `kafka-source` without the logs that have left the backup.
+    fn save_progress(&mut self) -> Result<(), Failure> {
+        let catalog = self.session.own(self.session.backup.catalog())?;
+        let listed = BTreeSet::from_iter(catalog.logs().map(|log| log.id));
+        self.saved.logs.retain(|id, _| listed.contains(id));
+        self.copies.retain(|id, _| listed.contains(id));
+        self.save()
+    }
+
+    /// Stores the settings, and the groups' offsets if they were read in this pass.
+    fn update_catalog(
+        &mut self,
+        listing: &Listing,
+        partitions: &[Partition],
+    ) -> Result<(), Failure> {
+        let session = self.session;
+        let catalog = session.own(session.backup.catalog())?;
+        let mut entries = Vec::new();
+        let mut copied = Vec::new();
+        let mut rest = partitions;
+        for topic in &listing.topics {
+            let n_partitions = rest.iter().take_while(|it| it.id.topic == topic.topic.name).count();
+            let partitions = rest.split_off(..n_partitions).unwrap_or_default();
+            if !listing.is_refreshed && !partitions.iter().any(|it| it.is_written) {
+                continue;
+            }
+            for (entry, partition) in
+                self.entries_of(topic, partitions, &catalog).into_iter().zip(partitions)
+            {
+                match listing.is_refreshed && partition.failure.is_none() {
+                    true => copied.push((entry, partition.copied().end)),
+                    false => entries.push(entry),
+                }
+            }
+        }
+        if !copied.is_empty() {
+            entries.extend(groups::with_offsets(
+                copied,
+                &self.source.groups,
+                &catalog,
+                &mut self.notes,
+            )?);
+        }
+        session.own(session.backup.update(&entries))
+    }
+
+    /// The catalog's entries for a topic, with the settings that its copy needs now. There are none if the size of a
+    /// partition's copy isn't known, or if the copy isn't one of this topic.
+    fn entries_of(
+        &mut self,
+        source: &SourceTopic,
+        partitions: &[Partition],
+        catalog: &Catalog,
+    ) -> Vec<LogEntry> {
+        let is_mismatch =
+            |it: &Partition| it.failure.as_ref().is_some_and(|it| it.code == mismatch::CODE);
+        if partitions.iter().any(|partition| partition.copy.is_none() || is_mismatch(partition)) {
+            return Vec::new();
+        }
+        let sizes =
+            partitions.iter().filter_map(|it| it.copy.as_ref()).map(|copy| copy.needed_bytes);
+        let codec = partitions.iter().find_map(|partition| partition.codec);
+        let facts = CopyFacts { codec, needed_bytes: sizes.max().unwrap_or(0) };
+        let old = catalog.get(&source.name).ok();
+        let (settings, definition) =
+            translate(&source.topic, &source.settings, facts, old, &mut self.notes);
+        let entry = |partition: &Partition| {
+            let mut entry = catalog.get(&partition.entry.name).ok()?.clone();
+            entry.settings = settings;
+            if partition.id.partition == 0 {
+                entry.definition = definition.clone();
+            }
+            Some(entry)
+        };
+        partitions.iter().map(entry).collect::<Option<_>>().unwrap_or_default()
+    }
+
+    /// Adds the partitions to the outcome. Failures of one kind in one topic are reported as one.
+    fn report(&self, partitions: Vec<Partition>, outcome: &mut Outcome) {
+        let mut failures = BTreeMap::new();
+        for Partition { entry, copy, report, failure, .. } in partitions {
+            outcome.may_recover |= failure.is_none();
+            outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
+            let Some(failure) = failure else { continue };
+            let kind = failures.entry((entry.name.topic_name(), failure.code.clone()));
+            kind.and_modify(|(_, n_more)| *n_more += 1)
+                .or_insert_with(|| (self.session.of_log(failure, &entry.name), 0));
+        }
+        for (mut failure, n_more) in failures.into_values() {
+            if n_more > 0 {
+                let others = counted(n_more, "other partition");
+                failure.message =
+                    format!("{}. The same kind of error occurs in {others}", failure.message);
+            }
+            outcome.failures.push(failure);
+        }
+    }
+
+    /// Prunes deleted topics, reports the topics and groups that couldn't be read, and marks a first copy as complete.
+    fn finish(&mut self, mut listing: Listing, outcome: &mut Outcome) -> Result<(), Failure> {
+        let session = &self.session;
+        let failed = std::mem::take(&mut listing.failed);
+        let failed_names = Vec::from_iter(failed.iter().map(|(name, _)| name.clone()));
+        outcome
+            .failures
+            .extend(failed.into_iter().map(|(name, failure)| session.of_log(failure, &name)));
+        let may_pass = |it: &Failure| [errors::UNAVAILABLE, "no_such_topic"].contains(&&*it.code);
+        outcome.may_recover |= outcome.failures.is_empty() || outcome.failures.iter().any(may_pass);
+        let catalog = &session.own(session.backup.catalog())?;
+        if listing.is_refreshed {
+            let listed = listing.topics.iter().map(|topic| &topic.name).chain(&failed_names);
+            let old = OldLogs { session, catalog, saved: &self.saved };
+            old.prune(self.lanes.client(), listed, &mut self.notes, outcome)?;
+            self.source.note_refreshed();
+        }
+        if catalog.n_named() > DEFAULT_MAX_LOGS && !self.has_finished_once {
+            session.context.note(&format!(
+                "the backup has {} partitions, and by default a server creates logs only up to {DEFAULT_MAX_LOGS}. \
+                 Start it with a higher --max-logs",
+                catalog.n_named()
+            ));
+        }
+        session.own(session.backup.ensure_id())?;
+        session.finish_first_copy(catalog, outcome)?;
+        // No flag leaves out such a group or topic, so they mustn't keep the backup from being served.
+        outcome
+            .failures
+            .extend(groups::failure(&self.source.groups).into_iter().chain(listing.bad_name));
+        self.has_finished_once = true;
+        Ok(())
+    }
+}

@@ -1,0 +1,152 @@
+//! Brings the copies of a pass up to Kafka's ends.
+//!
+//! That usually takes one round. A partition needs another one if Kafka's retention has moved its start meanwhile, or
+//! if Kafka's compaction has removed records whose successors lie beyond the end that the round has copied to.
+
+use indicatif::ProgressBar;
+
+use super::super::partition::{CopyState, Partition};
+use super::super::{check, errors, transfer};
+use super::KafkaPass;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::progress;
+use crate::log::backup::kafka_source::Progress;
+use crate::log::{Catalog, LogEntry, Offset};
+use crate::text::time::now_us;
+
+/// A pass ends even if Kafka's compaction keeps up with the producers of a topic.
+const MAX_ROUNDS: usize = 5;
+
+fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
+    partitions.iter_mut().filter(|partition| partition.is_due).collect()
+}
+
+impl KafkaPass<'_> {
+    /// Copies the partitions, and syncs them. Returns an error only for a failure that concerns all logs.
+    pub(super) fn copy_partitions(
+        &mut self,
+        partitions: &mut [Partition],
+        catalog: &Catalog,
+        is_first: bool,
+    ) -> Result<(), Failure> {
+        let session = self.session;
+        self.read_bounds(due(partitions))?;
+        self.create(
+            partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
+        )?;
+        let unchecked = due(partitions).into_iter().filter(|partition| !partition.is_checked());
+        self.lanes
+            .run(unchecked.collect(), |client, batch| check::check_all(&session, client, batch))?;
+        let n_missing =
+            due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
+        let bar = match is_first {
+            true => progress::of_records(session.context, "copying", n_missing),
+            false => ProgressBar::hidden(),
+        };
+        let copied = (0..MAX_ROUNDS).try_for_each(|round| {
+            if round > 0 {
+                self.read_bounds(due(partitions))?;
+            }
+            self.copy_round(due(partitions), &bar)
+        });
+        bar.finish_and_clear();
+        copied
+    }
+
+    fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let requested_us = now_us();
+        let ids = Vec::from_iter(partitions.iter().map(|partition| partition.id.clone()));
+        let bounds = self.lanes.client().offsets(&ids).map_err(errors::failure)?;
+        for (partition, bounds) in partitions.into_iter().zip(bounds) {
+            partition.failure = None;
+            partition.source_us = requested_us;
+            match bounds {
+                Ok(bounds) => partition.source = bounds,
+                Err(error) => partition.fail(errors::failure(error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates empty logs at Kafka's log start offsets. A partition whose bounds aren't known gets one, too, so that
+    /// its topic has no hole.
+    fn create(&mut self, partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        let mut logs: Vec<(LogEntry, Offset)> = Vec::new();
+        for partition in partitions {
+            partition.progress = Progress { max_end: partition.log_start(), ..Progress::default() };
+            self.saved.logs.insert(partition.entry.id, partition.progress);
+            logs.push((partition.entry.clone(), partition.log_start()));
+        }
+        self.save()?;
+        self.session.own(self.session.backup.create_all(&logs))
+    }
+
+    fn copy_round(
+        &mut self,
+        partitions: Vec<&mut Partition>,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        let session = self.session;
+        let mut busy = Vec::new();
+        for partition in partitions {
+            partition.is_due = false;
+            let admitted = self.admit(partition);
+            if partition.tolerate(admitted)?.is_none() {
+                continue;
+            }
+            partition.progress.max_end = partition.missing().end;
+            if !partition.has_work(session.options.prunes) {
+                partition.note_end();
+                continue;
+            }
+            if partition.copied().is_empty() {
+                partition.is_fresh = true;
+                partition.note_complete(partition.source_us);
+            }
+            self.saved.logs.insert(partition.entry.id, partition.progress);
+            partition.is_written = true;
+            busy.push(partition);
+        }
+        if busy.is_empty() {
+            return Ok(());
+        }
+        self.save()?;
+        self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch, bar))
+    }
+
+    /// Fails unless the copy can be continued from Kafka's bounds.
+    fn admit(&mut self, partition: &mut Partition) -> Result<(), Failure> {
+        partition.check_end()?;
+        if let Some(loss) = partition.find_loss(!partition.is_checked(), now_us()) {
+            if !self.session.options.accepts_loss {
+                return Err(loss);
+            }
+            if partition.entry.settings.compact || partition.progress.expires_us.is_some() {
+                self.discard(partition)?;
+            }
+        }
+        partition.copy.iter_mut().for_each(|copy| copy.is_checked = true);
+        Ok(())
+    }
+
+    /// Replaces the copy of a compacted partition with an empty log. The old copy may have keys whose delete markers it
+    /// would never get.
+    fn discard(&mut self, partition: &mut Partition) -> Result<(), Failure> {
+        let name = partition.entry.name.clone();
+        let start = partition.log_start();
+        self.session.own(self.session.backup.delete(&name))?;
+        partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
+        partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
+        self.create(vec![partition])?;
+        tracing::warn!(
+            "the copy of {name} may have missed deletes, so the partition is copied again"
+        );
+        Ok(())
+    }
+}

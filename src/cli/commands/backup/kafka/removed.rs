@@ -1,0 +1,107 @@
+//! Handles the copies of topics that Kafka has deleted, or deleted and created again.
+//!
+//! Invariant: a log leaves the backup only with `--prune`, and only if all its records were copied from Kafka. After a
+//! move, the directory has the only copy of everything that its server has added.
+
+use std::collections::BTreeSet;
+
+use super::super::outcome::{Copied, Outcome};
+use super::super::session::Session;
+use super::errors;
+use super::notes::Notes;
+use super::source::SourceTopic;
+use crate::cli::reporting::failure::Failure;
+use crate::client::kafka::{KafkaClient, KafkaErrorKind};
+use crate::log::backup::kafka_source::KafkaSource;
+use crate::log::{Catalog, LogEntry, LogName};
+
+/// The logs of a backup at the start of a pass.
+pub(super) struct OldLogs<'a> {
+    pub(super) session: &'a Session<'a>,
+    pub(super) catalog: &'a Catalog,
+    pub(super) saved: &'a KafkaSource,
+}
+
+impl OldLogs<'_> {
+    /// Fails if the backup has logs under the topic's name that aren't its copies. With `--prune`, the copies of an
+    /// older topic are set aside instead.
+    pub(super) fn make_way_for(
+        &self,
+        topic: &SourceTopic,
+        outcome: &mut Outcome,
+    ) -> Result<(), Failure> {
+        let is_other = |log: &&LogEntry| log.id != topic.log_id(log.name.partition_number());
+        let others = Vec::from_iter(self.catalog.logs_of_topic(&topic.name).filter(is_other));
+        if others.is_empty() {
+            return Ok(());
+        }
+        others.iter().try_for_each(|log| self.check_unchanged(log))?;
+        if !self.session.options.prunes {
+            return Err(errors::recreated(&topic.name));
+        }
+        for log in others {
+            let set_aside =
+                Some(self.session.set_aside(log, &format!("the topic of {}", log.name))?);
+            outcome.logs.push(Copied { name: log.name.clone(), set_aside, ..Copied::default() });
+        }
+        Ok(())
+    }
+
+    /// With `--prune`, deletes the copies of the topics that Kafka has deleted. Otherwise there is a note about each.
+    pub(super) fn prune<'n>(
+        &self,
+        client: &KafkaClient,
+        listed: impl Iterator<Item = &'n LogName>,
+        notes: &mut Notes,
+        outcome: &mut Outcome,
+    ) -> Result<(), Failure> {
+        // After a mismatch, the source may not be what it seems, and these may be the only copies of the topics.
+        let prunes = self.session.options.prunes && outcome.find_mismatch().is_none();
+        for topic in self.deleted_topics(client, listed)? {
+            let logs = Vec::from_iter(self.catalog.logs_of_topic(&topic));
+            if !prunes || logs.iter().any(|log| self.check_unchanged(log).is_err()) {
+                notes.of_topic(topic.as_str(), "deleted in Kafka, but kept in the backup");
+                continue;
+            }
+            for log in logs {
+                self.session.own(self.session.backup.delete(&log.name))?;
+                outcome.logs.push(Copied { name: log.name.clone(), ..Copied::default() });
+            }
+        }
+        Ok(())
+    }
+
+    /// The selected topics of the backup that Kafka has certainly deleted. It also leaves out of its list the topics
+    /// that its ACL hides.
+    fn deleted_topics<'n>(
+        &self,
+        client: &KafkaClient,
+        listed: impl Iterator<Item = &'n LogName>,
+    ) -> Result<Vec<LogName>, Failure> {
+        let copies = self.catalog.logs().filter(|log| self.saved.logs.contains_key(&log.id));
+        let mut unlisted = BTreeSet::from_iter(copies.map(|log| log.name.topic_name()));
+        unlisted.retain(|name| self.session.options.selects(name));
+        for name in listed {
+            unlisted.remove(name);
+        }
+        if unlisted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let names = Vec::from_iter(unlisted.iter().map(LogName::to_string));
+        let topics = client.topics(&names).map_err(errors::failure)?.into_iter();
+        let unknown = topics.filter(|it| {
+            it.error.as_ref().is_some_and(|it| it.kind == KafkaErrorKind::UnknownTopic)
+        });
+        let unknown = BTreeSet::from_iter(unknown.map(|topic| topic.name));
+        Ok(unlisted.into_iter().filter(|name| unknown.contains(name.as_str())).collect())
+    }
+
+    /// Fails unless all records of the log were copied from Kafka.
+    fn check_unchanged(&self, log: &LogEntry) -> Result<(), Failure> {
+        let end = self.session.own(self.session.backup.open_log(log))?.offsets().end;
+        match self.saved.logs.get(&log.id) {
+            Some(progress) if end <= progress.max_end => Ok(()),
+            _ => Err(errors::changed(&log.name, self.session.path)),
+        }
+    }
+}

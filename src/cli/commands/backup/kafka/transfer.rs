@@ -1,0 +1,183 @@
+//! Copies the new records of partitions that were checked. The client fetches and decompresses on a thread of its own,
+//! while this thread encodes, compresses and writes.
+
+use indicatif::ProgressBar;
+
+use super::super::session::Session;
+use super::errors;
+use super::partition::{CopyState, Partition};
+use crate::cli::reporting::failure::Failure;
+use crate::client::kafka::{
+    Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind,
+};
+use crate::log::Offset;
+use crate::log::backup::kafka_copy::KafkaCopy;
+use crate::log::backup::kafka_record::KafkaRecord;
+use crate::text::time::now_us;
+
+/// The same record, in the terms of the log.
+pub(super) fn to_stored(
+    record: ConsumedRecord<'_>,
+) -> KafkaRecord<'_, impl Iterator<Item = (&[u8], Option<&[u8]>)>> {
+    let ConsumedRecord { offset, timestamp_ms, key, value, headers, .. } = record;
+    KafkaRecord { offset: Offset(offset), timestamp_ms, key, value, headers }
+}
+
+/// Copies the partitions of one batch, and syncs them. Returns an error only for a failure that concerns all logs.
+pub(super) fn transfer_all(
+    session: &Session<'_>,
+    client: &KafkaClient,
+    batch: &mut [&mut Partition],
+    bar: &ProgressBar,
+) -> Result<(), Failure> {
+    let requested_us = now_us();
+    let mut chunks = client.read(batch.iter().map(|it| it.range(&it.missing())).collect());
+    while let Some((index, first)) = chunks.next_chunk().map_err(errors::failure)? {
+        let partition = &mut *batch[index];
+        if partition.copied().is_empty() {
+            partition.note_complete(requested_us);
+        }
+        let opened = session.own(session.backup.open_kafka_copy(&partition.entry));
+        if let Some(copy) = partition.tolerate(opened)? {
+            let mut transfer = Transfer { session, partition, copy, bar, has_warned: false };
+            let written = transfer.write_all(first, &mut chunks);
+            let finished = transfer.finish(written);
+            partition.tolerate(finished)?;
+        }
+        if partition.failure.is_some() {
+            chunks.skip(index);
+        }
+    }
+    Ok(())
+}
+
+/// The copying of one partition.
+struct Transfer<'a> {
+    session: &'a Session<'a>,
+    partition: &'a mut Partition,
+    copy: KafkaCopy,
+    bar: &'a ProgressBar,
+    /// Whether the user was told that this copy takes too long.
+    has_warned: bool,
+}
+
+impl Transfer<'_> {
+    /// Writes `chunk` and the following chunks of the partition. A failure of Kafka or of a record goes into the
+    /// partition, and only a signal or a failure of the backup's files is returned.
+    fn write_all(
+        &mut self,
+        mut chunk: Result<Chunk, KafkaError>,
+        chunks: &mut Chunks<'_>,
+    ) -> Result<(), Failure> {
+        let end = self.partition.missing().end;
+        self.skip_removed()?;
+        loop {
+            self.session.stop.check()?;
+            match chunk {
+                Ok(chunk) => self.write(&chunk)?,
+                Err(error) => {
+                    // Kafka's bounds have moved. The next round reads them again, and decides what that means.
+                    let has_moved = matches!(error.kind, KafkaErrorKind::OutOfRange { .. });
+                    self.partition.fail(errors::failure(error));
+                    self.partition.is_due = has_moved;
+                }
+            }
+            if self.partition.failure.is_some() || self.copy.offsets().end >= end {
+                return Ok(());
+            }
+            let Some((_, next)) = chunks.next_chunk().map_err(errors::failure)? else {
+                return Ok(());
+            };
+            chunk = next;
+        }
+    }
+
+    /// Moves the end of the copy up to Kafka's log start offset. The pass has checked that this is allowed.
+    fn skip_removed(&mut self) -> Result<(), Failure> {
+        let start = self.partition.log_start();
+        let n_removed = start.since(self.copy.offsets().end);
+        if n_removed == 0 {
+            return Ok(());
+        }
+        if self.partition.is_unbegun() {
+            self.copy.skip_to(start);
+            return self.session.own(self.copy.prune(start));
+        }
+        self.partition.report.n_lost += n_removed;
+        self.session.own(self.copy.mark_lost(start))
+    }
+
+    fn write(&mut self, chunk: &Chunk) -> Result<(), Failure> {
+        let start = self.copy.offsets().end;
+        if chunk.has_removed && !self.may_take_compacted(chunk) {
+            return Ok(());
+        }
+        if let Some(codec) = chunk.codec() {
+            self.partition.codec = Some(codec);
+            self.session.own(self.copy.compress())?;
+        }
+        for record in chunk.records().map(to_stored) {
+            let offset = record.offset;
+            if let Err(reason) = self.session.own(self.copy.put(record))? {
+                let log = &self.partition.entry.name;
+                self.partition.fail(errors::unstorable(log, offset, &reason, self.session.path));
+                return Ok(());
+            }
+            self.partition.report.n_copied += 1;
+        }
+        self.copy.skip_to(Offset(chunk.next));
+        self.bar.inc(Offset(chunk.next).since(start));
+        Ok(())
+    }
+
+    /// Handles a chunk from which compaction has removed records. Returns whether it may be written.
+    fn may_take_compacted(&mut self, chunk: &Chunk) -> bool {
+        let partition = &mut *self.partition;
+        let log = &partition.entry.name;
+        if !self.copy.offsets().is_empty() && partition.is_late(now_us()) {
+            // A copy that has just begun would only be late again if it were discarded.
+            if !(partition.is_fresh && self.session.options.accepts_loss) {
+                let unread = self.copy.offsets().end..partition.missing().end;
+                partition.fail(errors::stale(log, &unread));
+                return false;
+            }
+            if !std::mem::replace(&mut self.has_warned, true) {
+                tracing::warn!(
+                    "copying {log} takes longer than its delete.retention.ms, so the copy may keep a key that is \
+                     deleted meanwhile"
+                );
+            }
+        }
+        // The records were removed for newer ones, which may lie beyond the end that this round copies to.
+        partition.is_due |= chunk.offsets.last_stable > partition.source.last_stable;
+        true
+    }
+
+    /// Prunes and packs the copy if all was `written`, and syncs it in any case.
+    fn finish(self, written: Result<(), Failure>) -> Result<(), Failure> {
+        let Transfer { session, partition, mut copy, .. } = self;
+        let start = partition.log_start();
+        let prunes = session.options.prunes;
+        let packed = written.and_then(|()| {
+            if prunes {
+                let before = copy.offsets().start;
+                session.own(copy.prune(start))?;
+                partition.report.n_pruned += copy.offsets().start.since(before);
+            }
+            // Compaction removes records from the backup, so it only runs with `--prune`.
+            let may_compact = prunes && !partition.is_fresh;
+            session.own(copy.pack(&partition.entry, may_compact, &|| session.stop.check().is_err()))
+        });
+        let needed_bytes = copy.size_from(start);
+        let end = partition.missing().end;
+        let finished = session.own(copy.finish()).map(|offsets| {
+            if offsets.end >= end {
+                partition.note_end();
+            }
+            partition.progress.max_end = offsets.end;
+            partition.copy =
+                Some(CopyState { offsets, needed_bytes, pruned_to: start, is_checked: true });
+        });
+        packed.and(finished)
+    }
+}
