@@ -162,7 +162,7 @@ impl Log {
             let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
             sealed.pop();
             let Some(inputs) = merge::choose(&sealed) else { return Ok(()) };
-            let mut new = merge::write(&self.dir, inputs)?;
+            let mut new = merge::write(&self.dir, inputs, unix_micros())?;
             let pack = new.finish()?;
             if !self.swap(inputs, &new, &pack)? {
                 return Ok(());

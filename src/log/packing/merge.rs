@@ -11,7 +11,6 @@ use crate::log::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::types::LogError;
-use crate::log::writing::writer::unix_micros;
 
 /// How many small segments a log may end with.
 const MAX_SMALL_SEGMENTS: usize = 8;
@@ -53,12 +52,16 @@ fn count_newest(run: &[Option<u64>], max_ratio: u64) -> usize {
 }
 
 /// Writes all records of adjacent segments into a new pack. It is compressed if one of them is.
-pub(in crate::log) fn write(dir: &LogDir, inputs: &[Arc<Segment>]) -> Result<NewPack, LogError> {
+pub(in crate::log) fn write(
+    dir: &LogDir,
+    inputs: &[Arc<Segment>],
+    written_us: u64,
+) -> Result<NewPack, LogError> {
     let heads = || inputs.iter().filter_map(|input| input.pack.as_deref());
     let head = PackHead {
         is_compressed: heads().any(|head| head.is_compressed),
         base: inputs.first().map(|first| first.base).unwrap_or_default(),
-        written_us: unix_micros(),
+        written_us,
         compacted_to: ONLY_GAPS,
         ..PackHead::default()
     };
