@@ -4,6 +4,9 @@
 //! partitions. Most texts are only read back, because [`LogSettings`] has what the server acts on. The exceptions are
 //! the two settings of [`TimeRules`], which are stored nowhere else.
 //!
+//! A topic that was copied from Kafka also has texts for the defaults of its old broker, so that these stay in force.
+//! One more text, [`Definition::DEFAULTS`], lists them, so that clients aren't shown them as the topic's own.
+//!
 //! Invariant: no text contradicts the log's settings. A change of the settings removes the texts that it outdates.
 
 use std::collections::BTreeMap;
@@ -124,9 +127,9 @@ impl Definition {
         self.text(SettingKey::Compress.kafka_name()).and_then(BatchCodec::with_name)
     }
 
-    /// This definition after a change.
+    /// This definition after a change. A default that the change names stops being one, unless the change lists it.
     pub(crate) fn changed(&self, change: &DefinitionChange) -> Definition {
-        let mut texts = self.texts.clone();
+        let mut texts = self.without_defaults(|name| change.texts.contains_key(name)).texts;
         for (name, value) in &change.texts {
             match value {
                 Some(value) => texts.insert_mut(name.clone(), value.clone()),
@@ -180,6 +183,26 @@ impl Definition {
         let mut definition = self.clone();
         for key in SettingKey::ALL.into_iter().filter(is_outdated) {
             definition.texts.remove_mut(key.kafka_name());
+        }
+        definition.without_defaults(|name| definition.text(name).is_none())
+    }
+
+    /// The name of the text that lists, with commas between them, the settings whose texts are a broker's defaults.
+    pub(crate) const DEFAULTS: &str = "broker.defaults";
+
+    /// The names of the settings whose texts are the defaults of the broker from which the topic was copied.
+    pub(crate) fn defaults(&self) -> impl Iterator<Item = &str> {
+        self.text(Definition::DEFAULTS).into_iter().flat_map(|list| list.split(','))
+    }
+
+    /// This definition, with some names taken off the list of defaults.
+    fn without_defaults(&self, is_taken_off: impl Fn(&str) -> bool) -> Definition {
+        let kept = Vec::from_iter(self.defaults().filter(|name| !is_taken_off(name)));
+        let mut definition = self.clone();
+        if kept.is_empty() {
+            definition.texts.remove_mut(Definition::DEFAULTS);
+        } else {
+            definition.texts.insert_mut(Definition::DEFAULTS.to_owned(), kept.join(","));
         }
         definition
     }

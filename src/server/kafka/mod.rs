@@ -39,6 +39,7 @@ mod login;
 mod unacknowledged;
 mod watched;
 
+pub(crate) use api::copied_settings::CopiedSettings;
 pub(super) use broker::{Broker, PROTOCOL};
 pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;

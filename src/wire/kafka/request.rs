@@ -193,7 +193,7 @@ pub(crate) struct ConfigResource<T> {
 }
 
 /// A change of a setting.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ConfigChange {
     pub(crate) name: String,
     /// The operation's code in IncrementalAlterConfigs. Other APIs only have 0, which sets a value.

@@ -110,8 +110,11 @@ pub(super) async fn alter(
                 return Err(code::INVALID_REQUEST.because(reason));
             }
             let topic = call.existing_topic(name, Action::Admin)?;
-            let own = if is_incremental { Some(first_log(call, &topic).await?) } else { None };
-            let accepted = table.accept(configs, own.as_ref())?;
+            let own = first_log(call, &topic).await?;
+            let accepted = match is_incremental {
+                true => table.accept(configs, Some(&own))?,
+                false => table.accept_over_defaults(configs, &own.definition)?,
+            };
             let settings = accepted.settings;
             let action = TopicAction::Configure { n_partitions: None, settings };
             let definition = accepted.definition.clone();

@@ -4,6 +4,7 @@ mod acls;
 mod cleanup_policy;
 mod cluster;
 mod configs;
+pub(super) mod copied_settings;
 mod dispatch;
 pub(super) mod fetch;
 mod group_admin;

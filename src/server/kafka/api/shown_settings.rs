@@ -52,8 +52,10 @@ impl TopicSettings {
             let Some(value) = given.or_else(|| described(rule, settings, definition)) else {
                 return inherited;
             };
-            let fallback = inherited.and_then(|config| config.fallback);
-            Some(Config { name, kind, value, source: SET_FOR_TOPIC, is_read_only: false, fallback })
+            let is_own = definition.defaults().all(|default| default != name);
+            let source = if is_own { SET_FOR_TOPIC } else { DEFAULT };
+            let fallback = inherited.filter(|_| is_own).and_then(|config| config.fallback);
+            Some(Config { name, kind, value, source, is_read_only: false, fallback })
         };
         TABLE.iter().filter_map(config).collect()
     }

@@ -21,7 +21,7 @@ use crate::wire::kafka::request::ConfigChange;
 const MAX_TEXT_BYTES: usize = 4096;
 
 /// The operations of IncrementalAlterConfigs. The last two are for lists.
-const SET: i8 = 0;
+pub(super) const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
@@ -32,13 +32,13 @@ pub(super) struct TopicSettings {
     pub(super) n_voters: usize,
     pub(super) quorum: usize,
     pub(super) max_timestamp_ahead: Duration,
-    max_record_bytes: u64,
-    has_older_nodes: bool,
-    is_standalone: bool,
+    pub(super) max_record_bytes: u64,
+    pub(super) has_older_nodes: bool,
+    pub(super) is_standalone: bool,
 }
 
 /// What the settings in a request do to a topic.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Accepted {
     pub(super) settings: SettingsChange,
     pub(super) definition: DefinitionChange,
@@ -111,7 +111,7 @@ impl TopicSettings {
     }
 
     /// Checks one setting, and adds it to `accepted`. The error says why the setting is rejected.
-    fn add(
+    pub(super) fn add(
         &self,
         config: &ConfigChange,
         own: &LogEntry,
