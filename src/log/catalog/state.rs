@@ -122,6 +122,13 @@ impl Catalog {
         (self.n_bytes, MAX_BYTES)
     }
 
+    /// Fails if the catalog would be too large with these entries in place of those with the same names.
+    #[cfg(feature = "program")]
+    pub(crate) fn check_room_for(&self, logs: &[LogEntry]) -> Result<(), CatalogError> {
+        let replaced = logs.iter().filter_map(|log| self.logs.get(&log.name));
+        self.check_size(logs.iter().map(log_bytes).sum(), replaced.map(log_bytes).sum(), MAX_BYTES)
+    }
+
     /// The log of this name.
     ///
     /// # Errors

@@ -1,0 +1,71 @@
+//! The check of `--final`: nobody uses Kafka any longer, and the copy has all that it has.
+
+use super::notes::named;
+use super::summary::{ComparedGroup, ComparedTopic, Comparison};
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::log::GroupChange;
+
+/// One reason why a copy isn't final, and what to do about it.
+type Obstacle = (String, &'static str);
+
+/// Fails with every reason why clients can't move to the copy yet.
+pub(super) fn check(comparison: &Comparison) -> Result<(), Failure> {
+    let obstacles = of_topics(comparison).into_iter().chain(of_groups(comparison)).flatten();
+    let (reasons, remedies): (Vec<_>, Vec<_>) = obstacles.unzip();
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let message = format!("the copy isn't final: {}", reasons.join("; "));
+    let hint = format!("{}; then run the command again", remedies.join("; "));
+    Err(Failure::new(Exit::Precondition, "not_final", message).hint(hint))
+}
+
+fn of_topics(comparison: &Comparison) -> Vec<Option<Obstacle>> {
+    let topics = |is_meant: fn(&ComparedTopic) -> bool| {
+        let meant = comparison.topics.iter().filter(|(_, topic)| is_meant(topic));
+        named("topic", &Vec::from_iter(meant.map(|(name, _)| name)))
+    };
+    vec![
+        topics(|it| it.error.is_some()).map(|topics| {
+            (format!("{topics} can't be read"), "check the brokers and the user's permissions")
+        }),
+        topics(ComparedTopic::has_open_transaction).map(|topics| {
+            let remedy = "let the producer end its transaction, or wait until Kafka aborts it";
+            (format!("a transaction is open in {topics}"), remedy)
+        }),
+        topics(|it| !it.has_same_ends())
+            .map(|topics| (format!("the end of {topics} has moved"), "stop all producers")),
+    ]
+}
+
+fn of_groups(comparison: &Comparison) -> Vec<Option<Obstacle>> {
+    let groups = |is_meant: fn(&ComparedGroup) -> bool| {
+        let meant = comparison.groups.iter().filter(|group| is_meant(group));
+        named("group", &Vec::from_iter(meant.map(|group| &group.name)))
+    };
+    vec![
+        comparison.maybe_hidden.as_ref().map(|_| {
+            let remedy = "give the user the permission Describe on the cluster";
+            ("Kafka may have groups that it doesn't list for this user".to_owned(), remedy)
+        }),
+        groups(|it| it.error.is_some()).map(|groups| {
+            (format!("{groups} can't be read"), "check that the user may describe all groups")
+        }),
+        groups(|it| it.n_members > 0).map(|groups| {
+            let remedy = "stop all consumers, and wait until their sessions have timed out";
+            (format!("there are members in {groups}"), remedy)
+        }),
+        groups(|it| it.differs && has_valid_name(it)).map(|groups| {
+            (format!("the offsets of {groups} have moved"), "stop whatever commits offsets")
+        }),
+        groups(|it| it.differs && !has_valid_name(it)).map(|groups| {
+            let remedy = "commit those offsets under another name, and delete the group in Kafka";
+            (format!("the name of {groups} isn't allowed"), remedy)
+        }),
+    ]
+}
+
+fn has_valid_name(group: &ComparedGroup) -> bool {
+    GroupChange::check_name(&group.name).is_ok()
+}

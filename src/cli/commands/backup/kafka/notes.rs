@@ -1,0 +1,77 @@
+//! Collects what a copy changes or leaves out, so that each note is printed once, however many topics it concerns.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cli::reporting::context::Context;
+
+/// How many topics or groups a message names.
+const MAX_NAMED: usize = 3;
+
+/// The notes of a whole run.
+#[derive(Default)]
+pub(super) struct Notes {
+    /// What each note is about, by the noun for that and the note's text.
+    subjects: BTreeMap<(&'static str, String), Subjects>,
+}
+
+#[derive(Default)]
+struct Subjects {
+    known: BTreeSet<String>,
+    unprinted: Vec<String>,
+}
+
+impl Notes {
+    pub(super) fn of_topic(&mut self, topic: &str, text: impl Into<String>) {
+        self.add("topic", topic, text.into());
+    }
+
+    pub(super) fn of_group(&mut self, group: &str, text: impl Into<String>) {
+        self.add("group", group, text.into());
+    }
+
+    fn add(&mut self, noun: &'static str, name: &str, text: String) {
+        let subjects = self.subjects.entry((noun, text)).or_default();
+        if subjects.known.insert(name.to_owned()) {
+            subjects.unprinted.push(name.to_owned());
+        }
+    }
+
+    /// Prints what was added since the last call, and wasn't printed before.
+    pub(super) fn print(&mut self, context: &Context) {
+        self.take().iter().for_each(|note| context.note(note));
+    }
+
+    pub(super) fn take(&mut self) -> Vec<String> {
+        let notes = self.subjects.iter_mut().filter_map(|((noun, text), subjects)| {
+            let names = std::mem::take(&mut subjects.unprinted);
+            Some(format!("{}: {text}", named(noun, &names)?))
+        });
+        notes.collect()
+    }
+}
+
+/// `topic a`, `topics a and b`, `topics a, b, c and 997 more`. `None` if there are no names.
+pub(super) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
+    let word = |name: &str| if name.is_empty() { "\"\"".to_owned() } else { name.to_owned() };
+    let mut words = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| word(name.as_ref())));
+    words.extend((names.len() > MAX_NAMED).then(|| format!("{} more", names.len() - MAX_NAMED)));
+    let last = words.pop()?;
+    Some(match words.is_empty() {
+        true => format!("{noun} {last}"),
+        false => format!("{noun}s {} and {last}", words.join(", ")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_is_one_line_for_many_topics_and_is_not_repeated() {
+        let mut notes = Notes::default();
+        (0..1000).for_each(|number| notes.of_topic(&format!("t{number}"), "changed"));
+        assert_eq!(notes.take(), ["topics t0, t1, t2 and 997 more: changed"]);
+        (0..=1000).for_each(|number| notes.of_topic(&format!("t{number}"), "changed"));
+        assert_eq!(notes.take(), ["topic t1000: changed"]);
+    }
+}

@@ -1,0 +1,244 @@
+//! Compares a copy with Kafka at the end of a run: the offsets of each topic, and the lag of each group.
+//!
+//! Kafka is read once more for this, so the comparison also shows what has changed there during the run.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::ops::Range;
+
+use serde_json::{Value, json};
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::output::{print_json, print_table};
+use crate::client::kafka::{Group, KafkaClient, KafkaError, Offsets, PartitionId, Topic};
+use crate::log::{Catalog, LogName, Offset};
+
+/// The selected topics and their groups, in Kafka and in the copy.
+pub(super) struct Comparison {
+    pub(super) topics: BTreeMap<String, ComparedTopic>,
+    pub(super) groups: Vec<ComparedGroup>,
+    /// Why Kafka's list of groups may be incomplete.
+    pub(super) maybe_hidden: Option<KafkaError>,
+}
+
+#[derive(Default)]
+pub(super) struct ComparedTopic {
+    /// The partitions that could be read, by their numbers.
+    partitions: BTreeMap<u32, ComparedPartition>,
+    pub(super) error: Option<KafkaError>,
+}
+
+struct ComparedPartition {
+    log: LogName,
+    source: Offsets,
+    /// `None` if the partition wasn't copied.
+    copy: Option<Range<Offset>>,
+}
+
+#[derive(Default)]
+pub(super) struct ComparedGroup {
+    pub(super) name: String,
+    pub(super) n_members: usize,
+    /// Both lags count only the partitions in which the group has an offset, as Kafka's tools do.
+    source_lag: u64,
+    copy_lag: u64,
+    /// Whether the copy lacks one of the group's offsets, or has another one.
+    pub(super) differs: bool,
+    pub(super) error: Option<KafkaError>,
+}
+
+impl Comparison {
+    /// Reads Kafka's side. `copied` has the offsets of the copy's logs, and `catalog` their cursors.
+    pub(super) fn read(
+        client: &KafkaClient,
+        selects: &dyn Fn(&LogName) -> bool,
+        catalog: &Catalog,
+        copied: &BTreeMap<LogName, Range<Offset>>,
+    ) -> Result<Comparison, KafkaError> {
+        let cluster = client.metadata()?;
+        let groups = client.groups()?;
+        let topics = cluster.topics.iter().filter(|topic| !topic.is_internal);
+        let logs = topics.flat_map(|topic| logs_of(topic).map(move |log| (topic, log)));
+        let (logs, left_out): (Vec<_>, Vec<_>) = logs.partition(|(_, log)| selects(log));
+        let mut comparison = Comparison {
+            topics: compare_topics(client, logs, copied)?,
+            groups: Vec::new(),
+            maybe_hidden: groups.maybe_hidden,
+        };
+        let compare = |group| comparison.compare_group(group, catalog, left_out.is_empty());
+        comparison.groups = groups.groups.iter().filter_map(compare).collect();
+        Ok(comparison)
+    }
+
+    /// `None` if the group has nothing to do with the selected topics. Without offsets, it doesn't show which topics its
+    /// members consume, so they count only if all topics are selected.
+    fn compare_group(
+        &self,
+        group: &Group,
+        catalog: &Catalog,
+        selects_all: bool,
+    ) -> Option<ComparedGroup> {
+        let mut compared = ComparedGroup {
+            name: group.name.clone(),
+            n_members: group.n_members,
+            error: group.error.clone(),
+            ..ComparedGroup::default()
+        };
+        let mut is_concerned = group.error.is_some() || (selects_all && group.n_members > 0);
+        for committed in &group.offsets {
+            let PartitionId { topic, partition } = &committed.partition;
+            let partition = self.topics.get(topic).and_then(|it| it.partitions.get(partition));
+            let Some(partition) = partition else { continue };
+            let cursor = catalog.get(&partition.log).ok().and_then(|log| log.cursor(&group.name));
+            compared.add(partition, committed.offset, cursor.map(|cursor| cursor.offset));
+            is_concerned = true;
+        }
+        is_concerned.then_some(compared)
+    }
+
+    pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+        if let Some(error) = &self.maybe_hidden {
+            context.note(&format!("Kafka may have more groups than it has listed: {error}"));
+        }
+        if context.is_json() {
+            let topics = self.topics.iter().map(|(name, topic)| topic.document(name));
+            let groups = Vec::from_iter(self.groups.iter().map(ComparedGroup::document));
+            let summary = json!({ "topics": Vec::from_iter(topics), "groups": groups });
+            return print_json(out, &json!({ "summary": summary }));
+        }
+        writeln!(out)?;
+        let headings = ["TOPIC", " PARTITIONS", " END IN KAFKA", " END IN COPY", "STATE"];
+        print_table(out, headings, self.topics.iter().map(|(name, topic)| topic.row(name)))?;
+        if self.groups.is_empty() {
+            return Ok(());
+        }
+        writeln!(out)?;
+        let headings = ["GROUP", " MEMBERS", " LAG IN KAFKA", " LAG IN COPY", "STATE"];
+        print_table(out, headings, self.groups.iter().map(ComparedGroup::row))
+    }
+}
+
+/// The logs of a topic's partitions. A topic that can't be read has only the first, which stands for the topic.
+fn logs_of(topic: &Topic) -> impl Iterator<Item = LogName> {
+    let first = LogName::new(&topic.name).ok();
+    let numbers = 0..topic.n_partitions.max(1).cast_signed();
+    numbers.filter_map(move |number| first.as_ref()?.partition(number))
+}
+
+fn compare_topics(
+    client: &KafkaClient,
+    logs: Vec<(&Topic, LogName)>,
+    copied: &BTreeMap<LogName, Range<Offset>>,
+) -> Result<BTreeMap<String, ComparedTopic>, KafkaError> {
+    let mut topics = BTreeMap::<_, ComparedTopic>::new();
+    let mut readable = Vec::new();
+    for (topic, log) in logs {
+        topics.entry(topic.name.clone()).or_default().error.clone_from(&topic.error);
+        readable.extend(topic.error.is_none().then_some(log));
+    }
+    let id = |log: &LogName| PartitionId {
+        topic: log.topic().to_owned(),
+        partition: log.partition_number(),
+    };
+    let offsets = client.offsets(&Vec::from_iter(readable.iter().map(id)))?;
+    for (log, source) in readable.into_iter().zip(offsets) {
+        let topic = topics.entry(log.topic().to_owned()).or_default();
+        match source {
+            Ok(source) => {
+                let copy = copied.get(&log).cloned();
+                let number = log.partition_number();
+                topic.partitions.insert(number, ComparedPartition { log, source, copy });
+            }
+            Err(error) => topic.error = Some(error),
+        }
+    }
+    Ok(topics)
+}
+
+impl ComparedPartition {
+    fn copy_end(&self) -> Option<u64> {
+        self.copy.as_ref().map(|copy| copy.end.0)
+    }
+}
+
+impl ComparedTopic {
+    pub(super) fn has_open_transaction(&self) -> bool {
+        self.partitions.values().any(|it| it.source.last_stable < it.source.high_watermark)
+    }
+
+    /// Whether each partition's copy ends where Kafka's committed records do.
+    pub(super) fn has_same_ends(&self) -> bool {
+        self.partitions.values().all(|it| it.copy_end() == Some(it.source.last_stable))
+    }
+
+    fn state(&self) -> &'static str {
+        match self.error {
+            Some(_) => "unreadable",
+            None if !self.has_same_ends() => "differs",
+            None if self.has_open_transaction() => "open transaction",
+            None => "same",
+        }
+    }
+
+    fn row(&self, name: &str) -> [String; 5] {
+        let sum = |end: fn(&ComparedPartition) -> u64| {
+            self.partitions.values().map(end).fold(0, u64::saturating_add).to_string()
+        };
+        let source_end = sum(|it| it.source.high_watermark);
+        let copy_end = sum(|it| it.copy_end().unwrap_or(0));
+        let n_partitions = self.partitions.len().to_string();
+        [name.to_owned(), n_partitions, source_end, copy_end, self.state().to_owned()]
+    }
+
+    fn document(&self, name: &str) -> Value {
+        let partitions = self.partitions.iter().map(|(number, it)| {
+            json!({
+                "partition": number,
+                "log_start_offset": it.source.log_start,
+                "last_stable_offset": it.source.last_stable,
+                "high_watermark": it.source.high_watermark,
+                "lowest_offset": it.copy.as_ref().map(|copy| copy.start.0),
+                "next_offset": it.copy_end(),
+            })
+        });
+        json!({ "topic": name, "state": self.state(), "partitions": Vec::from_iter(partitions) })
+    }
+}
+
+impl ComparedGroup {
+    /// Adds a partition in which the group has committed an offset. `cursor` is that offset in the copy.
+    fn add(&mut self, partition: &ComparedPartition, committed: u64, cursor: Option<Offset>) {
+        let Offsets { log_start, high_watermark, .. } = partition.source;
+        let source_lag = high_watermark.saturating_sub(committed.max(log_start));
+        self.source_lag = self.source_lag.saturating_add(source_lag);
+        let copy = partition.copy.clone().unwrap_or_default();
+        let copy_lag = copy.end.0.saturating_sub(cursor.unwrap_or_default().max(copy.start).0);
+        self.copy_lag = self.copy_lag.saturating_add(copy_lag);
+        // An offset beyond Kafka's own end can't be copied as it is, however often the copy is repeated.
+        self.differs |= cursor != Some(Offset(committed.min(high_watermark)));
+    }
+
+    const fn state(&self) -> &'static str {
+        match self.error {
+            Some(_) => "unreadable",
+            None if self.differs => "differs",
+            None => "same",
+        }
+    }
+
+    fn row(&self) -> [String; 5] {
+        let [n_members, source_lag, copy_lag] =
+            [self.n_members as u64, self.source_lag, self.copy_lag].map(|it| it.to_string());
+        [self.name.clone(), n_members, source_lag, copy_lag, self.state().to_owned()]
+    }
+
+    fn document(&self) -> Value {
+        json!({
+            "group": self.name,
+            "state": self.state(),
+            "members": self.n_members,
+            "kafka_lag": self.source_lag,
+            "copy_lag": self.copy_lag,
+        })
+    }
+}
