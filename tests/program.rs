@@ -12,6 +12,7 @@ mod cluster;
 mod docs;
 mod grpc;
 mod http;
+mod moving;
 mod released;
 mod security;
 mod telemetry;

@@ -37,7 +37,7 @@ mod requests;
 mod restarts;
 mod schema;
 mod settings;
-mod support;
+pub(crate) mod support;
 mod times;
 mod unsupported;
 mod upgrades;

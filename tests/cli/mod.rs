@@ -54,7 +54,7 @@ mod retries;
 mod server;
 mod signals;
 mod streams;
-mod support;
+pub(crate) mod support;
 mod terminal;
 mod token;
 mod top;

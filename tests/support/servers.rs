@@ -76,10 +76,14 @@ impl Servers {
 
     /// Starts a standalone server that also speaks Kafka's protocol. It has the number 0.
     pub(crate) async fn standalone(flags: &[&str]) -> Servers {
+        Servers::stopped_standalone(flags).start_first(1).await
+    }
+
+    pub(crate) fn stopped_standalone(flags: &[&str]) -> Servers {
         let mut servers = Servers::stopped(flags);
         servers.kafka = vec![own_address()];
         servers.is_cluster = false;
-        servers.start_first(1).await
+        servers
     }
 
     async fn start_first(mut self, n_servers: usize) -> Servers {

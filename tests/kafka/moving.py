@@ -1,0 +1,82 @@
+"""The commands of docs/moving.md, as printed, with a server in the place of Kafka."""
+
+import re
+import signal
+from pathlib import Path
+
+import confluent_kafka as ck
+from broker import ROOT, admin_client, consume, consumer, produce, result, server, take
+from confluent_kafka.admin import NewTopic
+from nodes import Nodes, wait_until
+from programs import KAFKA, background, listens, run
+
+HTTP, GRPC, NEW = (Nodes(Path()).address("b", protocol) for protocol in ("http", "grpc", "kafka"))
+N_RECORDS = 10
+
+
+def commands(heading: str) -> list[str]:
+    """The commands of a section, with the addresses of this check."""
+    section = (ROOT / "docs/moving.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = section.replace("\\\n", "").replace("kafka-1:9092", KAFKA).replace("127.0.0.1:9093", NEW)
+    found = re.findall(r"^ {4,}(proglog .*)", section, re.M)
+    return [f"env PROGLOG_HTTP_ADDR={HTTP} PROGLOG_GRPC_ADDR={GRPC} {command}" for command in found]
+
+
+def expect_unread_records(serve: str, offsets: range) -> None:
+    with background(f"{serve} >>served 2>&1") as process:
+        wait_until("the copy is served", lambda: listens(NEW))
+        with consumer("mailer", bootstrap_servers=NEW, enable_auto_commit=False) as member:
+            member.subscribe(["orders"])
+            assert [message.offset() for message in take(member, len(offsets))] == list(offsets)
+    assert process.returncode == 0
+
+
+def fill() -> None:
+    produce("orders", [{"value": f"refund {n}" if n == 7 else "order"} for n in range(N_RECORDS)])
+    consume("orders", 4, "mailer")
+
+
+def check_manual_of_a_trial_move() -> None:
+    first = re.findall(r"^    (proglog .*)", (ROOT / "docs/moving.md").read_text(), re.M)[0]
+    *offline, serve = commands("Try it first")
+    with server():
+        fill()
+        assert "orders: 10 records copied" in run(first.replace("kafka-1:9092", KAFKA))
+    assert "refund 7\n" in [run(command) for command in offline]
+    expect_unread_records(serve, range(4, N_RECORDS))
+
+
+def check_manual_of_a_cut_over() -> None:
+    follow, final, serve, init = commands("Cut over")
+    with server():
+        fill()
+        with background(f"{follow} >followed") as process:
+            produce("orders", [{"value": b"late"}])
+            wait_until("it is copied", lambda: "next offset 11" in run("cat followed || true"))
+            process.send_signal(signal.SIGINT)
+            assert process.wait() == 0
+        consume("orders", 2, "mailer")
+        run(final)
+    expect_unread_records(serve, range(6, N_RECORDS + 1))
+    run(init)
+
+
+def check_manual_of_a_trimmed_repartition_topic() -> None:
+    topic = "counts-words-repartition"
+    (accept_loss,), final = commands("Kafka Streams"), commands("Cut over")[1]
+    with server():
+        admin = admin_client()
+        result(admin.create_topics([NewTopic(topic, 1, config={"segment.bytes": "1024"})]))
+        run(final)
+        produce(topic, [{"value": b"x" * 1000}] * N_RECORDS, batch_num_messages=1)
+        result(admin.delete_records([ck.TopicPartition(topic, 0, 5)]))
+        assert "backup_gap" in run(f"! {final} --output json 2>&1")
+        run(accept_loss)
+        run(final)
+
+
+def check_manual_of_a_server_for_mirror_maker() -> None:
+    (serve,) = commands("Without a stop: MirrorMaker")
+    with background(f"{serve} >served 2>&1"):
+        wait_until("it serves", lambda: listens(NEW))
+        assert admin_client(bootstrap_servers=NEW).list_topics("orders", timeout=60).topics["orders"].error

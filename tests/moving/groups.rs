@@ -1,0 +1,138 @@
+//! Groups keep their offsets, the summary compares them, and `--final` fails while the source is in use.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Arc, Mutex};
+
+use serde_json::{Value, json};
+
+use super::support::{Move, assert_says, produce};
+use crate::kafka::{Commit, Connection, Member, Record, api};
+
+/// A source in which the group `mailer` has read 4 of the 10 records of `orders`.
+fn with_group(moving: Move) -> Move {
+    moving.create("orders", &[]);
+    moving.fill("orders", 10);
+    moving.commit("mailer", "orders", 4);
+    moving
+}
+
+fn assert_not_final(moving: &Move, flags: &str, words: &str) {
+    let error = moving.backup_fails(&format!("--final {flags}"), 5, "not_final");
+    assert_says(error["message"].as_str().expect("a message"), words);
+    assert_says(error["hint"].as_str().expect("a hint"), "run the command again");
+}
+
+#[test]
+fn the_offsets_of_groups_follow_the_source() {
+    let mut moving = with_group(Move::start(&[]));
+    moving.create("skipped", &[]);
+    moving.fill("skipped", 2);
+    for group in ["back", "deleted"] {
+        moving.commit(group, "orders", 9);
+        moving.commit(group, "skipped", 1);
+    }
+    moving.backup("").success();
+
+    let mut kafka = moving.kafka();
+    kafka.grow_topic("orders", 2).expect("grown");
+    let noted = Commit { metadata: "é".to_owned(), ..Commit::new("orders", 1, 0) };
+    kafka.commit(&Member::outside("mailer"), noted.clone()).expect("committed");
+    moving.commit("back", "orders", 2);
+    moving.commit("back", "skipped", 2);
+    moving.commit("ahead", "orders", 50);
+    kafka.delete_group("deleted").expect("deleted");
+    let notes = moving.backup("--exclude skipped").stderr;
+    assert_says(&notes, "group ahead: an offset beyond the committed records is lowered");
+    assert_says(&notes, "group deleted: offsets that Kafka has deleted or expired are removed");
+
+    let mut copy = moving.serve(&["--group-retention", "1h"]);
+    let at = |topic, offset| Commit::new(topic, 0, offset);
+    assert_eq!(copy.all_committed("mailer"), Ok(vec![at("orders", 4), noted]));
+    assert_eq!(copy.all_committed("back"), Ok(vec![at("orders", 2), at("skipped", 1)]));
+    assert_eq!(copy.all_committed("ahead"), Ok(vec![at("orders", 10)]));
+    assert_eq!(copy.all_committed("deleted"), Ok(vec![at("skipped", 1)]));
+}
+
+#[test]
+fn a_run_that_finds_nothing_new_does_not_write_the_catalog() {
+    let moving = with_group(Move::start(&[]));
+    let written = || {
+        moving.backup("").success();
+        let file = fs::metadata(moving.destination().join("logs/catalog")).expect("a catalog");
+        (file.ino(), file.modified().expect("a time"))
+    };
+    let first = written();
+    assert_eq!(written(), first);
+    moving.commit("mailer", "orders", 5);
+    assert_ne!(written(), first);
+}
+
+#[test]
+fn the_summary_compares_ends_and_lags() {
+    let moving = with_group(Move::start(&[]));
+    let tables = "
+TOPIC   PARTITIONS  END IN KAFKA  END IN COPY  STATE
+orders           1            10           10  same
+
+GROUP   MEMBERS  LAG IN KAFKA  LAG IN COPY  STATE
+mailer        0             6            6  same
+";
+    assert_says(&moving.backup("--final").success(), tables);
+    let printed = moving.backup("--output json").success();
+    let last: Value = serde_json::from_str(printed.lines().last().expect("a line")).expect("JSON");
+    let partition = json!({
+        "partition": 0, "log_start_offset": 0, "last_stable_offset": 10, "high_watermark": 10,
+        "lowest_offset": 0, "next_offset": 10,
+    });
+    let topic = json!({ "topic": "orders", "state": "same", "partitions": [partition] });
+    let group =
+        json!({ "group": "mailer", "state": "same", "members": 0, "kafka_lag": 6, "copy_lag": 6 });
+    assert_eq!(last, json!({ "summary": { "topics": [topic], "groups": [group] } }));
+}
+
+#[test]
+fn a_copy_is_not_final_while_a_group_of_its_topics_has_members() {
+    let moving = with_group(Move::start(&[]));
+    let mut kafka = moving.create("returns", &[]);
+    let member = kafka.join_alone("mailer", "orders", &[0]);
+    assert_not_final(&moving, "", "there are members in group mailer");
+    assert_eq!(moving.copied_offsets("orders").len(), 10, "it has copied all the same");
+    moving.backup("--final --log returns").success();
+    kafka.leave(&member).expect("left");
+    moving.backup("--final").success();
+}
+
+#[test]
+fn a_copy_is_not_final_if_the_source_changes_during_the_run() {
+    type Change = fn(&mut Connection);
+    let at_next_fetch = Arc::new(Mutex::new(None::<(Change, Connection)>));
+    let pending = Arc::clone(&at_next_fetch);
+    let moving = with_group(Move::behind_proxy(move |request| {
+        let mut pending = pending.lock().expect("a lock");
+        if let Some((change, mut kafka)) = pending.take_if(|_| request.api == api::FETCH) {
+            change(&mut kafka);
+        }
+        None
+    }));
+    let changes: [(Change, &str); 3] = [
+        (
+            |kafka| _ = produce(kafka, "orders", &[Record::of(b"late")]),
+            "end of topic orders has moved",
+        ),
+        (|kafka| kafka.create_topic("new", 1, &[]).expect("created"), "end of topic new has moved"),
+        (
+            |kafka| {
+                let commit = Commit::new("orders", 0, 5);
+                kafka.commit(&Member::outside("mailer"), commit).expect("committed");
+            },
+            "the offsets of group mailer have moved",
+        ),
+    ];
+    for (change, words) in changes {
+        moving.fill("orders", 1);
+        *at_next_fetch.lock().expect("a lock") = Some((change, moving.kafka()));
+        assert_not_final(&moving, "", words);
+        moving.backup("--final").success();
+    }
+}

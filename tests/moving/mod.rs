@@ -1,0 +1,19 @@
+//! `backup --kafka`, with a server of this program as the source. `tests/kafka/moving.py` runs the manual's commands.
+//!
+//! - `records`: what is copied, in a first run, in later ones and after a kill
+//! - `settings`: what the settings of topics become, and what a server on the copy keeps
+//! - `groups`: committed offsets, the summary, and `--final`
+//! - `rules`: other histories, gaps, `--prune`, `--exclude`, and topics that fail
+//! - `logins`: TLS, certificates, passwords, and an ACL
+//! - `recorded`: transactions, from the responses of a real Kafka
+//!
+//! `support` has the source and its copy, and `proxy` a broker that intercepts requests.
+
+mod groups;
+mod logins;
+mod proxy;
+mod recorded;
+mod records;
+mod rules;
+mod settings;
+mod support;

@@ -1,0 +1,133 @@
+//! The rules of any backup hold: no other history is continued, no gap is silent, and one topic doesn't stop the others.
+
+use rustix::process::Signal;
+
+use super::support::{Move, assert_says, bounds, produce, run, start};
+use crate::broker::support::block_on;
+use crate::kafka::Record;
+use crate::servers::Servers;
+
+/// A source with 5 records each in `orders` and `returns`, and a copy of it.
+fn copied() -> Move {
+    let moving = Move::start(&[]);
+    for topic in ["orders", "returns"] {
+        moving.create(topic, &[("segment.bytes", "1024")]);
+        moving.fill(topic, 5);
+    }
+    moving.backup("").success();
+    moving
+}
+
+#[test]
+fn another_cluster_is_a_mismatch_and_changes_nothing() {
+    let mut moving = copied();
+    moving.source = block_on(Servers::standalone(&[]));
+    moving.create("orders", &[]);
+    moving.fill("orders", 7);
+    moving.backup_fails("--prune", 5, "backup_mismatch");
+    assert_eq!(["orders", "returns"].map(|log| moving.copied_offsets(log).len()), [5, 5]);
+}
+
+#[test]
+fn a_topic_that_was_created_again_is_a_mismatch_that_stops_no_other() {
+    let moving = copied();
+    moving.commit("mailer", "orders", 3);
+    moving.backup("").success();
+    moving.kafka().delete_topic("orders").expect("deleted");
+    moving.create("orders", &[]);
+    moving.fill("orders", 7);
+    moving.commit("mailer", "orders", 1);
+    moving.fill("returns", 1);
+    let error = moving.backup_fails("", 5, "backup_mismatch");
+    assert_says(error["message"].as_str().expect("a message"), "orders");
+    assert_eq!(["orders", "returns"].map(|log| moving.copied_offsets(log).len()), [5, 6]);
+    assert_says(&moving.in_copy("cursors list --log orders --output json"), "\"offset\":3");
+    moving.backup("--exclude orders").success();
+    moving.backup("--prune").success();
+    assert_eq!(moving.copied_offsets("orders").len(), 7);
+}
+
+#[test]
+fn other_records_at_the_same_offsets_are_a_mismatch() {
+    let mut moving = copied();
+    let dir = moving.source.log_dir(0);
+    let saved = dir.with_extension("saved");
+    assert!(moving.source.end(0, Signal::TERM));
+    let mut cp = std::process::Command::new("cp");
+    assert!(cp.arg("-a").args([&dir, &saved]).status().expect("cp runs").success());
+    produce(&mut start(&mut moving.source), "orders", &[Record::of(b"lost by the source")]);
+    moving.backup("").success();
+    assert!(moving.source.end(0, Signal::TERM));
+    std::fs::remove_dir_all(&dir).and_then(|()| std::fs::rename(&saved, &dir)).expect("set back");
+    start(&mut moving.source);
+    moving.backup_fails("", 5, "backup_mismatch");
+    moving.fill("orders", 2);
+    moving.backup_fails("", 5, "backup_mismatch");
+    assert_eq!(moving.copied_offsets("orders").len(), 6);
+}
+
+#[test]
+fn records_that_were_removed_uncopied_are_a_gap_until_their_loss_is_accepted() {
+    let mut moving = copied();
+    moving.fill("orders", 15);
+    moving.fill("returns", 1);
+    let start = moving.kafka().delete_records("orders", 15).expect("trimmed");
+    assert!(start > 5);
+    moving.backup_fails("", 4, "backup_gap");
+    assert_eq!(["orders", "returns"].map(|log| moving.copied_offsets(log).len()), [5, 6]);
+    moving.backup("--log orders --accept-loss").success();
+    moving.backup("--final").success();
+    let fetched = moving.serve(&[]).fetch("orders", start).expect("fetched");
+    assert_eq!(fetched[0], moving.kafka().fetch("orders", start).expect("fetched")[0]);
+}
+
+#[test]
+fn only_pruning_removes_what_the_source_has_removed() {
+    let mut moving = copied();
+    moving.kafka().delete_topic("returns").expect("deleted");
+    moving.in_source("truncate --log orders --before end");
+    moving.fill("orders", 1);
+    moving.backup("").success();
+    assert_eq!(["orders", "returns"].map(|log| moving.copied_offsets(log).len()), [6, 5]);
+    moving.backup("--prune --exclude returns").success();
+    assert_eq!(moving.copied_offsets("returns").len(), 5);
+    moving.backup("--prune").success();
+    let mut copy = moving.serve(&[]);
+    assert_eq!(copy.topics(), ["orders"]);
+    let [lowest, next] = bounds(&mut copy, "orders");
+    assert!(lowest > 0 && lowest <= 5 && next == 6, "{lowest}..{next}");
+}
+
+#[test]
+fn only_the_selected_topics_are_copied() {
+    let moving = Move::start(&[]);
+    for topic in ["orders", "returns", "debug"] {
+        moving.create(topic, &[]).grow_topic(topic, 2).expect("grown");
+    }
+    let logs = || moving.in_copy("logs list");
+    let printed = moving.backup("--log orders --final").success();
+    assert!(logs().contains("orders~1") && !logs().contains("returns"), "{}", logs());
+    assert!(!printed.contains("returns"), "{printed}");
+    moving.backup("--exclude debug --final").success();
+    assert!(logs().contains("returns~1") && !logs().contains("debug"), "{}", logs());
+}
+
+#[test]
+fn a_record_that_is_too_large_fails_its_topic_with_its_offset() {
+    let mut moving = Move::start(&["--max-record-bytes", "8MiB"]);
+    moving.create("small", &[]);
+    moving.fill("small", 1);
+    let mut kafka = moving.create("large", &[("max.message.bytes", "6000000")]);
+    moving.fill("large", 3);
+    produce(&mut kafka, "large", &[Record::of(&vec![7; 5 << 20])]);
+    moving.in_source("topics set large --max-record-bytes 1MiB");
+    let failed = moving.backup("");
+    assert_ne!(failed.exit, Some(0));
+    assert_says(&failed.stderr, "offset 3");
+    assert_says(&failed.stderr, "max.message.bytes");
+    let read = run(&format!("--dir {} read --log small", moving.destination().display()));
+    assert_eq!(read.stdout.lines().count(), 1, "{}", read.stderr);
+    moving.in_source("topics set large --max-record-bytes 6MiB");
+    moving.backup("--final").success();
+    assert_eq!(bounds(&mut moving.serve(&[]), "large"), [0, 4]);
+}

@@ -1,0 +1,103 @@
+//! The settings of a copied topic mean what they meant in the source, whatever flags the new server has.
+
+use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use super::support::{Move, assert_says, bounds, produce};
+use crate::broker::support::{block_on, until};
+use crate::kafka::{Connection, Fields, Record};
+
+const ALTER_CONFIGS: i16 = 33;
+
+fn texts(settings: &[(&str, &str)]) -> BTreeMap<String, String> {
+    settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+}
+
+/// Replaces all of a topic's own settings with one.
+fn alter(kafka: &mut Connection, topic: &str, name: &str, value: &str) {
+    let body = Fields::default().i32(1).i8(2).string(topic).i32(1).string(name).string(value).i8(0);
+    let mut response = kafka.call(ALTER_CONFIGS, 1, &body);
+    assert_eq!(response.skip_throttle_time().skip(4).outcome(), Ok(()));
+}
+
+fn two_days_old() -> Record {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time");
+    let timestamp = now.as_millis() as i64 - 2 * 86_400_000;
+    Record { timestamp, key: Some(b"k".to_vec()), ..Record::of(&[b'v'; 600]) }
+}
+
+#[test]
+fn the_first_start_removes_only_what_is_beyond_the_retention_in_the_source() {
+    let mut moving = Move::start(&[]);
+    let small = ("segment.bytes", "1024");
+    let topics: [(&str, &[_]); 3] = [
+        ("a-unlimited", &[small]),
+        ("b-week", &[small, ("retention.ms", "604800000")]),
+        ("c-compacted", &[small, ("cleanup.policy", "compact"), ("retention.ms", "1000")]),
+    ];
+    for (topic, settings) in topics {
+        let mut kafka = moving.create(topic, settings);
+        for _ in 0..4 {
+            produce(&mut kafka, topic, &[two_days_old()]);
+        }
+    }
+    moving.backup("").success();
+    let mut copy = moving.serve(&["--retain-age", "1d", "--retain-bytes", "1KiB"]);
+    // Retention visits the logs in the order of their names, so it has passed the others once it has reached this one.
+    copy.create_topic("z-new", 1, &[]).expect("created");
+    produce(&mut copy, "z-new", &[two_days_old()]);
+    until("retention", || (bounds(&mut copy, "z-new") == [1, 1]).then_some(()));
+    for (topic, _) in topics {
+        assert_eq!(bounds(&mut copy, topic), [0, 4], "{topic}");
+    }
+}
+
+#[test]
+fn a_topic_keeps_its_own_settings_and_the_defaults_of_its_broker_apart() {
+    let mut moving = Move::start(&["--retain-age", "7d", "--retain-deletes", "1d"]);
+    let own = [
+        ("cleanup.policy", "compact,delete"),
+        ("compression.type", "lz4"),
+        ("message.timestamp.type", "LogAppendTime"),
+        ("retention.ms", "5000000"),
+        ("segment.ms", "60000"),
+    ];
+    moving.create("tuned", &own);
+    moving.create("plain", &[]);
+    moving.create("other", &[]);
+    let notes = moving.backup("").stderr;
+    let kept = "topics other and plain: the broker's default retention.ms=604800000 stays in force";
+    assert_eq!(notes.matches(kept).count(), 1, "{notes}");
+    assert_says(&notes, "topic tuned: segment.ms is copied, but has no effect");
+
+    let mut copy = moving.serve(&[]);
+    assert_eq!(copy.own_configs("tuned"), Ok(texts(&own)));
+    assert_eq!(copy.own_configs("plain"), Ok(texts(&[])));
+    let describe = |topic: &str| {
+        block_on(moving.copy.run(0, &format!("topics describe {topic}"))).expect("described")
+    };
+    assert_says(&describe("tuned"), "delete.retention.ms=86400000");
+    assert_says(&describe("plain"), "--retain-age 7d");
+
+    alter(&mut copy, "plain", "segment.ms", "1");
+    assert_eq!(copy.own_configs("plain"), Ok(texts(&[("segment.ms", "1")])));
+    assert_says(&describe("plain"), "--retain-age 7d");
+    alter(&mut copy, "plain", "retention.ms", "604800000");
+    assert_eq!(copy.own_configs("plain"), Ok(texts(&[("retention.ms", "604800000")])));
+    block_on(moving.copy.run(0, "topics set other --retain-age 1h")).expect("set");
+    assert_eq!(copy.own_configs("other"), Ok(texts(&[("retention.ms", "3600000")])));
+}
+
+#[test]
+fn a_size_limit_is_raised_to_what_the_copy_needs_and_follows_the_source() {
+    let mut moving = Move::start(&[]);
+    // The source keeps more than the limit, because it never removes its active segment.
+    let mut kafka = moving.create("sized", &[("retention.bytes", "1000")]);
+    moving.fill("sized", 10);
+    assert_says(&moving.backup("").stderr, "topic sized (to 1MiB): retention.bytes is raised");
+    assert_says(&moving.in_copy("topics describe sized"), "--retain-bytes 1MiB");
+    alter(&mut kafka, "sized", "retention.bytes", "500000");
+    assert!(!moving.backup("").stderr.contains("raised"));
+    let settings = moving.serve(&[]).own_configs("sized");
+    assert_eq!(settings, Ok(texts(&[("retention.bytes", "500000")])));
+}
