@@ -290,7 +290,7 @@ fn a_copy_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
             );
         }
         if !was_interrupted {
-            disk.never_end();
+            let disk = disk.after(End::PowerCut, random);
             return assert!(reader(&disk).segments().len() < 9, "nothing was merged");
         }
     }
