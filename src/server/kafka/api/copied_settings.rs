@@ -54,6 +54,7 @@ impl TopicSettings {
     /// The table for a server whose flags and nodes aren't known yet. It rejects only what every server would.
     fn of_any_server() -> TopicSettings {
         let defaults = TopicDefaults {
+            compresses_fetches: false,
             n_partitions: 1,
             auto_create: false,
             settings: LogSettings::default(),
