@@ -20,7 +20,7 @@ const LOGIN_CLASSES: [&str; 3] =
     ["sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class"];
 
 const OTHER_LOGIN: &str = "use a listener with SCRAM, PLAIN or client certificates; \
-    `kafka-configs.sh --alter --entity-type users` creates a user for SCRAM";
+    kafka-configs.sh creates a user for SCRAM";
 
 /// How to reach a cluster.
 #[derive(Clone, Debug)]
