@@ -141,6 +141,12 @@ impl BackupDir {
         Ok(self.catalog()?.logs().find(is_partial).map(|entry| entry.name.clone()))
     }
 
+    /// Creates the file `incomplete` durably, unless it exists.
+    #[cfg(feature = "program")]
+    pub(crate) fn mark_incomplete(&self) -> Result<(), LogError> {
+        self.default.dir().mark_incomplete()
+    }
+
     /// Removes the file `incomplete`, if it exists. The caller must have synced everything that was copied.
     pub(crate) fn mark_complete(&self) -> Result<(), LogError> {
         if self.is_incomplete()? { self.default.dir().mark_complete() } else { Ok(()) }

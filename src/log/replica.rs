@@ -55,6 +55,7 @@ pub(crate) use self::applied_log::AppliedLog;
 use self::ballast::Ballast;
 pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
+pub(crate) use self::create::MAX_FRAME_BYTES;
 pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;

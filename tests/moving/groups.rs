@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 
 use super::support::{Move, assert_says, produce};
-use crate::kafka::{Commit, Connection, Member, Record, api};
+use crate::kafka::{Commit, Connection, Fields, Member, Record, api};
 
 /// A source in which the group `mailer` has read 4 of the 10 records of `orders`.
 fn with_group(moving: Move) -> Move {
@@ -135,4 +136,53 @@ fn a_copy_is_not_final_if_the_source_changes_during_the_run() {
         assert_not_final(&moving, "", words);
         moving.backup("--final").success();
     }
+}
+
+/// A source that denies ListGroups while the returned flag is set.
+fn denying_groups() -> (Move, Arc<AtomicBool>) {
+    const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+    let denies = Arc::new(AtomicBool::new(true));
+    let flag = Arc::clone(&denies);
+    let moving = Move::behind_proxy(move |request| {
+        // From version 3 on, there are tagged fields, and an empty array has the length 1.
+        let (before, after): (&[u8], &[u8]) =
+            if request.version >= 3 { (&[0][..], &[1, 0][..]) } else { (&[][..], &[0; 4][..]) };
+        (request.api == api::LIST_GROUPS && flag.load(Ordering::Relaxed)).then(|| {
+            Fields::default().raw(before).i32(0).i16(CLUSTER_AUTHORIZATION_FAILED).raw(after)
+        })
+    });
+    (moving, denies)
+}
+
+#[test]
+fn records_are_copied_and_offsets_are_kept_while_the_groups_cannot_be_listed() {
+    let (moving, denies) = denying_groups();
+    let moving = with_group(moving);
+    moving.backup_fails("", 1, "groups_unreadable");
+    assert!(moving.is_incomplete());
+    denies.store(false, Ordering::Relaxed);
+    moving.backup("").success();
+    denies.store(true, Ordering::Relaxed);
+    moving.fill("orders", 1);
+    moving.backup_fails("", 1, "groups_unreadable");
+    assert_eq!(moving.copied_offsets("orders").len(), 11);
+    assert_says(&moving.in_copy("cursors list --log orders --output json"), "\"offset\":4");
+}
+
+#[test]
+fn a_partition_that_is_copied_again_keeps_the_offsets_that_cannot_be_read() {
+    let (moving, denies) = denying_groups();
+    let settings = [("cleanup.policy", "compact"), ("delete.retention.ms", "1")];
+    let mut kafka = moving.create("prices", &settings);
+    let record = [Record { key: Some(b"k".to_vec()), ..Record::of(b"v") }];
+    produce(&mut kafka, "prices", &record);
+    moving.commit("mailer", "prices", 1);
+    denies.store(false, Ordering::Relaxed);
+    moving.backup("").success();
+    produce(&mut kafka, "prices", &record);
+    moving.backup_fails("", 4, "backup_gap");
+    denies.store(true, Ordering::Relaxed);
+    moving.backup_fails("--accept-loss", 1, "groups_unreadable");
+    assert!(!moving.is_incomplete());
+    assert_says(&moving.in_copy("cursors list --log prices --output json"), "\"offset\":1");
 }

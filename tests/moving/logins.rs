@@ -111,6 +111,10 @@ fn a_topic_that_an_acl_hides_is_not_pruned_and_one_that_it_denies_fails() {
     let as_ann = source.config(&password("ann", "right"));
     source.moving.backup(&format!("--prune {as_ann}")).success();
     assert_eq!(source.moving.copied_offsets("secret"), [0, 1]);
+    let error = source.moving.backup_fails(&format!("--final {as_ann}"), 5, "not_final");
+    assert_says(error["message"].as_str().expect("a message"), "topic secret can't be read");
+    let left_out = source.moving.backup(&format!("--final --exclude secret {as_ann}"));
+    assert_says(&left_out.stderr, "topic secret: left out of this run");
     let mut copy = start(&mut source.moving.copy);
     assert_eq!(copy.committed("mailer", "orders", 0).map(|it| it.offset), Ok(1));
 }

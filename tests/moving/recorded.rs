@@ -25,8 +25,16 @@ fn recording(topic: &str, extension: &str) -> Vec<u8> {
 
 /// A source with one topic, whose partition has the records and the offsets of its recording.
 fn replaying(topic: &'static str, settings: &[(&str, &str)]) -> Move {
+    replaying_response(topic, settings, recording(topic, "fetch"))
+}
+
+fn replaying_response(
+    topic: &'static str,
+    settings: &[(&str, &str)],
+    mut response: Vec<u8>,
+) -> Move {
     // The correlation id is left out. The tagged fields of the header follow it.
-    let fetched = recording(topic, "fetch").split_off(4);
+    let fetched = response.split_off(4);
     let decoded = FetchResponse::decode(&mut Bytes::copy_from_slice(&fetched[1..]), FETCH_VERSION);
     let partition = decoded.expect("a response").responses.remove(0).partitions.remove(0);
     let moving = Move::behind_proxy(move |Request { api, version, mut body }| match api {
@@ -98,4 +106,15 @@ fn a_topic_whose_producers_compress_is_stored_compressed() {
         moving.backup("").success();
         assert_says(&moving.in_copy("info --log codecs"), "packing saves");
     }
+}
+
+#[test]
+fn a_first_copy_that_meets_a_wrong_checksum_stays_incomplete() {
+    let mut response = recording("codecs", "fetch");
+    // The last batch ends a few bytes before the response does.
+    let position = response.len() - 20;
+    response[position] ^= 1;
+    let moving = replaying_response("codecs", &[], response);
+    moving.backup_fails("", 3, "corrupt");
+    assert!(moving.is_incomplete());
 }

@@ -4,7 +4,7 @@ use rustix::process::Signal;
 
 use super::support::{Move, assert_says, bounds, produce, run, start};
 use crate::broker::support::block_on;
-use crate::kafka::Record;
+use crate::kafka::{Commit, Member, Record};
 use crate::servers::Servers;
 
 /// A source with 5 records each in `orders` and `returns`, and a copy of it.
@@ -130,4 +130,39 @@ fn a_record_that_is_too_large_fails_its_topic_with_its_offset() {
     moving.in_source("topics set large --max-record-bytes 6MiB");
     moving.backup("--final").success();
     assert_eq!(bounds(&mut moving.serve(&[]), "large"), [0, 4]);
+}
+
+#[test]
+fn a_backup_is_incomplete_until_a_discarded_partition_is_copied_again() {
+    let moving = Move::start(&["--max-record-bytes", "8MiB"]);
+    let settings = [
+        ("cleanup.policy", "compact"),
+        ("delete.retention.ms", "1"),
+        ("max.message.bytes", "6000000"),
+    ];
+    let mut kafka = moving.create("prices", &settings);
+    let keyed = |key: u8, value: &[u8]| [Record { key: Some(vec![key]), ..Record::of(value) }];
+    produce(&mut kafka, "prices", &keyed(1, b"small"));
+    moving.backup("").success();
+    produce(&mut kafka, "prices", &keyed(2, &vec![7; 5 << 20]));
+    moving.in_source("topics set prices --max-record-bytes 1MiB");
+    moving.backup_fails("--accept-loss", 1, "unstorable_record");
+    assert!(moving.is_incomplete());
+    moving.in_source("topics set prices --max-record-bytes 6MiB");
+    moving.backup("--accept-loss --final").success();
+    assert!(!moving.is_incomplete());
+}
+
+#[test]
+fn a_run_after_the_cut_over_changes_nothing() {
+    let mut moving = copied();
+    let mut copy = moving.serve(&[]);
+    produce(&mut copy, "orders", &[Record::of(b"after the move")]);
+    copy.commit(&Member::outside("mailer"), Commit::new("returns", 0, 3)).expect("committed");
+    drop(copy);
+    assert!(moving.copy.end(0, Signal::TERM));
+    moving.backup_fails("--prune", 5, "backup_mismatch");
+    moving.kafka().delete_topic("orders").expect("deleted");
+    moving.backup_fails("--prune", 5, "backup_mismatch");
+    assert_says(&moving.in_copy("cursors list --log returns --output json"), "\"offset\":3");
 }

@@ -45,6 +45,10 @@ impl Move {
         self.copy.log_dir(0)
     }
 
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.destination().join("incomplete").exists()
+    }
+
     /// Creates a topic with one partition, and returns the connection that has done so.
     pub(super) fn create(&self, topic: &str, settings: &[(&str, &str)]) -> Connection {
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned()));

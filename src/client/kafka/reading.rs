@@ -304,6 +304,7 @@ fn bounds(fetched: &FetchedPartition) -> Offsets {
         log_start: offset(fetched.log_start),
         last_stable: offset(fetched.last_stable),
         high_watermark: offset(fetched.high_watermark),
+        leader_epoch: -1,
     }
 }
 

@@ -98,7 +98,8 @@ pub(super) async fn offsets(
             bounds.each_ref().map(|it| offset(it, &asked));
         let log_start = log_start?;
         let last_stable = last_stable?.max(log_start);
-        Ok(Offsets { log_start, last_stable, high_watermark: high_watermark?.max(last_stable) })
+        let high_watermark = high_watermark?.max(last_stable);
+        Ok(Offsets { log_start, last_stable, high_watermark, leader_epoch: asked.leader_epoch })
     };
     Ok(partitions.iter().map(offsets_of).collect())
 }

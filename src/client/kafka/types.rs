@@ -42,6 +42,8 @@ pub(crate) struct Offsets {
     /// Where a `read_committed` consumer stops. It is below the high watermark while a transaction is open.
     pub(crate) last_stable: u64,
     pub(crate) high_watermark: u64,
+    /// It grows with each election of a leader. It is -1 before Kafka 2.1, and in a [`Chunk`].
+    pub(crate) leader_epoch: i32,
 }
 
 /// One setting of a topic, such as `retention.ms`.

@@ -28,6 +28,8 @@ pub(crate) struct KafkaCopy {
     /// Whether records go into packs. This stays set after the first gap, because more are likely to follow.
     writes_packs: bool,
     segment_bytes: u64,
+    /// The size of the largest frame that was added since the copy was opened.
+    pub(crate) largest_frame_bytes: u64,
 }
 
 /// What a copy has at an offset at which Kafka has a record.
@@ -65,6 +67,7 @@ impl BackupDir {
             frames: Frames { next: copy.offsets().end, ..Frames::default() },
             writes_packs: copy.receiver.compresses,
             segment_bytes: entry.settings.segment_bytes.unwrap_or(DEFAULT_SEGMENT_BYTES),
+            largest_frame_bytes: 0,
             copy,
         })
     }
@@ -111,9 +114,12 @@ impl KafkaCopy {
     ) -> Result<Result<(), Unstorable>, LogError> {
         let offset = record.offset;
         self.skip_to(offset);
+        let start = self.frames.bytes.len();
         if let Err(reason) = self.encoder.encode(record, &mut self.frames.bytes) {
             return Ok(Err(reason));
         }
+        let frame_bytes = (self.frames.bytes.len() - start) as u64;
+        self.largest_frame_bytes = self.largest_frame_bytes.max(frame_bytes);
         self.frames.next = offset.next();
         if self.frames.bytes.len() >= WRITE_BYTES {
             self.flush()?;

@@ -22,7 +22,7 @@ use crate::log::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::writing::writer::{Role, start_segment};
 
 /// The largest frame that nodes can send to each other.
-const MAX_FRAME_BYTES: u64 = 16 << 20;
+pub(crate) const MAX_FRAME_BYTES: u64 = 16 << 20;
 
 impl Replica {
     /// Creates a node whose log begins after `boundary`. The directory must hold no records.

@@ -2,9 +2,11 @@
 //!
 //! `pass` runs one pass. It learns from `source` what Kafka has, and gives each `partition` to `check` and `transfer`,
 //! which run in `lanes`. `settings` and `groups` translate what goes into the catalog, and `removed` handles the topics
-//! that Kafka has deleted. At the end of a run, `summary` compares both sides, and `final_check` judges that.
+//! that Kafka has deleted. `discarded` tracks the compacted partitions that are copied again. At the end of a run,
+//! `summary` compares both sides, and `final_check` judges that.
 
 mod check;
+mod discarded;
 mod errors;
 mod final_check;
 mod groups;
@@ -143,13 +145,22 @@ impl KafkaRun {
         let mut pass = KafkaPass::new(session, lanes, source, self.follows)?;
         let result =
             session.repeat(|is_first, outcome| pass.run(is_first, outcome), self.follows, out);
-        let is_stopped = stop.check().is_err();
+        let stopped = stop.check();
+        let is_stopped = stopped.is_err();
+        // A closed standard output counts as success, so it must not hide that the copy isn't final.
+        let checks_final =
+            self.is_final && !result.as_ref().is_err_and(anyhow::Error::is::<Failure>);
+        if checks_final {
+            // A signal may have come after the pass has last looked for one.
+            stopped?;
+        }
         if !pass.has_finished_once || (is_stopped && !self.follows) {
             return result;
         }
         let comparison = match self.compare(&pass, is_stopped) {
             Ok(comparison) => comparison,
-            Err(failure) if self.is_final || is_signal(&failure) => {
+            Err(failure) if checks_final => return Err(failure.into()),
+            Err(failure) if is_signal(&failure) => {
                 return result.and(Err(failure.into()));
             }
             Err(failure) => {
@@ -158,8 +169,8 @@ impl KafkaRun {
             }
         };
         let printed = comparison.print(context, out);
-        // A closed standard output counts as success, so it must not hide that the copy isn't final.
-        if self.is_final && !result.as_ref().is_err_and(anyhow::Error::is::<Failure>) {
+        if checks_final {
+            final_check::note_left_out(&session)?;
             final_check::check(&comparison)?;
         }
         result.and(printed.map_err(Into::into))

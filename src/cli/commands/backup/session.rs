@@ -144,15 +144,16 @@ impl Session<'_> {
     /// missing.
     ///
     /// No run can copy past damage in the source, so a backup counts as complete in spite of it, and the exit code
-    /// reports the damage. A restore stays incomplete. The file also stays if an interrupted run has begun to copy a
-    /// log that this run leaves out, because this run can't tell whether that copy is complete.
+    /// reports the damage. A restore stays incomplete, and so does a backup of Kafka, where another leader may have an
+    /// intact batch. The file also stays if an interrupted run has begun to copy a log that this run leaves out,
+    /// because this run can't tell whether that copy is complete.
     pub(super) fn finish_first_copy(
         &self,
         catalog: &Catalog,
         outcome: &mut Outcome,
     ) -> Result<(), Failure> {
-        let is_final =
-            |failure: &Failure| failure.exit == Exit::Damaged && !self.options.is_restore;
+        let accepts_damage = !self.options.is_restore && !self.backup.is_of_kafka();
+        let is_final = |failure: &Failure| failure.exit == Exit::Damaged && accepts_damage;
         if !outcome.failures.iter().all(is_final) {
             return Ok(());
         }

@@ -15,6 +15,9 @@ use crate::log::{LogName, Offset};
 /// The error code for brokers that can't be reached for now.
 pub(super) const UNAVAILABLE: &str = "unavailable";
 
+/// The error code for a copy that hasn't caught up with Kafka's compaction.
+pub(super) const BEHIND: &str = "incomplete_copy";
+
 const UNSTORABLE: &str = "unstorable_record";
 
 /// Converts an error of the client.
@@ -80,7 +83,7 @@ pub(super) fn changed(log: &LogName, backup: &Path) -> Failure {
     );
     Failure::new(Exit::Precondition, mismatch::CODE, message).field("log", log.as_str()).hint(format!(
         "start another backup in a new directory. If the records in the directory are only from a trial, delete \
-         them with {}, and the next run copies the topic again",
+         them with {}, and run the command again",
         delete_command(log, backup)
     ))
 }
@@ -117,6 +120,16 @@ pub(super) fn stale(log: &LogName, offsets: &Range<Offset>) -> Failure {
     )
 }
 
+/// Compaction has removed records for newer ones, which the copy hasn't reached.
+pub(super) fn behind(log: &LogName) -> Failure {
+    let message = format!(
+        "Kafka compacts {log} as fast as it is copied, so the copy may lack the newest values of some keys"
+    );
+    Failure::new(Exit::Damaged, BEHIND, message).field("log", log.as_str()).hint(
+        "run the command again. If this recurs, raise the topic's min.compaction.lag.ms in Kafka",
+    )
+}
+
 /// A record can't be stored unchanged.
 pub(super) fn unstorable(
     log: &LogName,
@@ -138,7 +151,9 @@ pub(super) fn unstorable(
             )
         }
         _ => format!(
-            "delete the partition's records before offset {} in Kafka with kafka-delete-records, and add --accept-loss",
+            "delete the partition's records before offset {} in Kafka with kafka-delete-records, and add \
+             --accept-loss. For a compacted topic, that also removes those records from the copy, so first produce \
+             again the keys that you need",
             offset.next()
         ),
     };

@@ -1,5 +1,8 @@
 //! The check of `--final`: nobody uses Kafka any longer, and the copy has all that it has.
 
+use std::collections::BTreeSet;
+
+use super::super::session::Session;
 use super::notes::named;
 use super::summary::{ComparedGroup, ComparedTopic, Comparison};
 use crate::cli::reporting::exit::Exit;
@@ -19,6 +22,20 @@ pub(super) fn check(comparison: &Comparison) -> Result<(), Failure> {
     let message = format!("the copy isn't final: {}", reasons.join("; "));
     let hint = format!("{}; then run the command again", remedies.join("; "));
     Err(Failure::new(Exit::Precondition, "not_final", message).hint(hint))
+}
+
+/// Names the topics that the copy has from earlier runs, and that this run has neither copied nor checked.
+pub(super) fn note_left_out(session: &Session<'_>) -> Result<(), Failure> {
+    let catalog = session.own(session.backup.catalog())?;
+    let left_out =
+        catalog.logs().filter(|log| !log.name.is_default() && !session.options.selects(&log.name));
+    let names = BTreeSet::from_iter(left_out.map(|log| log.name.topic()));
+    if let Some(topics) = named("topic", &Vec::from_iter(names)) {
+        session
+            .context
+            .note(&format!("{topics}: left out of this run, so the copy may be out of date"));
+    }
+    Ok(())
 }
 
 fn of_topics(comparison: &Comparison) -> Vec<Option<Obstacle>> {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::notes::{Notes, named};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::client::kafka::{CommittedOffset, Groups};
+use crate::client::kafka::{CommittedOffset, Groups, KafkaError};
 use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
 
@@ -51,9 +51,14 @@ pub(super) fn failure(groups: &Groups) -> Option<Failure> {
         groups.groups.iter().filter_map(|group| Some((&group.name, group.error.as_ref()?)));
     let (names, errors): (Vec<_>, Vec<_>) = failed.unzip();
     let error = errors.first()?;
-    let message = format!("the offsets of {} weren't copied: {error}", named("group", &names)?);
+    Some(unreadable(&named("group", &names)?, error))
+}
+
+/// The failure for `groups`, which says in words whose offsets couldn't be read.
+pub(super) fn unreadable(groups: &str, error: &KafkaError) -> Failure {
+    let message = format!("the offsets of {groups} weren't copied: {error}");
     let failure = Failure::new(Exit::Failed, "groups_unreadable", message);
-    Some(failure.hint(error.hint.as_deref().unwrap_or("run the command again")))
+    failure.hint(error.hint.as_deref().unwrap_or("run the command again"))
 }
 
 impl<'a> Offsets<'a> {

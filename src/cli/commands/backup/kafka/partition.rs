@@ -21,6 +21,8 @@ pub(super) struct CopyState {
     pub(super) pruned_to: Offset,
     /// Whether the copy was compared with Kafka, and nothing has failed since.
     pub(super) is_checked: bool,
+    /// The epoch of the leader with which the copy was compared.
+    pub(super) leader_epoch: i32,
 }
 
 pub(super) struct Partition {
@@ -42,6 +44,8 @@ pub(super) struct Partition {
     pub(super) is_written: bool,
     /// The codec of a batch that this pass has read.
     pub(super) codec: Option<BatchCodec>,
+    /// The size of the largest record that this pass has stored.
+    pub(super) largest_frame_bytes: u64,
     pub(super) report: Copied,
     pub(super) failure: Option<Failure>,
 }
@@ -59,6 +63,7 @@ impl Partition {
             is_due: true,
             is_written: false,
             codec: None,
+            largest_frame_bytes: 0,
             report: Copied { name: entry.name.clone(), ..Copied::default() },
             failure: None,
             entry,
@@ -94,8 +99,18 @@ impl Partition {
         }
     }
 
+    /// Whether the copy was compared with the present leader. A new one may have lost records and reused their offsets.
     pub(super) fn is_checked(&self) -> bool {
-        self.copy.as_ref().is_some_and(|copy| copy.is_checked)
+        let epoch = self.source.leader_epoch;
+        self.copy.as_ref().is_some_and(|copy| copy.is_checked && copy.leader_epoch == epoch)
+    }
+
+    /// Notes that the copy may be continued from the present leader.
+    pub(super) fn note_checked(&mut self) {
+        if let Some(copy) = &mut self.copy {
+            copy.is_checked = true;
+            copy.leader_epoch = self.source.leader_epoch;
+        }
     }
 
     /// Whether the first copy hasn't got anything yet. It then begins wherever Kafka does, without a gap.
@@ -190,7 +205,7 @@ mod tests {
         let mut partition =
             Partition::new(PartitionId { topic: "a".to_owned(), partition: 0 }, None, entry);
         partition.copy = Some(CopyState { offsets: Offset(0)..Offset(10), ..CopyState::default() });
-        partition.source = Offsets { log_start: 0, last_stable: 20, high_watermark: 20 };
+        partition.source = Offsets { last_stable: 20, high_watermark: 20, ..Offsets::default() };
         partition.source_us = 1_000;
         partition.note_end();
         partition
@@ -203,6 +218,17 @@ mod tests {
         assert_eq!(partition.find_loss(true, 1_101).unwrap().code, "backup_gap");
         partition.source.last_stable = 10;
         assert!(partition.find_loss(true, 9_000).is_none());
+    }
+
+    #[test]
+    fn a_copy_is_compared_again_with_each_new_leader() {
+        let mut partition = compacted();
+        for epoch in [3, 4] {
+            partition.source.leader_epoch = epoch;
+            assert!(!partition.is_checked());
+            partition.note_checked();
+            assert!(partition.is_checked());
+        }
     }
 
     #[test]

@@ -14,6 +14,7 @@ use std::ops::Range;
 use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome, is_of_one_log};
 use super::super::session::Session;
+use super::discarded::Discarded;
 use super::lanes::Lanes;
 use super::notes::Notes;
 use super::partition::{CopyState, Partition};
@@ -25,6 +26,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::client::kafka::PartitionId;
 use crate::log::backup::kafka_source::KafkaSource;
+use crate::log::replica::MAX_FRAME_BYTES;
 use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
 
 /// What the passes of one run share.
@@ -36,6 +38,7 @@ pub(super) struct KafkaPass<'a> {
     /// The file `kafka-source` as it should be. While no record is copied, it is written only now and then.
     saved: KafkaSource,
     copies: BTreeMap<LogId, (LogName, CopyState)>,
+    discarded: Discarded,
     notes: Notes,
     pub(super) has_finished_once: bool,
 }
@@ -67,6 +70,7 @@ impl<'a> KafkaPass<'a> {
             follows,
             saved,
             copies,
+            discarded: Discarded::default(),
             notes,
             has_finished_once: false,
         })
@@ -108,6 +112,7 @@ impl<'a> KafkaPass<'a> {
         let copied = self.copy_partitions(&mut partitions, &catalog, is_first);
         partitions.iter().for_each(|partition| self.remember(partition));
         copied?;
+        self.discarded.finish(&session, &partitions)?;
         self.update_catalog(&listing, &partitions)?;
         if listing.is_refreshed || partitions.iter().any(|it| it.is_written) {
             self.save_progress()?;
@@ -117,10 +122,14 @@ impl<'a> KafkaPass<'a> {
     }
 
     /// Handles the copies of topics that were created again. A topic whose name stays taken counts as failed.
+    /// The whole pass fails, before it has written anything, if a server has used the backup.
     fn make_way(&self, listing: &mut Listing, outcome: &mut Outcome) -> Result<(), Failure> {
         let session = &self.session;
         let catalog = &session.own(session.backup.catalog())?;
         let old = OldLogs { session, catalog, saved: &self.saved };
+        if !self.has_finished_once {
+            old.check_unused()?;
+        }
         for topic in std::mem::take(&mut listing.topics) {
             match old.make_way_for(&topic, outcome) {
                 Ok(()) => listing.topics.push(topic),
@@ -159,6 +168,13 @@ impl<'a> KafkaPass<'a> {
     fn remember(&mut self, partition: &Partition) {
         let LogEntry { id, name, .. } = &partition.entry;
         self.saved.logs.insert(*id, partition.progress);
+        if partition.largest_frame_bytes > MAX_FRAME_BYTES {
+            let text = format!(
+                "a record has more than {} MiB, so a single server can serve the copy, but a cluster can't",
+                MAX_FRAME_BYTES >> 20
+            );
+            self.notes.of_topic(name.topic(), text);
+        }
         if let Some(copy) = partition.copy.clone() {
             let is_checked = copy.is_checked && partition.failure.is_none();
             self.copies.insert(*id, (name.clone(), CopyState { is_checked, ..copy }));
@@ -275,7 +291,9 @@ impl<'a> KafkaPass<'a> {
         outcome
             .failures
             .extend(failed.into_iter().map(|(name, failure)| session.of_log(failure, &name)));
-        let may_pass = |it: &Failure| [errors::UNAVAILABLE, "no_such_topic"].contains(&&*it.code);
+        let may_pass = |it: &Failure| {
+            [errors::UNAVAILABLE, errors::BEHIND, "no_such_topic"].contains(&&*it.code)
+        };
         outcome.may_recover |= outcome.failures.is_empty() || outcome.failures.iter().any(may_pass);
         let catalog = &session.own(session.backup.catalog())?;
         if listing.is_refreshed {
@@ -292,6 +310,9 @@ impl<'a> KafkaPass<'a> {
             ));
         }
         session.own(session.backup.ensure_id())?;
+        // A first copy isn't complete while it lacks the offsets of all groups.
+        let groups_error = self.source.groups_error.as_ref();
+        outcome.failures.extend(groups_error.map(|error| groups::unreadable("the groups", error)));
         session.finish_first_copy(catalog, outcome)?;
         // No flag leaves out such a group or topic, so they mustn't keep the backup from being served.
         outcome

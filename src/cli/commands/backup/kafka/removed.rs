@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome};
 use super::super::session::Session;
 use super::errors;
@@ -23,6 +24,20 @@ pub(super) struct OldLogs<'a> {
 }
 
 impl OldLogs<'_> {
+    /// Fails if a server has created or appended to a selected log. The directory is then in use, and a pass would set
+    /// the offsets of its groups and the settings of its topics back to Kafka's.
+    pub(super) fn check_unused(&self) -> Result<(), Failure> {
+        let Session { options, stop, .. } = self.session;
+        let logs = self.catalog.logs().filter(|log| !log.name.is_default());
+        for log in logs.filter(|log| options.selects(&log.name)) {
+            stop.check()?;
+            // A log that can't be opened fails on its own, when the pass checks it.
+            let failure = self.check_unchanged(log).err().filter(|it| it.code == mismatch::CODE);
+            failure.map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
     /// Fails if the backup has logs under the topic's name that aren't its copies. With `--prune`, the copies of an
     /// older topic are set aside instead.
     pub(super) fn make_way_for(

@@ -9,12 +9,17 @@ use super::errors;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::client::kafka::{Cluster, Groups, KafkaClient, KafkaError, Setting, Topic};
+use crate::client::kafka::{
+    Cluster, Groups, KafkaClient, KafkaError, KafkaErrorKind, Setting, Topic,
+};
 use crate::log::{LogId, LogName};
 
 /// With `--follow`, how often settings and groups are read again. For a large cluster, that takes much longer than
 /// asking for the ends of all partitions.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// No record is copied while the groups are read, so the interval is at least this many times as long as that took.
+const REFRESH_FACTOR: u32 = 10;
 
 /// The cluster that is copied.
 pub(super) struct Source<'a> {
@@ -25,7 +30,10 @@ pub(super) struct Source<'a> {
     /// The settings by the name and the id of their topic.
     settings: BTreeMap<(String, Option<u128>), Result<Arc<[Setting]>, KafkaError>>,
     pub(super) groups: Groups,
+    /// Why the last refresh has got no groups at all.
+    pub(super) groups_error: Option<KafkaError>,
     refreshed_at: Option<Instant>,
+    refresh_interval: Duration,
 }
 
 /// The topics of one pass.
@@ -84,7 +92,9 @@ impl<'a> Source<'a> {
             cluster_id: cluster.id.clone().unwrap_or_default(),
             settings: BTreeMap::new(),
             groups: Groups::default(),
+            groups_error: None,
             refreshed_at: None,
+            refresh_interval: REFRESH_INTERVAL,
         };
         if source.select(cluster)?.is_empty() && !follows {
             let message = "Kafka lists no topic to copy";
@@ -99,7 +109,7 @@ impl<'a> Source<'a> {
     /// beyond the copy.
     pub(super) fn list(&mut self) -> Result<Listing, Failure> {
         let cluster = self.client.metadata().map_err(errors::failure)?;
-        let is_refreshed = self.refreshed_at.is_none_or(|at| at.elapsed() >= REFRESH_INTERVAL);
+        let is_refreshed = self.refreshed_at.is_none_or(|at| at.elapsed() >= self.refresh_interval);
         let cluster_id = cluster.id.clone().unwrap_or_default();
         let mut listing = Listing { cluster_id, is_refreshed, ..Listing::default() };
         let unnamed = cluster.topics.iter().find(|topic| name_of(topic).is_none());
@@ -107,7 +117,7 @@ impl<'a> Source<'a> {
             unnamed.filter(|_| self.options.only.is_none()).map(|it| bad_name(&it.name));
         let selected = self.select(cluster)?;
         if is_refreshed {
-            self.groups = self.client.groups().map_err(errors::failure)?;
+            self.read_groups()?;
             self.settings.clear();
         }
         self.read_settings(selected.iter().map(|(_, topic)| topic))?;
@@ -120,6 +130,23 @@ impl<'a> Source<'a> {
             }
         }
         Ok(listing)
+    }
+
+    /// Fails only for a signal, because trouble with the groups must not keep records from being copied.
+    fn read_groups(&mut self) -> Result<(), Failure> {
+        let begun = Instant::now();
+        let read = self.client.groups();
+        self.refresh_interval = REFRESH_INTERVAL.max(begun.elapsed() * REFRESH_FACTOR);
+        self.groups_error = read.as_ref().err().cloned();
+        self.groups = match read {
+            Ok(groups) => groups,
+            Err(error) if error.kind == KafkaErrorKind::Interrupted => {
+                return Err(errors::failure(error));
+            }
+            // Every group counts as hidden, so the copy keeps its offsets.
+            Err(error) => Groups { groups: Vec::new(), maybe_hidden: Some(error) },
+        };
+        Ok(())
     }
 
     /// Notes that the backup has got the settings and the groups of a refreshed listing.

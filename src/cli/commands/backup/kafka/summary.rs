@@ -2,7 +2,7 @@
 //!
 //! Kafka is read once more for this, so the comparison also shows what has changed there during the run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::ops::Range;
 
@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{print_json, print_table};
-use crate::client::kafka::{Group, KafkaClient, KafkaError, Offsets, PartitionId, Topic};
+use crate::client::kafka::{
+    Group, KafkaClient, KafkaError, KafkaErrorKind, Offsets, PartitionId, Topic,
+};
 use crate::log::{Catalog, LogName, Offset};
 
 /// The selected topics and their groups, in Kafka and in the copy.
@@ -55,7 +57,9 @@ impl Comparison {
         catalog: &Catalog,
         copied: &BTreeMap<LogName, Range<Offset>>,
     ) -> Result<Comparison, KafkaError> {
-        let cluster = client.metadata()?;
+        let mut cluster = client.metadata()?;
+        let hidden = hidden_topics(client, &cluster.topics, selects, catalog)?;
+        cluster.topics.extend(hidden);
         let groups = client.groups()?;
         let topics = cluster.topics.iter().filter(|topic| !topic.is_internal);
         let logs = topics.flat_map(|topic| logs_of(topic).map(move |log| (topic, log)));
@@ -116,6 +120,29 @@ impl Comparison {
         let headings = ["GROUP", " MEMBERS", " LAG IN KAFKA", " LAG IN COPY", "STATE"];
         print_table(out, headings, self.groups.iter().map(ComparedGroup::row))
     }
+}
+
+/// The selected topics of the copy that Kafka hasn't listed, although it doesn't say that they are deleted. Its ACL
+/// hides them, so their copies may be out of date.
+fn hidden_topics(
+    client: &KafkaClient,
+    listed: &[Topic],
+    selects: &dyn Fn(&LogName) -> bool,
+    catalog: &Catalog,
+) -> Result<Vec<Topic>, KafkaError> {
+    let copies = catalog.logs().filter(|log| !log.name.is_default() && selects(&log.name));
+    let mut unlisted = BTreeSet::from_iter(copies.map(|log| log.name.topic().to_owned()));
+    for topic in listed {
+        unlisted.remove(&topic.name);
+    }
+    if unlisted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut topics = client.topics(&Vec::from_iter(unlisted))?;
+    topics.retain(|topic| {
+        topic.error.as_ref().is_none_or(|it| it.kind != KafkaErrorKind::UnknownTopic)
+    });
+    Ok(topics)
 }
 
 /// The logs of a topic's partitions. A topic that can't be read has only the first, which stands for the topic.

@@ -39,7 +39,7 @@ pub(super) fn transfer_all(
         }
         let opened = session.own(session.backup.open_kafka_copy(&partition.entry));
         if let Some(copy) = partition.tolerate(opened)? {
-            let mut transfer = Transfer { session, partition, copy, bar, has_warned: false };
+            let mut transfer = Transfer { session, partition, copy, bar };
             let written = transfer.write_all(first, &mut chunks);
             let finished = transfer.finish(written);
             partition.tolerate(finished)?;
@@ -57,8 +57,6 @@ struct Transfer<'a> {
     partition: &'a mut Partition,
     copy: KafkaCopy,
     bar: &'a ProgressBar,
-    /// Whether the user was told that this copy takes too long.
-    has_warned: bool,
 }
 
 impl Transfer<'_> {
@@ -135,18 +133,9 @@ impl Transfer<'_> {
         let partition = &mut *self.partition;
         let log = &partition.entry.name;
         if !self.copy.offsets().is_empty() && partition.is_late(now_us()) {
-            // A copy that has just begun would only be late again if it were discarded.
-            if !(partition.is_fresh && self.session.options.accepts_loss) {
-                let unread = self.copy.offsets().end..partition.missing().end;
-                partition.fail(errors::stale(log, &unread));
-                return false;
-            }
-            if !std::mem::replace(&mut self.has_warned, true) {
-                tracing::warn!(
-                    "copying {log} takes longer than its delete.retention.ms, so the copy may keep a key that is \
-                     deleted meanwhile"
-                );
-            }
+            let unread = self.copy.offsets().end..partition.missing().end;
+            partition.fail(errors::stale(log, &unread));
+            return false;
         }
         // The records were removed for newer ones, which may lie beyond the end that this round copies to.
         partition.is_due |= chunk.offsets.last_stable > partition.source.last_stable;
@@ -169,6 +158,7 @@ impl Transfer<'_> {
             session.own(copy.pack(&partition.entry, may_compact, &|| session.stop.check().is_err()))
         });
         let needed_bytes = copy.size_from(start);
+        partition.largest_frame_bytes = partition.largest_frame_bytes.max(copy.largest_frame_bytes);
         let end = partition.missing().end;
         let finished = session.own(copy.finish()).map(|offsets| {
             if offsets.end >= end {
@@ -176,7 +166,8 @@ impl Transfer<'_> {
             }
             partition.progress.max_end = offsets.end;
             partition.copy =
-                Some(CopyState { offsets, needed_bytes, pruned_to: start, is_checked: true });
+                Some(CopyState { offsets, needed_bytes, pruned_to: start, ..CopyState::default() });
+            partition.note_checked();
         });
         packed.and(finished)
     }

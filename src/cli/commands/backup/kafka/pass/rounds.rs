@@ -14,11 +14,33 @@ use crate::log::backup::kafka_source::Progress;
 use crate::log::{Catalog, LogEntry, Offset};
 use crate::text::time::now_us;
 
-/// A pass ends even if Kafka's compaction keeps up with the producers of a topic.
-const MAX_ROUNDS: usize = 5;
+/// A pass ends after this many rounds that finish no partition, even if Kafka's compaction keeps up with the producers.
+/// The other rounds don't count: in a large cluster, retention moves the start of many partitions while they wait.
+const MAX_FRUITLESS_ROUNDS: usize = 5;
 
 fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
     partitions.iter_mut().filter(|partition| partition.is_due).collect()
+}
+
+/// Calls `round` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
+fn repeat(
+    partitions: &mut [Partition],
+    mut round: impl FnMut(usize, &mut [Partition]) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let mut n_fruitless = 0;
+    for number in 0.. {
+        let n_due = due(partitions).len();
+        if n_due == 0 || n_fruitless == MAX_FRUITLESS_ROUNDS {
+            break;
+        }
+        round(number, partitions)?;
+        n_fruitless += usize::from(due(partitions).len() == n_due);
+    }
+    for partition in due(partitions) {
+        let failure = errors::behind(&partition.entry.name);
+        partition.fail(failure);
+    }
+    Ok(())
 }
 
 impl KafkaPass<'_> {
@@ -34,23 +56,29 @@ impl KafkaPass<'_> {
         self.create(
             partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
         )?;
-        let unchecked = due(partitions).into_iter().filter(|partition| !partition.is_checked());
-        self.lanes
-            .run(unchecked.collect(), |client, batch| check::check_all(&session, client, batch))?;
+        self.check(due(partitions))?;
         let n_missing =
             due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
         let bar = match is_first {
             true => progress::of_records(session.context, "copying", n_missing),
             false => ProgressBar::hidden(),
         };
-        let copied = (0..MAX_ROUNDS).try_for_each(|round| {
+        let copied = repeat(partitions, |round, partitions| {
             if round > 0 {
                 self.read_bounds(due(partitions))?;
+                self.check(due(partitions))?;
             }
             self.copy_round(due(partitions), &bar)
         });
         bar.finish_and_clear();
         copied
+    }
+
+    /// Compares with Kafka the copies that haven't been compared with their partitions' present leaders.
+    fn check(&self, mut partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+        let session = self.session;
+        partitions.retain(|partition| !partition.is_checked());
+        self.lanes.run(partitions, |client, batch| check::check_all(&session, client, batch))
     }
 
     fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), Failure> {
@@ -131,7 +159,7 @@ impl KafkaPass<'_> {
                 self.discard(partition)?;
             }
         }
-        partition.copy.iter_mut().for_each(|copy| copy.is_checked = true);
+        partition.note_checked();
         Ok(())
     }
 
@@ -140,7 +168,7 @@ impl KafkaPass<'_> {
     fn discard(&mut self, partition: &mut Partition) -> Result<(), Failure> {
         let name = partition.entry.name.clone();
         let start = partition.log_start();
-        self.session.own(self.session.backup.delete(&name))?;
+        self.discarded.delete(&self.session, &name)?;
         partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
         partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
         self.create(vec![partition])?;
@@ -148,5 +176,27 @@ impl KafkaPass<'_> {
             "the copy of {name} may have missed deletes, so the partition is copied again"
         );
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::kafka::PartitionId;
+
+    #[test]
+    fn rounds_go_on_while_they_finish_partitions_and_then_the_rest_fails() {
+        let new = |partition: u32| {
+            let id = PartitionId { topic: "a".to_owned(), partition };
+            Partition::new(id, None, LogEntry::default())
+        };
+        let mut partitions = Vec::from_iter((0..21).map(new));
+        let repeated = repeat(&mut partitions, |round, partitions| {
+            partitions[round.min(19)].is_due = false;
+            Ok(())
+        });
+        assert!(repeated.is_ok());
+        assert!(partitions[..20].iter().all(|it| !it.is_due && it.failure.is_none()));
+        assert_eq!(partitions[20].failure.as_ref().unwrap().code, errors::BEHIND);
     }
 }
