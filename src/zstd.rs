@@ -134,3 +134,42 @@ impl Read for Zstd<'_> {
         }
     }
 }
+
+#[cfg(all(test, feature = "zstd"))]
+mod tests {
+    use super::*;
+
+    /// Up to 3,000 bytes that compress about as well as text does.
+    fn sample(random: &mut fastrand::Rng) -> Vec<u8> {
+        let words = (0..random.usize(1..300)).map(|_| format!("word-{} ", random.u16(..300)));
+        words.collect::<String>().into_bytes()
+    }
+
+    #[test]
+    fn the_quick_decoder_agrees_with_the_other_on_mutated_frames_and_keeps_its_limit() {
+        let random = &mut fastrand::Rng::with_seed(81);
+        let mut n_compared = 0;
+        for round in 0..2_000 {
+            let plain = sample(random);
+            let mut frame = ::zstd::bulk::compress(&plain, 3).unwrap();
+            assert_eq!(decode_quickly(&frame, plain.len()).as_ref(), Some(&plain));
+            assert_eq!(decode_quickly(&frame, plain.len() - 1), None);
+            let position = random.usize(..frame.len());
+            match random.u8(..8) {
+                0 => frame.truncate(position),
+                1 => frame.extend_from_within(..),
+                _ => frame[position] ^= 1_u8 << random.u8(..8),
+            }
+            let max_bytes = random.usize(..4 * plain.len());
+            let Some(quick) = decode_quickly(&frame, max_bytes) else { continue };
+            assert!(quick.len() <= max_bytes, "round {round}");
+            let mut slow = Vec::new();
+            let limit = max_bytes as u64;
+            if Zstd::new(&frame, limit).take(limit + 1).read_to_end(&mut slow).is_ok() {
+                assert_eq!(quick, slow, "round {round}");
+                n_compared += 1;
+            }
+        }
+        assert!(n_compared > 100, "only {n_compared} frames were compared");
+    }
+}
