@@ -97,7 +97,7 @@ fn note_damaged_logs(context: &Context) -> Result<(), LogError> {
 /// Whether the log is set to be compacted, or has been.
 fn is_compacted(context: &Context) -> bool {
     named_log::find(&context.root, &context.log).is_ok_and(|(_, log)| log.settings.compact)
-        || LogReader::open(&context.dir).is_ok_and(|log| log.pack_status().compacted_to.0 > 0)
+        || LogReader::open(&context.dir).is_ok_and(|log| log.pack_status().was_compacted())
 }
 
 fn carry_out(args: &RepairArgs, context: &Context) -> anyhow::Result<Outcome> {

@@ -16,8 +16,8 @@ pub struct Ends {
     /// When the oldest record was appended, in Unix microseconds. `None` if the record doesn't say
     /// so.
     pub first_timestamp_us: Option<u64>,
-    /// When the newest record was appended, in Unix microseconds. `None` if the record doesn't say
-    /// so.
+    /// When the newest record was appended, in Unix microseconds, even if compaction has removed it.
+    /// `None` if the record doesn't say so.
     pub last_timestamp_us: Option<u64>,
     /// Which records have a checksum. `None` for an empty log.
     pub checksums: Option<Checksums>,
@@ -62,7 +62,7 @@ impl Ends {
     fn between(view: &Arc<View>, offsets: &Range<Offset>) -> Result<Ends, LogError> {
         let newest = Offset(offsets.end.0.saturating_sub(1)).max(offsets.start);
         let first = end_at(view, offsets.start)?;
-        let last = end_at(view, newest)?;
+        let last = end_at(view, newest)?.or_else(|| first.and_then(|_| before_gap(view, newest)));
         Ok(Ends {
             first_timestamp_us: first.and_then(|end| end.timestamp_us),
             last_timestamp_us: last.and_then(|end| end.timestamp_us),
@@ -91,4 +91,13 @@ fn end_at(view: &Arc<View>, offset: Offset) -> Result<Option<RecordSummary>, Log
         None | Some(Err(LogError::Corrupt(_))) => Ok(None),
         Some(Err(error)) => Err(error),
     }
+}
+
+/// The newest record of a log whose last offset, `newest`, is a gap. The head of the pack has that record's time, even
+/// if the record is in an earlier segment. All records of packs have checksums.
+fn before_gap(view: &View, newest: Offset) -> Option<RecordSummary> {
+    let time_us = view.segments().holding(newest)?.pack.as_ref()?.last_timestamp_us;
+    let is_gap = matches!(view.with_record(newest, |_| ()), Err(LogError::Compacted { .. }));
+    let timestamp_us = (time_us > 0).then_some(time_us);
+    is_gap.then_some(RecordSummary { timestamp_us, has_checksum: true })
 }

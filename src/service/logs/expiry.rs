@@ -59,7 +59,14 @@ impl ExpiryCheck {
 async fn newest_time(log: &LogHandle) -> Option<u64> {
     let LogInfo { lowest, next, .. } = log.info();
     let newest = Offset(next.0.checked_sub(1)?);
-    if newest < lowest { None } else { log.read(newest).await.ok()?.timestamp_us }
+    if newest < lowest {
+        return None;
+    }
+    match log.read(newest).await {
+        Ok(record) => record.timestamp_us,
+        // The log may end with a gap, as the copy of a transactional Kafka topic does.
+        Err(_) => log.details().await.ok()?.ends.last_timestamp_us,
+    }
 }
 
 /// The age at which this server removes the records of a log.

@@ -17,7 +17,7 @@ Offsets:
   start          the first record still kept (the default)
   end            after the newest record; for --follow
   N              from offset N on; nothing yet, if N is the next offset
-  -N             the newest N records
+  -N             the newest N records; an offset without a record counts, too
   A:B            from A up to, not including, B; also A: and :B
   @TIME          from that time on: 2026-12-19, '2026-12-19 10:00' (local time), RFC 3339,
                  today, yesterday, a Unix time, or how long ago: 90s, 1h30m, 2d
