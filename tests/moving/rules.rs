@@ -99,6 +99,25 @@ fn only_pruning_removes_what_the_source_has_removed() {
 }
 
 #[test]
+fn only_the_final_run_prunes_exactly_to_the_log_start_offset() {
+    let mut moving = Move::start(&[]);
+    moving.create("orders", &[("segment.bytes", "1024")]);
+    moving.fill("orders", 20);
+    moving.backup("").success();
+    let start = moving.kafka().delete_records("orders", 15).expect("trimmed");
+    assert!(start > 0);
+    let note = "topic orders: the copy begins before Kafka's log start offset";
+    for flags in ["--final", "--prune"] {
+        assert_says(&moving.backup(flags).stderr, note);
+        assert_eq!(moving.copied_offsets("orders").len(), 20);
+    }
+    let last = moving.backup("--prune --final");
+    assert!(last.exit == Some(0) && !last.stderr.contains(note), "{}", last.stderr);
+    assert_eq!(moving.copied_offsets("orders"), Vec::from_iter(start..20));
+    assert_eq!(bounds(&mut moving.serve(&[]), "orders"), [start, 20]);
+}
+
+#[test]
 fn only_the_selected_topics_are_copied() {
     let moving = Move::start(&[]);
     for topic in ["orders", "returns", "debug"] {

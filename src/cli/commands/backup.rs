@@ -113,6 +113,8 @@ pub(crate) fn run(
         accepts_loss: args.accept_loss,
         compresses: args.compress,
         is_restore: false,
+        #[cfg(feature = "program")]
+        is_final: args.kafka.is_final,
     };
     let mut back_up = || {
         destination::check_local(&args.destination)?;

@@ -10,11 +10,11 @@ use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
-#[cfg(feature = "program")]
-use crate::log::packing::merge;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
+#[cfg(feature = "program")]
+use crate::log::packing::{cut, merge};
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
@@ -171,6 +171,53 @@ impl Log {
                 return Ok(());
             }
         }
+    }
+
+    /// Removes exactly the offsets below `start`, by rewriting the segment that holds it.
+    ///
+    /// The rest of that segment is stored as a second pack. Recovery removes a segment that lies inside a pack, so
+    /// the log begins at its old offset until the old pack is gone, and at `start` from then on.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn cut_before(&self, start: Offset) -> Result<(), LogError> {
+        let _packing = self.packing.lock();
+        while self.truncate_before(start)? < start {
+            self.permanent_rejection().map_or(Ok(()), Err)?;
+            let segments = self.view.segments();
+            let first = segments.first().ok_or_else(|| self.view.out_of_range(start))?;
+            if segments.iter().nth(1).is_none() {
+                self.seal()?;
+            } else if first.pack.is_none() {
+                // Inside a plain segment, the second pack would count as damage.
+                let mut new = cut::write(&self.dir, first, first.base, start)?;
+                let pack = new.finish()?;
+                self.swap(std::slice::from_ref(first), &new, &pack)?;
+            } else {
+                let mut new = cut::write(&self.dir, first, start, start)?;
+                let pack = new.finish()?;
+                // The old pack must not be removed in any other way while both exist, so a failure stops all writing.
+                let replaced = self.replace_oldest(first.base, &new, &pack);
+                replaced.map_err(|failure| self.writer().latch(failure.into_unknown()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces the oldest segment, which is the pack at `base`, by a pack of its newer offsets.
+    #[cfg(feature = "program")]
+    fn replace_oldest(&self, base: Offset, new: &NewPack, pack: &Pack) -> Result<(), LogError> {
+        let mut lock = self.removing.lock();
+        new.rename_store()?;
+        self.dir.sync()?;
+        new.rename_index()?;
+        let rest = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        let writer = self.writer();
+        let mut segments = self.view.segments().with_pack(rest);
+        segments.remove_first(1);
+        self.view.set_lowest(pack.head.base);
+        self.view.set_segments(segments);
+        drop(writer);
+        let remove = || self.dir.remove_segment(SegmentFiles::whole(base));
+        lock.pass_on(&self.dir, pack.head.base, remove)
     }
 
     /// Appends a pack durably, in place of the empty active segment.

@@ -138,6 +138,8 @@
 //! holds. `docs/format.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
+#[cfg(feature = "program")]
+pub(in crate::log) mod cut;
 mod key_map;
 #[cfg(feature = "program")]
 pub(in crate::log) mod merge;

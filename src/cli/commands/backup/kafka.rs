@@ -69,7 +69,7 @@ pub(super) struct KafkaArgs {
 
     /// The last run of a move from Kafka: fail if a transaction is open, an end moves, or a group has members
     #[arg(long = "final")]
-    is_final: bool,
+    pub(super) is_final: bool,
 }
 
 /// A backup of Kafka whose flags are valid.

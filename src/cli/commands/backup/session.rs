@@ -32,6 +32,9 @@ pub(super) struct Options {
     /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
     /// because it is meant to replace a lost directory.
     pub(super) is_restore: bool,
+    /// Whether this is the last run of a move from Kafka.
+    #[cfg(feature = "program")]
+    pub(super) is_final: bool,
 }
 
 impl Options {

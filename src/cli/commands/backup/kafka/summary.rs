@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 
+use super::notes::named;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{print_json, print_table};
 use crate::client::kafka::{Group, KafkaClient, KafkaError, Offsets, PartitionId, Topic};
@@ -100,6 +101,13 @@ impl Comparison {
         if let Some(error) = &self.maybe_hidden {
             context.note(&format!("Kafka may have more groups than it has listed: {error}"));
         }
+        let earlier = self.topics.iter().filter(|(_, topic)| topic.begins_earlier());
+        if let Some(topics) = named("topic", &Vec::from_iter(earlier.map(|(name, _)| name))) {
+            context.note(&format!(
+                "{topics}: the copy begins before Kafka's log start offset, so a server would deliver records that \
+                 Kafka has deleted. A run with --prune --final removes them"
+            ));
+        }
         if context.is_json() {
             let topics = self.topics.iter().map(|(name, topic)| topic.document(name));
             let groups = Vec::from_iter(self.groups.iter().map(ComparedGroup::document));
@@ -169,6 +177,13 @@ impl ComparedTopic {
     /// Whether each partition's copy ends where Kafka's committed records do.
     pub(super) fn has_same_ends(&self) -> bool {
         self.partitions.values().all(|it| it.copy_end() == Some(it.source.last_stable))
+    }
+
+    /// Whether the copy of a partition has offsets that Kafka has removed.
+    fn begins_earlier(&self) -> bool {
+        self.partitions.values().any(|it| {
+            it.copy.as_ref().is_some_and(|copy| copy.start.0 < it.source.log_start.min(copy.end.0))
+        })
     }
 
     fn state(&self) -> &'static str {

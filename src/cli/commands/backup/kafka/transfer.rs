@@ -161,7 +161,13 @@ impl Transfer<'_> {
         let packed = written.and_then(|()| {
             if prunes {
                 let before = copy.offsets().start;
-                session.own(copy.prune(start))?;
+                // Only the last run of a move pays for rewriting a segment.
+                let is_exact = session.options.is_final;
+                session.own(if is_exact {
+                    copy.prune_exactly(start)
+                } else {
+                    copy.prune(start)
+                })?;
                 partition.report.n_pruned += copy.offsets().start.since(before);
             }
             // Compaction removes records from the backup, so it only runs with `--prune`.

@@ -295,3 +295,98 @@ fn a_copy_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
         }
     }
 }
+
+/// A disk with a copy of the offsets up to 40. It has a plain segment with the first `n_plain` of them, and a pack with
+/// the others, of which the even ones up to 28 have records, and 30 to 35 are lost.
+fn uncut(n_plain: u64) -> MemoryDisk {
+    let disk = MemoryDisk::new(true);
+    let (_backup, mut copy) = open(&disk, 0);
+    (0..n_plain).for_each(|at| put(&mut copy, at, b"a").unwrap());
+    copy.flush().unwrap();
+    if n_plain < 40 {
+        (n_plain..30).step_by(2).for_each(|at| put(&mut copy, at, b"a").unwrap());
+        copy.skip_to(Offset(30));
+        copy.mark_lost(Offset(36)).unwrap();
+        copy.skip_to(Offset(40));
+    }
+    copy.finish().unwrap();
+    disk
+}
+
+fn cut(disk: &MemoryDisk, start: u64) -> Result<(), LogError> {
+    let (_backup, mut copy) = open_on(Arc::new(disk.clone()), Path::new(BACKUP), 0)?;
+    copy.prune_exactly(Offset(start))?;
+    copy.finish().map(drop)
+}
+
+/// What [`content`] has to return after a cut at `start`.
+fn content_from(disk: &MemoryDisk, start: u64) -> (Vec<u64>, Range<u64>) {
+    let (offsets, bounds) = content(disk);
+    (offsets.into_iter().filter(|at| *at >= start).collect(), start..bounds.end)
+}
+
+#[test]
+fn a_copy_can_be_cut_at_any_offset() {
+    for n_plain in [0, 10, 40] {
+        for start in [0, 1, 9, 10, 11, 12, 29, 33, 38, 40] {
+            let disk = uncut(n_plain);
+            let expected = content_from(&disk, start);
+            cut(&disk, start).unwrap();
+            assert_eq!(content(&disk), expected, "{n_plain} {start}");
+            let is_lost = matches!(reader(&disk).read(Offset(35)), Err(LogError::Lost { .. }));
+            assert_eq!(is_lost, n_plain < 40 && start <= 35, "{n_plain} {start}");
+            if n_plain == 40 {
+                assert_intact(&disk);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_crash_at_any_call_of_a_cut_loses_no_later_record() {
+    let random = &mut Random::new(2);
+    for (n_plain, start) in [(40, 7), (10, 15)] {
+        let before = uncut(n_plain);
+        let expected = content_from(&before, start);
+        for n_calls in 0.. {
+            let disk = before.after(End::Killed, random);
+            disk.end_after(n_calls);
+            let result = cut(&disk, start);
+            let was_interrupted = disk.has_ended();
+            assert!(result.is_ok() || was_interrupted, "{result:?}");
+            for end in [End::Killed, End::PowerCut] {
+                let disk = disk.after(end, random);
+                assert_eq!(content_from(&disk, start), expected, "LOST after {n_calls} calls");
+                cut(&disk, start).unwrap();
+                let disk = disk.after(End::PowerCut, random);
+                assert_eq!(content(&disk), expected, "after {n_calls} calls");
+            }
+            if !was_interrupted {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_log_that_begins_and_ends_with_gaps_has_the_times_of_its_records() {
+    let disk = MemoryDisk::new(true);
+    let (backup, mut copy) = open(&disk, 0);
+    for (offset, timestamp_ms) in [(3, 1_000), (4, 2_000)] {
+        copy.put(KafkaRecord { timestamp_ms, ..record(offset, (None, None), &[]) })
+            .unwrap()
+            .unwrap();
+    }
+    copy.finish().unwrap();
+    // Each of these steps adds a pack without records.
+    for end in [6, 9_000_000_000] {
+        let mut copy = backup.open_kafka_copy(&entry()).unwrap();
+        copy.skip_to(Offset(end));
+        copy.finish().unwrap();
+        let ends = reader(&disk).ends().unwrap();
+        let times = [ends.first_timestamp_us, ends.last_timestamp_us];
+        assert_eq!(times, [Some(1_000_000), Some(2_000_000)]);
+        assert!(ends.checksums.is_some());
+    }
+    assert!(!reader(&disk).pack_status().was_compacted(), "gaps alone aren't a compaction");
+}
