@@ -185,3 +185,39 @@ fn a_run_after_the_cut_over_changes_nothing() {
     moving.backup_fails("--prune", 5, "backup_mismatch");
     assert_says(&moving.in_copy("cursors list --log returns --output json"), "\"offset\":3");
 }
+
+#[test]
+fn one_error_names_all_topics_that_a_server_has_used() {
+    let mut moving = copied();
+    let mut copy = moving.serve(&[]);
+    for topic in ["orders", "returns"] {
+        produce(&mut copy, topic, &[Record::of(b"from a trial")]);
+    }
+    drop(copy);
+    assert!(moving.copy.end(0, Signal::TERM));
+    let error = moving.backup_fails("", 5, "backup_mismatch");
+    for words in ["orders was created or appended to", "The same is true of returns"] {
+        assert_says(error["message"].as_str().expect("a message"), words);
+    }
+}
+
+#[test]
+fn a_backup_is_incomplete_until_a_new_compacted_topic_is_copied() {
+    let moving = Move::start(&["--max-record-bytes", "8MiB"]);
+    moving.create("orders", &[]);
+    moving.backup("").success();
+    let settings = [("cleanup.policy", "compact"), ("max.message.bytes", "6000000")];
+    let keyed = |key: u8, value: &[u8]| [Record { key: Some(vec![key]), ..Record::of(value) }];
+    produce(&mut moving.create("names", &settings), "names", &keyed(1, b"small"));
+    moving.backup("--log names").success();
+    assert!(!moving.is_incomplete());
+    let mut kafka = moving.create("prices", &settings);
+    produce(&mut kafka, "prices", &keyed(1, b"small"));
+    produce(&mut kafka, "prices", &keyed(2, &vec![7; 5 << 20]));
+    moving.in_source("topics set prices --max-record-bytes 1MiB");
+    moving.backup_fails("", 1, "unstorable_record");
+    assert!(moving.is_incomplete());
+    moving.in_source("topics set prices --max-record-bytes 6MiB");
+    moving.backup("--accept-loss").success();
+    assert!(!moving.is_incomplete());
+}

@@ -34,6 +34,8 @@ pub(crate) enum KafkaErrorKind {
     UnknownTopic,
     /// The topic has another id than the expected one, so it was deleted and created again.
     OtherTopic,
+    /// The partition has a newer leader than the expected one.
+    NewLeader,
     /// The partition doesn't have this offset: it lies before the log start offset, or after the end.
     OutOfRange { offset: u64 },
     /// The batch at this offset has a wrong checksum, or can't be decompressed or decoded.

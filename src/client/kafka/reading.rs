@@ -279,6 +279,10 @@ fn locate<'a>(
         return Err(KafkaErrorKind::OtherTopic.because("the topic was deleted and created again"));
     }
     let (leader, partition) = layout.locate(&range.partition)?;
+    if range.leader_epoch.is_some_and(|epoch| epoch < partition.leader_epoch) {
+        let error = KafkaErrorKind::NewLeader.because("the partition's leader has changed");
+        return Err(error.hint("run the command again"));
+    }
     let n_offsets = range.until.saturating_sub(range.from);
     let max_bytes = n_offsets.saturating_mul(FETCH_BYTES_PER_OFFSET).min(FETCH_BYTES) as i32;
     Ok((leader, FetchFrom { partition, offset: range.from.cast_signed(), max_bytes }))

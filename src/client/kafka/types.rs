@@ -99,6 +99,8 @@ pub(crate) struct PartitionRange {
     pub(crate) partition: PartitionId,
     /// The id that the topic has to have.
     pub(crate) topic_id: Option<u128>,
+    /// The range ends with an error if the partition gets a leader with a later epoch than this.
+    pub(crate) leader_epoch: Option<i32>,
     pub(crate) from: u64,
     /// The offset after the range, which must not exceed a last stable offset that Kafka has reported.
     pub(crate) until: u64,

@@ -6,7 +6,6 @@
 //! `summary` compares both sides, and `final_check` judges that.
 
 mod check;
-mod discarded;
 mod errors;
 mod final_check;
 mod groups;
@@ -19,6 +18,7 @@ mod settings;
 mod source;
 mod summary;
 mod transfer;
+mod unfinished;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};

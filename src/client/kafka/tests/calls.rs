@@ -14,7 +14,14 @@ const PATIENT: Duration = Duration::from_secs(60);
 
 fn range(topic: &str, from: u64, until: u64) -> PartitionRange {
     let partition = PartitionId { topic: topic.to_owned(), partition: 0 };
-    PartitionRange { partition, topic_id: None, from, until, is_compacted: false }
+    PartitionRange {
+        partition,
+        topic_id: None,
+        leader_epoch: None,
+        from,
+        until,
+        is_compacted: false,
+    }
 }
 
 fn whole_topics() -> Vec<PartitionRange> {
@@ -60,6 +67,17 @@ fn reading_goes_on_through_leader_changes_broken_connections_and_quotas() {
         assert_eq!(read(&client, &whole_topics()), TOPICS.map(whole));
         assert!(cluster.script.lock().faults.is_empty());
     }
+}
+
+#[test]
+fn a_range_is_not_read_from_a_newer_leader_than_it_names() {
+    let cluster = Cluster::start();
+    let mut ranges = whole_topics();
+    ranges[0].leader_epoch = Some(i32::MAX);
+    ranges[1].leader_epoch = Some(i32::MIN);
+    let mut expected = TOPICS.map(whole);
+    expected[1] = Err(KafkaErrorKind::NewLeader);
+    assert_eq!(read(&cluster.client(PATIENT), &ranges), expected);
 }
 
 #[test]

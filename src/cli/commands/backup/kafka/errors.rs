@@ -25,7 +25,9 @@ pub(super) fn failure(error: KafkaError) -> Failure {
     let (exit, code, offset) = match error.kind {
         KafkaErrorKind::Interrupted => (Exit::Interrupted, "interrupted", None),
         KafkaErrorKind::Config => (Exit::Usage, "usage", None),
-        KafkaErrorKind::Unavailable => (Exit::Failed, UNAVAILABLE, None),
+        KafkaErrorKind::Unavailable | KafkaErrorKind::NewLeader => {
+            (Exit::Failed, UNAVAILABLE, None)
+        }
         KafkaErrorKind::Login => (Exit::Failed, "unauthenticated", None),
         KafkaErrorKind::Denied => (Exit::Failed, "permission_denied", None),
         KafkaErrorKind::Protocol => (Exit::Failed, "kafka_protocol", None),
@@ -86,6 +88,19 @@ pub(super) fn changed(log: &LogName, backup: &Path) -> Failure {
          them with {}, and run the command again",
         delete_command(log, backup)
     ))
+}
+
+/// Like [`changed`], and also names the `others`, which are topics that have been changed as well.
+pub(super) fn all_changed(log: &LogName, others: &[&str], backup: &Path) -> Failure {
+    let mut failure = changed(log, backup);
+    if !others.is_empty() {
+        failure.message = format!("{}. The same is true of {}", failure.message, others.join(", "));
+        failure.hint = failure
+            .hint
+            .take()
+            .map(|hint| format!("{hint}. Delete each of the named topics that way"));
+    }
+    failure
 }
 
 /// Kafka has another record at this offset than the copy, or has one where the copy has a gap.

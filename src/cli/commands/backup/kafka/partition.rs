@@ -36,6 +36,8 @@ pub(super) struct Partition {
     /// `None` until the copy has been opened.
     pub(super) copy: Option<CopyState>,
     pub(super) progress: Progress,
+    /// Whether the copy is continued from an earlier run or after a failure. A new leader alone doesn't count.
+    pub(super) is_resumed: bool,
     /// Whether the copy had no offsets when this pass began to write it.
     pub(super) is_fresh: bool,
     /// Whether the next round of this pass has to copy the partition.
@@ -59,6 +61,7 @@ impl Partition {
             source_us: 0,
             copy: None,
             progress: Progress::default(),
+            is_resumed: true,
             is_fresh: false,
             is_due: true,
             is_written: false,
@@ -93,6 +96,7 @@ impl Partition {
         PartitionRange {
             partition: self.id.clone(),
             topic_id: self.topic_id,
+            leader_epoch: None,
             from: offsets.start.0,
             until: offsets.end.0,
             is_compacted: self.entry.settings.compact,
@@ -107,6 +111,7 @@ impl Partition {
 
     /// Notes that the copy may be continued from the present leader.
     pub(super) fn note_checked(&mut self) {
+        self.is_resumed = false;
         if let Some(copy) = &mut self.copy {
             copy.is_checked = true;
             copy.leader_epoch = self.source.leader_epoch;
@@ -162,14 +167,14 @@ impl Partition {
     ///
     /// A copy that `is_resumed` fails as soon as it is late. One that this run has kept current fails only if it then
     /// meets offsets that compaction has removed, so that `--follow` works with any `delete.retention.ms`.
-    pub(super) fn find_loss(&self, is_resumed: bool, now_us: u64) -> Option<Failure> {
+    pub(super) fn find_loss(&self, now_us: u64) -> Option<Failure> {
         let name = &self.entry.name;
         let lost = self.copied().end..self.log_start();
         if !lost.is_empty() && !self.is_unbegun() {
             return Some(errors::gap(name, &lost, self.entry.settings.compact));
         }
         let may_lack_markers = !self.copied().is_empty() && self.n_missing() > 0;
-        (is_resumed && may_lack_markers && self.is_late(now_us))
+        (self.is_resumed && may_lack_markers && self.is_late(now_us))
             .then(|| errors::stale(name, &self.missing()))
     }
 
@@ -214,10 +219,10 @@ mod tests {
     #[test]
     fn a_compacted_partition_with_new_records_is_a_gap_after_its_delete_retention() {
         let mut partition = compacted();
-        assert!(partition.find_loss(true, 1_100).is_none());
-        assert_eq!(partition.find_loss(true, 1_101).unwrap().code, "backup_gap");
+        assert!(partition.find_loss(1_100).is_none());
+        assert_eq!(partition.find_loss(1_101).unwrap().code, "backup_gap");
         partition.source.last_stable = 10;
-        assert!(partition.find_loss(true, 9_000).is_none());
+        assert!(partition.find_loss(9_000).is_none());
     }
 
     #[test]
@@ -229,6 +234,14 @@ mod tests {
             partition.note_checked();
             assert!(partition.is_checked());
         }
+    }
+
+    #[test]
+    fn a_new_leader_does_not_make_a_current_copy_a_gap() {
+        let mut partition = compacted();
+        partition.note_checked();
+        partition.source.leader_epoch += 1;
+        assert!(partition.is_late(9_000) && partition.find_loss(9_000).is_none());
     }
 
     #[test]
@@ -245,8 +258,8 @@ mod tests {
         let mut partition = compacted();
         partition.copy = Some(CopyState::default());
         partition.source.log_start = 5;
-        assert!(partition.find_loss(true, 1_000).is_some());
+        assert!(partition.find_loss(1_000).is_some());
         partition.progress.has_reached_end = false;
-        assert!(partition.find_loss(true, 1_000).is_none());
+        assert!(partition.find_loss(1_000).is_none());
     }
 }

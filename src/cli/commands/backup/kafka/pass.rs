@@ -14,13 +14,13 @@ use std::ops::Range;
 use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome, is_of_one_log};
 use super::super::session::Session;
-use super::discarded::Discarded;
 use super::lanes::Lanes;
 use super::notes::Notes;
 use super::partition::{CopyState, Partition};
 use super::removed::OldLogs;
 use super::settings::{CopyFacts, translate};
 use super::source::{Listing, Source, SourceTopic};
+use super::unfinished::Unfinished;
 use super::{errors, groups};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
@@ -38,7 +38,7 @@ pub(super) struct KafkaPass<'a> {
     /// The file `kafka-source` as it should be. While no record is copied, it is written only now and then.
     saved: KafkaSource,
     copies: BTreeMap<LogId, (LogName, CopyState)>,
-    discarded: Discarded,
+    unfinished: Unfinished,
     notes: Notes,
     pub(super) has_finished_once: bool,
 }
@@ -70,7 +70,7 @@ impl<'a> KafkaPass<'a> {
             follows,
             saved,
             copies,
-            discarded: Discarded::default(),
+            unfinished: Unfinished::default(),
             notes,
             has_finished_once: false,
         })
@@ -112,11 +112,12 @@ impl<'a> KafkaPass<'a> {
         let copied = self.copy_partitions(&mut partitions, &catalog, is_first);
         partitions.iter().for_each(|partition| self.remember(partition));
         copied?;
-        self.discarded.finish(&session, &partitions)?;
+        self.unfinished.restore_cursors(&session, &partitions)?;
         self.update_catalog(&listing, &partitions)?;
         if listing.is_refreshed || partitions.iter().any(|it| it.is_written) {
             self.save_progress()?;
         }
+        self.unfinished.finish(&session, &partitions)?;
         self.report(partitions, outcome);
         self.finish(listing, outcome)
     }
@@ -157,6 +158,7 @@ impl<'a> KafkaPass<'a> {
             let mut partition = Partition::new(id, topic.id, entry);
             if let Ok(own) = catalog.get(&partition.entry.name) {
                 partition.copy = self.copies.get(&own.id).map(|(_, copy)| copy.clone());
+                partition.is_resumed = !partition.copy.as_ref().is_some_and(|it| it.is_checked);
                 partition.progress = self.saved.logs.get(&own.id).copied().unwrap_or_default();
             }
             Some(partition)

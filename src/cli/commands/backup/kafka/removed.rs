@@ -3,7 +3,7 @@
 //! Invariant: a log leaves the backup only with `--prune`, and only if all its records were copied from Kafka. After a
 //! move, the directory has the only copy of everything that its server has added.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome};
@@ -29,13 +29,17 @@ impl OldLogs<'_> {
     pub(super) fn check_unused(&self) -> Result<(), Failure> {
         let Session { options, stop, .. } = self.session;
         let logs = self.catalog.logs().filter(|log| !log.name.is_default());
+        // The first changed log of each topic.
+        let mut used = BTreeMap::new();
         for log in logs.filter(|log| options.selects(&log.name)) {
             stop.check()?;
             // A log that can't be opened fails on its own, when the pass checks it.
-            let failure = self.check_unchanged(log).err().filter(|it| it.code == mismatch::CODE);
-            failure.map_or(Ok(()), Err)?;
+            if self.check_unchanged(log).is_err_and(|it| it.code == mismatch::CODE) {
+                used.entry(log.name.topic()).or_insert(&log.name);
+            }
         }
-        Ok(())
+        let Some((_, first)) = used.pop_first() else { return Ok(()) };
+        Err(errors::all_changed(first, &Vec::from_iter(used.into_keys()), self.session.path))
     }
 
     /// Fails if the backup has logs under the topic's name that aren't its copies. With `--prune`, the copies of an

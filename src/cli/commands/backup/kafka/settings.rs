@@ -62,7 +62,7 @@ pub(super) fn translate(
     copied.definition.n_replicas = u16::try_from(topic.replication_factor).ok().filter(|n| *n > 0);
     if values.get(COMPRESSION) == PRODUCER {
         let earlier = old.and_then(|old| old.definition.producer_codec);
-        copied.definition.producer_codec = earlier.or(facts.codec);
+        copied.definition.producer_codec = facts.codec.or(earlier);
     }
     values.fit_record_limit(&mut copied);
     (copied.settings, copied.definition)

@@ -8,7 +8,7 @@ use super::errors;
 use super::partition::{CopyState, Partition};
 use crate::cli::reporting::failure::Failure;
 use crate::client::kafka::{
-    Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind,
+    Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind, PartitionRange,
 };
 use crate::log::Offset;
 use crate::log::backup::kafka_copy::KafkaCopy;
@@ -31,7 +31,12 @@ pub(super) fn transfer_all(
     bar: &ProgressBar,
 ) -> Result<(), Failure> {
     let requested_us = now_us();
-    let mut chunks = client.read(batch.iter().map(|it| it.range(&it.missing())).collect());
+    // A newer leader may have other records than the one with which the copy was compared.
+    let ranges = batch.iter().map(|it| PartitionRange {
+        leader_epoch: Some(it.source.leader_epoch),
+        ..it.range(&it.missing())
+    });
+    let mut chunks = client.read(ranges.collect());
     while let Some((index, first)) = chunks.next_chunk().map_err(errors::failure)? {
         let partition = &mut *batch[index];
         if partition.copied().is_empty() {
@@ -74,8 +79,11 @@ impl Transfer<'_> {
             match chunk {
                 Ok(chunk) => self.write(&chunk)?,
                 Err(error) => {
-                    // Kafka's bounds have moved. The next round reads them again, and decides what that means.
-                    let has_moved = matches!(error.kind, KafkaErrorKind::OutOfRange { .. });
+                    // The bounds or the leader have moved. The next round reads them, and decides what that means.
+                    let has_moved = matches!(
+                        error.kind,
+                        KafkaErrorKind::OutOfRange { .. } | KafkaErrorKind::NewLeader
+                    );
                     self.partition.fail(errors::failure(error));
                     self.partition.is_due = has_moved;
                 }

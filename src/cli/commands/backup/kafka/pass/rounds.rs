@@ -1,7 +1,8 @@
 //! Brings the copies of a pass up to Kafka's ends.
 //!
-//! That usually takes one round. A partition needs another one if Kafka's retention has moved its start meanwhile, or
-//! if Kafka's compaction has removed records whose successors lie beyond the end that the round has copied to.
+//! That usually takes one round. A partition needs another one if it has got a new leader meanwhile, if Kafka's
+//! retention has moved its start, or if Kafka's compaction has removed records whose successors lie beyond the end that
+//! the round has copied to.
 
 use indicatif::ProgressBar;
 
@@ -71,7 +72,10 @@ impl KafkaPass<'_> {
             self.copy_round(due(partitions), &bar)
         });
         bar.finish_and_clear();
-        copied
+        copied?;
+        let is_behind = |failure: &Failure| failure.code == errors::BEHIND;
+        let behind = partitions.iter().filter(|it| it.failure.as_ref().is_some_and(is_behind));
+        self.unfinished.add(&session, behind.map(|it| it.entry.name.clone()).collect())
     }
 
     /// Compares with Kafka the copies that haven't been compared with their partitions' present leaders.
@@ -144,6 +148,8 @@ impl KafkaPass<'_> {
         if busy.is_empty() {
             return Ok(());
         }
+        let begun = busy.iter().filter(|it| it.entry.settings.compact && it.copied().is_empty());
+        self.unfinished.add(&session, begun.map(|it| it.entry.name.clone()).collect())?;
         self.save()?;
         self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch, bar))
     }
@@ -151,7 +157,7 @@ impl KafkaPass<'_> {
     /// Fails unless the copy can be continued from Kafka's bounds.
     fn admit(&mut self, partition: &mut Partition) -> Result<(), Failure> {
         partition.check_end()?;
-        if let Some(loss) = partition.find_loss(!partition.is_checked(), now_us()) {
+        if let Some(loss) = partition.find_loss(now_us()) {
             if !self.session.options.accepts_loss {
                 return Err(loss);
             }
@@ -168,7 +174,7 @@ impl KafkaPass<'_> {
     fn discard(&mut self, partition: &mut Partition) -> Result<(), Failure> {
         let name = partition.entry.name.clone();
         let start = partition.log_start();
-        self.discarded.delete(&self.session, &name)?;
+        self.unfinished.discard(&self.session, &name)?;
         partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
         partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
         self.create(vec![partition])?;

@@ -125,6 +125,8 @@ fn a_compressed_topic_stays_so_and_accepts_the_records_that_kafka_would() {
     assert_eq!((first.definition.codec(), first.settings.max_record_bytes), (facts.codec, None));
     assert!(notes.contains("limits compressed batches"), "{notes}");
     assert_eq!(copy_of(&given, CopyFacts::default(), Some(&first)).0, first);
+    let newer = CopyFacts { codec: Some(BatchCodec::Gzip), needed_bytes: 0 };
+    assert_eq!(copy_of(&given, newer, Some(&first)).0.definition.codec(), newer.codec);
 }
 
 #[test]
