@@ -39,12 +39,21 @@ pub(in crate::log) struct Receiver {
     pub(in crate::log) compresses: bool,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
+    /// Whether each pack that is written from copied frames is read back and decoded before the log gets it.
+    pub(in crate::log) reads_packs_back: bool,
 }
 
 impl Receiver {
     pub(in crate::log) fn new(log: Arc<Log>) -> Receiver {
         let buffer = WriteBuffer::default();
-        Receiver { pack: None, log, buffer, compresses: false, is_standalone: false }
+        Receiver {
+            pack: None,
+            log,
+            buffer,
+            compresses: false,
+            is_standalone: false,
+            reads_packs_back: true,
+        }
     }
 
     /// The offset at which the next frames have to begin.
@@ -85,6 +94,7 @@ impl Receiver {
             Some(pack) => pack,
             None => self.log.begin_pack(self.compresses, frames.compacted_to)?,
         };
+        pack.is_read_back = self.reads_packs_back;
         // A pack that has taken only some of the frames is dropped.
         pack.put_copied(frames, self.is_standalone)?;
         self.pack = Some(pack);

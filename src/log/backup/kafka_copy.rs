@@ -18,6 +18,9 @@ use crate::log::writing::writer::unix_micros;
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
 const WRITE_BYTES: usize = 256 << 10;
 
+/// The disk is asked to write a plain segment each time that it has grown by this much.
+const WRITEBACK_BYTES: u64 = 4 << 20;
+
 /// The copy of a partition, open for writing.
 #[derive(Debug)]
 pub(crate) struct KafkaCopy {
@@ -58,7 +61,9 @@ impl BackupDir {
     }
 
     pub(crate) fn open_kafka_copy(&self, entry: &LogEntry) -> Result<KafkaCopy, LogError> {
-        let copy = self.open_log(entry)?;
+        let mut copy = self.open_log(entry)?;
+        // Kafka still has the records, and decoding a pack again would take a sixth of the CPU time of the copy.
+        copy.receiver.reads_packs_back = false;
         let max_record_bytes =
             entry.settings.max_record_bytes.unwrap_or(0).max(DEFAULT_MAX_RECORD_BYTES);
         let time_us = copy.log().last_timestamp_us().unwrap_or(0);
@@ -152,15 +157,28 @@ impl KafkaCopy {
             return Ok(());
         }
         let max_bytes = if self.writes_packs { MAX_ACTIVE_BYTES } else { self.segment_bytes };
-        self.frames.starts_segment =
-            receiver.newest_bytes() + self.frames.bytes.len() as u64 > max_bytes;
+        let old_bytes = receiver.newest_bytes();
+        let new_bytes = old_bytes + self.frames.bytes.len() as u64;
+        self.frames.starts_segment = new_bytes > max_bytes;
         self.frames.compacted_to = if self.writes_packs { ONLY_GAPS } else { Offset(0) };
         let appended = receiver.append(&self.frames);
         // After a failure, the copy continues from what the log really has.
         self.frames.next = receiver.next();
         self.frames.bytes.clear();
         self.encoder.now_us = unix_micros();
+        if !self.writes_packs && new_bytes / WRITEBACK_BYTES > old_bytes / WRITEBACK_BYTES {
+            self.start_writeback();
+        }
         appended
+    }
+
+    /// Lets the disk work while more records are fetched, so that little is left for the final sync. Evicting a range
+    /// from the page cache starts the writeback of its dirty pages. It changes no content, so errors are ignored.
+    fn start_writeback(&self) {
+        let segments = self.copy.log().view().segments();
+        let Some(active) = segments.last() else { return };
+        let end = active.extent().end;
+        let _ = active.files().map(|files| files.store.evict(0..end - end % WRITEBACK_BYTES));
     }
 
     fn end_pack(&mut self) -> Result<(), LogError> {

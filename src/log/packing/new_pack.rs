@@ -23,6 +23,8 @@ pub(in crate::log) struct NewPack {
     store_path: PathBuf,
     index_path: Option<PathBuf>,
     pub(super) writer: PackWriter,
+    /// Whether [`NewPack::finish`] verifies the store. It has to if the pack becomes the only copy of its records.
+    pub(in crate::log) is_read_back: bool,
 }
 
 impl NewPack {
@@ -30,7 +32,7 @@ impl NewPack {
     pub(in crate::log) fn create(dir: &LogDir, head: PackHead) -> Result<NewPack, LogError> {
         let (store_path, file) = dir.create_successor(&dir.store_path(head.base))?;
         let writer = PackWriter::new(file, head);
-        Ok(NewPack { dir: dir.clone(), store_path, index_path: None, writer })
+        Ok(NewPack { dir: dir.clone(), store_path, index_path: None, writer, is_read_back: true })
     }
 
     pub(in crate::log) const fn head(&self) -> &PackHead {
@@ -91,12 +93,13 @@ impl NewPack {
         Ok(())
     }
 
-    /// Syncs the store and the index. Also reads the store back and decodes it, because it is about to become the only
-    /// copy of its records.
+    /// Syncs the store and the index. Normally it also reads the store back and decodes it.
     pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
-        verify(&pack).map_err(|error| LogError::io("verify", &self.store_path, error))?;
+        if self.is_read_back {
+            verify(&pack).map_err(|error| LogError::io("verify", &self.store_path, error))?;
+        }
         let (path, index) = self.dir.create_successor(&self.dir.index_path(pack.head.base))?;
         let path = self.index_path.insert(path);
         let written = write_full(&*index, &[0; ENTRY_BYTES as usize], 0);
