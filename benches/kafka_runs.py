@@ -169,6 +169,14 @@ def consume(kafka: Brokers, topic: str, n_records: int) -> Figures:
     return {"copied": n_records / seconds_of(lambda: kafka.consume(topic, n_records)) / 1000}
 
 
+def write_and_sync(path: Path, n_bytes: int) -> None:
+    block = os.urandom(1 << 20)
+    with path.open("wb", buffering=0) as file:
+        for _ in range(0, n_bytes, len(block)):
+            file.write(block)
+        os.fsync(file.fileno())
+
+
 def back_up(binary: str, kafka: Brokers, topic: str, n_records: int) -> Figures:
     """A first backup of one topic."""
     with tempfile.TemporaryDirectory(dir=".") as folder:
@@ -178,4 +186,10 @@ def back_up(binary: str, kafka: Brokers, topic: str, n_records: int) -> Figures:
         seconds = seconds_of(lambda: subprocess.run([*command, "--log", topic], check=True, stdout=subprocess.DEVNULL))
         described = subprocess.check_output([binary, "-d", copy, "--output=json", "topics", "describe", topic])
         check_count(json.loads(described)["records"], n_records, "the backup")
-        return {"copied": n_records / seconds / 1000, "peak_memory": int(peak.read_text()) / 1024}
+        n_bytes = sum(path.stat().st_size for path in copy.rglob("*.store"))
+        floor_seconds = seconds_of(lambda: write_and_sync(Path(folder, "floor"), n_bytes))
+        return {
+            "copied": n_records / seconds / 1000,
+            "floor": n_records / floor_seconds / 1000,
+            "peak_memory": int(peak.read_text()) / 1024,
+        }
