@@ -188,11 +188,11 @@ impl Log {
                 self.seal()?;
             } else if first.pack.is_none() {
                 // Inside a plain segment, the second pack would count as damage.
-                let mut new = cut::write(&self.dir, first, first.base, start)?;
+                let mut new = cut::write(&self.dir, first, first.base, start, unix_micros())?;
                 let pack = new.finish()?;
                 self.swap(std::slice::from_ref(first), &new, &pack)?;
             } else {
-                let mut new = cut::write(&self.dir, first, start, start)?;
+                let mut new = cut::write(&self.dir, first, start, start, unix_micros())?;
                 let pack = new.finish()?;
                 // The old pack must not be removed in any other way while both exist, so a failure stops all writing.
                 let replaced = self.replace_oldest(first.base, &new, &pack);

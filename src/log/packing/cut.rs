@@ -5,7 +5,6 @@ use crate::log::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::writer::unix_micros;
 
 /// Writes the records of a sealed segment from `start` on into a new pack. That begins at `base`, which is at most
 /// `start`, and ends where the segment does.
@@ -14,10 +13,11 @@ pub(in crate::log) fn write(
     input: &Segment,
     base: Offset,
     start: Offset,
+    now_us: u64,
 ) -> Result<NewPack, LogError> {
     let old = input.pack.as_deref().copied().unwrap_or_default();
     let compacted_to = old.compacted_to.max(ONLY_GAPS);
-    let head = PackHead { base, written_us: unix_micros(), compacted_to, ..old };
+    let head = PackHead { base, written_us: now_us, compacted_to, ..old };
     let mut new = NewPack::create(dir, head)?;
     input.for_each_frame(&*input.files()?, |item| {
         let written = match item {
