@@ -42,7 +42,7 @@ mod tests {
     fn append(log: &Log) {
         let record = NewRecord { key: Some(b"k"), ..NewRecord::new(b"value") };
         for _ in 0..4 {
-            log.append(&Append::new(std::slice::from_ref(&record))).unwrap();
+            log.append(&Append::new(std::slice::from_ref(&record))).expect("appended");
         }
     }
 

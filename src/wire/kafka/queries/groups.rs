@@ -134,7 +134,9 @@ fn skip_consumer(r: &mut Reader) -> Decoded<()> {
     let _epoch_client_and_host = (r.i32()?, r.string()?, r.string()?);
     let _topics_and_pattern = (r.values(Reader::string)?, r.string()?);
     for _current_and_target_assignment in 0..2 {
-        r.array(|r| Ok((r.uuid()?, r.string()?, r.values(Reader::i32)?)).map(drop))?;
+        r.array(|r| {
+            r.uuid().and_then(|_| r.string()).and_then(|_| r.values(Reader::i32)).map(drop)
+        })?;
         r.end()?;
     }
     Ok(())

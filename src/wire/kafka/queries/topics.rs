@@ -170,6 +170,7 @@ fn config(r: &mut Reader) -> Decoded<(String, Option<String>, i8)> {
     let _is_read_only = r.bool()?;
     let source = r.i8()?;
     let _is_sensitive = r.bool()?;
-    let _synonyms = r.array(|r| Ok((r.string()?, r.string()?, r.i8()?)).map(drop))?;
+    let _synonyms =
+        r.array(|r| r.string().and_then(|_| r.string()).and_then(|_| r.i8()).map(drop))?;
     Ok((name, value, source))
 }

@@ -21,14 +21,16 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 /// No record is copied while the groups are read, so the interval is at least this many times as long as that took.
 const REFRESH_FACTOR: u32 = 10;
 
+/// The name and the id of a topic.
+type TopicKey = (String, Option<u128>);
+
 /// The cluster that is copied.
 pub(super) struct Source<'a> {
     client: &'a KafkaClient,
     options: &'a Options,
     /// The id that the cluster had at the start of the run; empty if it tells none.
     pub(super) cluster_id: String,
-    /// The settings by the name and the id of their topic.
-    settings: BTreeMap<(String, Option<u128>), Result<Arc<[Setting]>, KafkaError>>,
+    settings: BTreeMap<TopicKey, Result<Arc<[Setting]>, KafkaError>>,
     pub(super) groups: Groups,
     /// Why the last refresh has got no groups at all.
     pub(super) groups_error: Option<KafkaError>,
