@@ -9,7 +9,7 @@ use crate::text::NewRecord;
 pub(super) use crate::wire::kafka as protocol;
 
 #[cfg(not(feature = "program"))]
-#[allow(dead_code, reason = "the server isn't built")]
+#[allow(dead_code, unused_imports, reason = "neither the server nor the client is built")]
 #[path = "../../src/wire/kafka/mod.rs"]
 pub(super) mod protocol;
 
