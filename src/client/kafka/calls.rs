@@ -26,7 +26,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct KafkaClient {
     brokers: Arc<Brokers>,
     is_stopped: Box<dyn Fn() -> bool + Send + Sync>,
-    /// Its one thread fetches and decodes records.
+    /// The runtime's one thread fetches and decodes records.
     runtime: Runtime,
 }
 

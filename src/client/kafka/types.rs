@@ -42,7 +42,7 @@ pub(crate) struct Offsets {
     /// Where a `read_committed` consumer stops. It is below the high watermark while a transaction is open.
     pub(crate) last_stable: u64,
     pub(crate) high_watermark: u64,
-    /// It grows with each election of a leader. It is -1 before Kafka 2.1, and in a [`Chunk`].
+    /// The epoch grows with each election of a leader. It is -1 before Kafka 2.1, and in a [`Chunk`].
     pub(crate) leader_epoch: i32,
 }
 
@@ -57,11 +57,11 @@ pub(crate) struct Setting {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SettingSource {
-    /// It is set on the topic itself.
+    /// The value is set on the topic itself.
     Topic,
-    /// It is set for the broker or for all brokers, in their files or dynamically.
+    /// The value is set for the broker or for all brokers, in their files or dynamically.
     Broker,
-    /// It is Kafka's built-in default.
+    /// The value is Kafka's built-in default.
     Default,
 }
 

@@ -40,9 +40,9 @@ pub(crate) struct BadBatch {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Defect {
-    /// It is a message of format 0 or 1.
+    /// The batch has message format 0 or 1.
     OldFormat,
-    /// It exceeds the limit when it is decompressed.
+    /// The batch exceeds the limit when it is decompressed.
     TooLarge,
     /// The text says what is wrong.
     Corrupt(String),
