@@ -57,7 +57,9 @@ fn generate() -> Result<(), Box<dyn Error>> {
 /// The first field that messages were released without. A new field breaks a program that builds or destructures the
 /// struct, so `wire::v1` lacks these and the fields after them, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 8] = [
+const ADDED_FIELDS: [(&str, &str); 10] = [
+    ("ReadFramesRequest", "accepts_transactions"),
+    ("ReadFramesResponse", "highest_number"),
     ("LogSummary", "saved_bytes"),
     ("LogSettings", "compact"),
     ("Cursor", "group"),
@@ -80,12 +82,15 @@ const CONTAINERS: &[&str] = &[
     "CreateTopicRequest",
     "ConfigureTopicRequest",
     "ListTopicsResponse",
+    "CatalogPart",
 ];
 
 /// The methods of services that were released without them. A new method breaks a program that implements the
 /// service's trait, so only `wire::extended` has these.
 #[cfg(feature = "program")]
 const ADDED_METHODS: &[&str] = &[
+    "GetCatalog",
+    "GetOutcomes",
     "TruncateLog",
     "CreateTopic",
     "ConfigureTopic",
@@ -98,6 +103,8 @@ const ADDED_METHODS: &[&str] = &[
     "DeleteGroup",
     "ResetGroupOffsets",
     "DeleteGroupOffsets",
+    "ListTransactions",
+    "AbortTransaction",
 ];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.

@@ -30,6 +30,8 @@ mod key_lines;
 mod key_updates;
 #[path = "support/nodes.rs"]
 mod nodes;
+#[path = "support/random.rs"]
+mod random;
 #[path = "support/serving/raw.rs"]
 mod raw;
 #[path = "support/servers.rs"]
@@ -38,3 +40,5 @@ mod servers;
 mod serving;
 #[path = "support/topic_export.rs"]
 mod topic_export;
+#[path = "support/transactions/mod.rs"]
+mod transactions;

@@ -17,6 +17,9 @@ const WITH_TAIL: &[u8] = include_bytes!("../seeds/catalog/with-tail");
 /// A catalog whose tail creates, configures and deletes logs.
 const WITH_TAIL_OF_LOGS: &[u8] = include_bytes!("../seeds/catalog/with-tail-of-logs");
 
+/// A catalog with transactional ids, and with a tail that ends one transaction and begins another.
+const WITH_TRANSACTIONS: &[u8] = include_bytes!("../seeds/catalog/with-transactions");
+
 /// Takes `bytes` as a round, as a group, as a whole file of each kind, and as the message in one with a valid checksum.
 /// The last two are also appended to catalogs.
 ///
@@ -27,14 +30,20 @@ pub fn catalog(bytes: &[u8]) {
     check_compressed_round(bytes);
     check_members(bytes);
     check(bytes);
-    let mut item = [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
-    item.resize(item.len().next_multiple_of(4), 0);
-    item.extend_from_slice(&checksum::of(&item).to_le_bytes());
+    let item = as_item(bytes);
     check(&item);
-    for catalog in [WITH_TAIL, WITH_TAIL_OF_LOGS] {
+    for catalog in [WITH_TAIL, WITH_TAIL_OF_LOGS, WITH_TRANSACTIONS] {
         check(&[catalog, bytes].concat());
         check(&[catalog, &item].concat());
     }
+}
+
+/// An item with this message and a valid checksum, which the fuzzer would hardly guess.
+pub(super) fn as_item(message: &[u8]) -> Vec<u8> {
+    let mut item = [&(message.len() as u32).to_be_bytes(), message].concat();
+    item.resize(item.len().next_multiple_of(4), 0);
+    item.extend_from_slice(&checksum::of(&item).to_le_bytes());
+    item
 }
 
 fn check_name(name: &LogName) {

@@ -2,7 +2,7 @@
 //!
 //! The library compiles this file as a module of its log, since the functions for frames are private to that.
 
-use crate::log::format::frame::{self, PREFIX_BYTES, Stamp};
+use crate::log::format::frame::{self, PREFIX_BYTES, Stamp, TransactionHint};
 use crate::log::format::frame_search::find_head;
 use crate::log::format::headers::Header;
 use crate::log::format::protobuf::Fields;
@@ -43,6 +43,9 @@ fn sealed(fields: &[u8]) -> Vec<u8> {
 fn check(bytes: &[u8]) {
     let Ok(record) = frame::decode(bytes) else { return };
     assert_eq!(record.frame_bytes, bytes.len() as u64, "a frame's length");
+    let is_overlooked =
+        record.transaction() != 0 && TransactionHint::of(bytes) == TransactionHint::NONE;
+    assert!(!is_overlooked, "a scan takes a record of a transaction for a plain one");
     // Decoding leaves the length prefix to the reader of the store.
     if !frame::has_length(bytes, bytes.len() as u64) {
         return;
@@ -74,7 +77,7 @@ fn has_producer(frame: &[u8]) -> bool {
             0x5A | 0x60 => return true,
             0x29 => fields.fixed::<8>().is_ok(),
             0x0A | 0x3A | 0x42 => fields.bytes().is_ok(),
-            0x10 | 0x18 | 0x20 | 0x30 | 0x48 | 0x50 => fields.varint().is_ok(),
+            0x10 | 0x18 | 0x20 | 0x30 | 0x48 | 0x50 | 0x70 => fields.varint().is_ok(),
             _ => false,
         };
         if !is_skipped {
@@ -95,6 +98,7 @@ fn encoded(record: &RecordRef<'_>) -> Vec<u8> {
         unsynced,
         batch: record.batch(),
         producer: record.producer(),
+        transaction: record.transaction(),
     };
     let new = as_new(&owned);
     frame::encode(&mut buffer, &new, &stamp);

@@ -54,7 +54,9 @@ fn check_batch(bytes: &Bytes) {
     if let Some(resendable) = batch.resendable {
         let cached = resendable.at(Offset(0));
         assert_eq!(cached.n_records, records.len() as u64);
-        assert_eq!(decode(&cached.bytes.into()).as_ref(), Some(&records), "the cache keeps them");
+        let cached = Bytes::from(cached.bytes);
+        assert!(RecordBatch::check(&cached).is_ok_and(|it| !it.is_transactional));
+        assert_eq!(decode(&cached).as_ref(), Some(&records), "the cache keeps them");
     }
     let stored = (0..).zip(&records).map(|(offset, record)| RecordRef {
         offset: Offset(offset),

@@ -1,7 +1,7 @@
 //! What the fuzzer checks: each function takes any bytes, and panics if a property doesn't hold.
 //!
 //! Most of it calls what is private to the library, so the library compiles these files as its module `fuzzing`, and
-//! `frame.rs`, `catalog.rs` and `pack.rs` as modules of its log.
+//! `frame.rs`, `catalog.rs`, `outcomes.rs` and `pack.rs` as modules of its log.
 //! It does so for tests and with the feature `fuzzing` only.
 //!
 //! `cargo test` plays back all seeds and all cases that were ever found.
@@ -22,6 +22,7 @@ mod template;
 
 pub use crate::log::fuzzing::frame;
 pub use crate::log::fuzzing_catalog::catalog;
+pub use crate::log::fuzzing_outcomes::outcomes;
 pub use crate::log::fuzzing_pack::pack;
 pub use http_body::http_body;
 pub use json_lines::json_lines;

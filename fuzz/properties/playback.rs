@@ -49,6 +49,11 @@ fn catalogs() {
 }
 
 #[test]
+fn files_of_outcomes() {
+    play_back("outcomes", super::outcomes);
+}
+
+#[test]
 fn packs() {
     play_back("pack", super::pack);
 }

@@ -19,6 +19,7 @@ use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
 use super::commands::restore::RestoreArgs;
 use super::commands::topics::TopicsArgs;
+use super::commands::transactions::TransactionsArgs;
 use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
@@ -105,6 +106,7 @@ pub(crate) enum Command {
     Topics(TopicsArgs),
     Cursors(CursorsArgs),
     Groups(GroupsArgs),
+    Transactions(TransactionsArgs),
     Backup(BackupArgs),
     Restore(RestoreArgs),
     Bench(BenchArgs),
@@ -129,6 +131,7 @@ impl Command {
             Command::Topics(args) => args.server_mut().server = None,
             Command::Cursors(args) => args.server_mut().server = None,
             Command::Groups(args) => args.server_mut().server = None,
+            Command::Transactions(args) => args.server_mut().server = None,
             Command::Bench(args) => args.forget_server(),
             _ => {}
         }

@@ -12,7 +12,7 @@ use super::args::{Cli, Command, command};
 use super::commands::append::AppendArgs;
 use super::commands::{
     append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, pack, read,
-    repair, restore, topics, truncate, verify,
+    repair, restore, topics, transactions, truncate, verify,
 };
 use super::parsing::guesses::Guess;
 use super::parsing::log_target::LogTarget;
@@ -316,6 +316,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Topics(args) => topics::run(args, context, &mut out),
         Command::Cursors(args) => cursors::run(args, context, &mut out),
         Command::Groups(args) => groups::run(args, context, &mut out),
+        Command::Transactions(args) => transactions::run(args, context, &mut out),
         Command::Backup(args) => backup::run(&args, context, &mut out),
         Command::Restore(args) => restore::run(&args, context, &mut out),
         Command::Bench(args) => bench::run(args, context, &mut out),

@@ -19,6 +19,8 @@ mod commands;
 mod entry;
 mod parsing;
 mod reporting;
+#[cfg(feature = "simulation")]
+pub mod simulation;
 mod system;
 mod target;
 

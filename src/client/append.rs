@@ -11,7 +11,7 @@ use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
 use super::binding::Producers;
 use super::connection::Connection;
-use super::{Client, ClientError, RecordsOptions};
+use super::{Client, ClientError, FullStatus, RecordsOptions};
 use crate::log::{Header, Reserved};
 use crate::service::{Appended, Batch, NewRecord, Offset, Record, UPGRADE_NEEDED};
 use crate::wire::extended;
@@ -219,15 +219,20 @@ impl<'a> BatchSend<'a> {
         let Some(first) = self.expected else { return Err(self.final_error(failed)) };
         let end = first.plus(self.records.len() as u64);
         let unknown = |error: ClientError| self.unknown(error.to_string());
-        let status = self.client.info(&[]).await.map_err(unknown)?;
-        if status.next <= first {
+        let FullStatus { log: status, append_offset } =
+            self.client.status(&[]).await.map_err(unknown)?;
+        if append_offset <= first {
             // The log hasn't grown after all. An earlier attempt may still be in flight.
             return Err(self.final_error(failed));
         }
-        if status.next < end {
+        if append_offset < end {
             // Appends are atomic, so this batch isn't in the log. It can't be appended later either, since its offset
             // is taken.
             return Err(self.client.error(failed));
+        }
+        if status.next < end {
+            // An open transaction holds back the records, so they can't be compared.
+            return Err(self.final_error(failed));
         }
         match self.compare(first, end).await.map_err(unknown)? {
             Likeness::Different => return Err(self.client.error(failed)),

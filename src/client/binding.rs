@@ -1,4 +1,4 @@
-//! A client's state for one log: the id that it is bound to, a recent next offset, and its idle producers.
+//! A client's state for one log: the id that it is bound to, a recent append offset, and its idle producers.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
@@ -23,7 +23,7 @@ pub(super) struct Binding {
 #[derive(Debug, Default)]
 struct State {
     producers: Producers,
-    /// A next offset that the log has had.
+    /// An append offset that the log has had.
     next: Offset,
     /// The id and the next sequence of each producer whose last batch was acknowledged.
     idle: Vec<(Bytes, u32)>,
@@ -55,7 +55,7 @@ impl Binding {
     /// Notes the result of a lookup. Only a server with producers can make one.
     pub(super) fn bind(&self, log: &LogSummary) {
         if *self.id.get_or_init(|| log.id) == log.id {
-            self.state.lock().next = log.next;
+            self.state.lock().next = log.append_offset;
         }
         self.set_producers(Producers::Supported);
     }

@@ -13,7 +13,7 @@ use super::backoff::Backoff;
 use super::binding::Binding;
 use super::connection::Connection;
 use super::servers::Servers;
-use super::status::reject_unconfirmed;
+use super::status::{FullStatus, reject_unconfirmed};
 use super::{ClientConfig, ClientError, LogStatus, Refusal, RetryConfig};
 use crate::log::{LogId, LogName};
 use crate::service::{Offset, Record};
@@ -117,7 +117,7 @@ impl Client {
     /// Reads the record at `offset`.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with the code `offset_out_of_range`, `corrupt` or `lost`; or a timeout.
+    /// [`ClientError::Refused`] with the code `offset_out_of_range`, `aborted`, `corrupt` or `lost`; or a timeout.
     pub async fn read(&self, offset: Offset) -> Result<Record, ClientError> {
         let request = v1::ConsumeRequest { offset: offset.0 };
         let call = |connection: Connection| connection.consume(request);
@@ -127,11 +127,28 @@ impl Client {
     }
 
     /// Returns the status of the log, and for each of `timestamps_us` (Unix microseconds) the first offset at or after
-    /// it. The offsets are linearizable: they cover everything that was acknowledged before the call.
+    /// it. The offsets are linearizable: they cover everything that was acknowledged before the call, and that no open
+    /// transaction holds back.
     ///
     /// # Errors
     /// No response in time, a cluster without a leader, or the server failed to read its log.
     pub async fn info(&self, timestamps_us: &[u64]) -> Result<LogStatus, ClientError> {
+        Ok(self.status(timestamps_us).await?.log)
+    }
+
+    /// Returns the offset that the next append will get, which is the one for [`Batch::expected_offset`]. It is beyond
+    /// [`LogStatus::next`] while an open transaction holds back records.
+    ///
+    /// [`Batch::expected_offset`]: crate::service::Batch::expected_offset
+    ///
+    /// # Errors
+    /// The errors of [`Client::info`].
+    pub async fn append_offset(&self) -> Result<Offset, ClientError> {
+        Ok(self.status(&[]).await?.append_offset)
+    }
+
+    /// Like [`Client::info`], with the append offset.
+    pub(crate) async fn status(&self, timestamps_us: &[u64]) -> Result<FullStatus, ClientError> {
         let request = v1::GetLogRequest { timestamps_us: timestamps_us.to_vec() };
         let call = |connection: Connection| {
             let response = connection.get_log(request.clone());
@@ -142,7 +159,7 @@ impl Client {
             let reason = "it doesn't have an offset for each time".to_owned();
             return Err(self.error(AttemptFailure::Protocol(reason)));
         }
-        Ok(LogStatus::from(response))
+        Ok(FullStatus::from(response))
     }
 
     /// For diagnostics: returns the status as one node sees it, also without a leader. In a cluster the offsets may be
@@ -151,12 +168,17 @@ impl Client {
     /// # Errors
     /// No response in time, or the server failed to read its log.
     pub async fn unconfirmed_info(&self) -> Result<LogStatus, ClientError> {
+        Ok(self.unconfirmed_status().await?.log)
+    }
+
+    /// Like [`Client::unconfirmed_info`], with the append offset.
+    pub(crate) async fn unconfirmed_status(&self) -> Result<FullStatus, ClientError> {
         let call = |connection: Connection| {
             let mut request = tonic::Request::new(v1::GetLogRequest::default());
             request.metadata_mut().insert(ALLOW_UNCONFIRMED, MetadataValue::from_static("true"));
             connection.get_log(request)
         };
-        self.call_with_retries(call).await.map(LogStatus::from)
+        self.call_with_retries(call).await.map(FullStatus::from)
     }
 
     /// Retries a call until it succeeds, fails permanently, or the retry deadline passes.
@@ -171,6 +193,22 @@ impl Client {
                 Err(failed) => failed,
             };
             self.back_off(&mut backoff, failed).await?;
+        }
+    }
+
+    /// Like [`Client::call_with_retries`], for a change that must not be repeated: an attempt that may have made it is
+    /// the last one.
+    pub(super) async fn change_once<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        call: impl Fn(Connection) -> F,
+    ) -> Result<T, ClientError> {
+        let mut backoff = Backoff::new(&self.shared.config.retry);
+        loop {
+            match self.attempt(&call).await {
+                Ok(response) => return Ok(response),
+                Err(failed) if failed.is_indeterminate() => return Err(self.error(failed)),
+                Err(failed) => self.back_off(&mut backoff, failed).await?,
+            }
         }
     }
 
@@ -244,7 +282,7 @@ impl Client {
             .map(Response::into_inner)
     }
 
-    /// Asks for the id and the next offset of the log. Any permission on it will do.
+    /// Asks for the id and the append offset of the log. Any permission on it will do.
     pub(super) async fn look_up(&self, connection: &Connection) -> Result<(), AttemptFailure> {
         let request =
             v1::ListLogsRequest { only: self.shared.log.name.to_string(), ..Default::default() };

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::log::{Frames, Offset};
-use crate::wire::v1;
+use crate::wire::extended;
 
 impl Client {
     /// The first frames of a range: at least one, unless it is empty or compacted. If a node can't read them from its
@@ -38,6 +38,7 @@ impl Client {
             compacted_to: Offset(response.compacted_to),
             purged_to: Offset(response.purged_to),
             lost_to: Offset(response.lost_to),
+            highest_transaction: response.highest_number,
         })
     }
 
@@ -45,16 +46,17 @@ impl Client {
         &self,
         range: Range<Offset>,
         with_producers: bool,
-    ) -> Result<v1::ReadFramesResponse, ClientError> {
+    ) -> Result<extended::ReadFramesResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = v1::ReadFramesRequest {
+            let request = extended::ReadFramesRequest {
                 log,
                 log_id,
                 offset: range.start.0,
                 end_offset: range.end.0,
                 accepts_compacted: true,
                 with_producers,
+                accepts_transactions: true,
             };
             connection.logs.read_frames(request).await.map_err(Connection::explain)
         };

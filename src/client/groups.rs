@@ -2,7 +2,6 @@
 
 use tonic::{Code, Response, Status};
 
-use super::backoff::Backoff;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::log::{GroupReset, GroupStatus, GroupSummary, LogName, ResetOptions, ResetTo};
@@ -74,16 +73,11 @@ impl Client {
             send_reset(connection, request)
         };
         let client = self.unbound();
-        let mut backoff = Backoff::new(&client.shared.config.retry);
-        loop {
-            match client.attempt(&call).await {
-                Ok(reset) => return Ok(reset.into()),
-                Err(failed) if failed.is_indeterminate() && !is_idempotent => {
-                    return Err(client.error(failed));
-                }
-                Err(failed) => client.back_off(&mut backoff, failed).await?,
-            }
-        }
+        let reset = match is_idempotent {
+            true => client.call_with_retries(call).await?,
+            false => client.change_once(call).await?,
+        };
+        Ok(reset.into())
     }
 
     /// Deletes a group's offsets, atomically. With `force`, its members are removed instead of being an error.

@@ -42,6 +42,7 @@ mod cluster;
 mod config;
 mod connection;
 mod cursors;
+mod cut;
 mod dialer;
 mod error;
 mod frames;
@@ -57,6 +58,7 @@ mod status;
 mod token;
 mod topic_producer;
 mod topics;
+mod transactions;
 
 pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};
@@ -67,6 +69,7 @@ pub(crate) use error::innermost;
 pub use error::{ClientError, Refusal};
 pub use records::{Records, RecordsOptions};
 pub(crate) use servers::connect_directly;
+pub(crate) use status::FullStatus;
 pub use status::LogStatus;
 pub use token::{BadToken, Token};
 pub use topic_producer::{

@@ -18,8 +18,8 @@ use crate::wire::extended;
 /// The range of a stream of records, and the size of its chunks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecordsOptions {
-    /// The offset before which the stream ends. Without it, the stream ends at the end that the log had when the server
-    /// got the request, or never with `follow`.
+    /// The offset before which the stream ends. Without it, the stream ends at the stable offset that the log had when
+    /// the server got the request, or never with `follow`.
     pub end: Option<Offset>,
     /// Whether to tail the log: wait for more records at its end.
     pub follow: bool,
@@ -101,6 +101,9 @@ impl Records {
     }
 
     /// Reads the next chunk; `None` at the end, and after an error. A tailing stream waits without a deadline.
+    ///
+    /// Records of aborted transactions are skipped, so a chunk may have none, and only report progress in
+    /// [`Chunk::next`].
     ///
     /// # Errors
     /// The server could not be reached for too long, or [`ClientError::Refused`] with one of these codes:
@@ -196,7 +199,8 @@ impl Records {
         }
     }
 
-    /// Reads the fingerprint of a record from the server; `None` if that record was removed, or is damaged.
+    /// Reads the fingerprint of a record from the server; `None` if that record was removed, is damaged, or can't be
+    /// read because of a transaction.
     async fn fingerprint(
         &self,
         connection: &Connection,
@@ -206,6 +210,10 @@ impl Records {
         let call = |connection: Connection| connection.consume(request);
         match self.client.attempt_on(connection, call).await {
             Ok(response) => Ok(response.record.map(|record| RecordFingerprint::of(&record.into()))),
+            // The record was read before, so it was committed. Only a restore can have aborted it.
+            Err(failed) if failed.code() == Some("aborted") && self.last_record.is_some() => {
+                Err(log_replaced(self.client.address(), offset, None))
+            }
             Err(AttemptFailure::Rejected(rejection)) if rejection.retry_after.is_none() => Ok(None),
             Err(failed) => Err(failed),
         }

@@ -8,6 +8,7 @@ use tonic::{Code, Response, Status};
 use tonic_types::StatusExt;
 
 use super::attempt::is_node_unavailable;
+use crate::log::ReadStop;
 use crate::service::{Checksums, Durability, Ends, Offset, TAKES_NO_PART};
 use crate::wire::extended;
 use crate::wire::status::details;
@@ -17,7 +18,8 @@ use crate::wire::status::details;
 pub struct LogStatus {
     /// The first offset still kept.
     pub lowest: Offset,
-    /// The offset the next append will get.
+    /// The stable offset, up to which records can be read. It is the offset that the next append will get, unless a
+    /// transaction is open; see [`Client::append_offset`](super::Client::append_offset).
     pub next: Offset,
     /// The offset below which no record can be truncated from the tail.
     pub committed: Offset,
@@ -39,10 +41,32 @@ pub struct LogStatus {
     pub n_damaged: u64,
 }
 
+/// A [`LogStatus`] with the append offset, which that released struct can't get as a field.
+#[derive(Clone, Debug)]
+pub(crate) struct FullStatus {
+    pub(crate) log: LogStatus,
+    pub(crate) append_offset: Offset,
+}
+
+impl FullStatus {
+    /// Where reading stops before the append offset, if it does.
+    pub(crate) fn stop(&self) -> Option<ReadStop> {
+        (self.log.next < self.append_offset).then_some(ReadStop::Open { offset: self.log.next })
+    }
+}
+
+impl From<extended::GetLogResponse> for FullStatus {
+    fn from(response: extended::GetLogResponse) -> FullStatus {
+        // A server that doesn't send it has no transactions.
+        let append_offset = Offset(response.append_offset.unwrap_or(response.next_offset));
+        FullStatus { log: response.into(), append_offset }
+    }
+}
+
 impl From<crate::wire::v1::GetLogResponse> for LogStatus {
     fn from(response: crate::wire::v1::GetLogResponse) -> LogStatus {
         let decoded = extended::GetLogResponse::decode(&*response.encode_to_vec());
-        decoded.expect("the same message with one more field").into()
+        decoded.expect("the same message with more fields").into()
     }
 }
 

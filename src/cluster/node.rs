@@ -103,7 +103,9 @@ impl Node {
             &LogName::default(),
             LogId::default(),
         )?);
-        Ok(Node { log, logs: ClusterLogSet(frontend), _tasks: tasks })
+        let logs = ClusterLogSet(frontend);
+        logs.service().start_transaction_clock();
+        Ok(Node { log, logs, _tasks: tasks })
     }
 
     /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.

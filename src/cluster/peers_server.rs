@@ -83,8 +83,12 @@ impl PeersService {
         let log = replica.log(LogId(id)).ok_or_else(|| Status::not_found("it has no such log"))?;
         let read = spawn_blocking(move || replica.with_log(&log, read)).await;
         read.unwrap_or(Err(LogError::Panicked)).map_err(|error| {
-            if let LogError::Corrupt(_) | LogError::NodeDamaged { .. } = error {
-                member.links.damage.note(&error);
+            match error {
+                LogError::Aborted { .. } => return Status::aborted(error.to_string()),
+                LogError::Corrupt(_)
+                | LogError::NodeDamaged { .. }
+                | LogError::OutcomesDamaged { .. } => member.links.damage.note(&error),
+                _ => {}
             }
             Status::data_loss(error.to_string())
         })
@@ -251,6 +255,22 @@ impl Peers for PeersService {
             Err(status) => member.removed_frames(&request).ok_or(status)?,
         };
         Ok(Response::new(frames))
+    }
+
+    async fn get_outcomes(
+        &self,
+        request: Request<peers::OutcomesRequest>,
+    ) -> Result<Response<peers::Outcomes>, Status> {
+        let peers::OutcomesRequest { route, log, snapshot_next_index } = request.into_inner();
+        let consensus = &self.member(route)?.consensus;
+        if consensus.visible().borrow().next_index < snapshot_next_index {
+            return Err(Status::unavailable("it hasn't applied the snapshot's entry"));
+        }
+        let outcomes = match self.read(route, log, Log::export_outcomes).await {
+            Err(_) if consensus.replica().log(LogId(log)).is_none() => None,
+            exported => Some(exported?.into()),
+        };
+        Ok(Response::new(peers::Outcomes { outcomes }))
     }
 
     async fn take_over(

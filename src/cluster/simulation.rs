@@ -56,7 +56,11 @@ pub async fn pack(
     let pass = spawn_blocking(move || {
         let Some(log) = replica.log(id) else { return Ok(Packed::default()) };
         replica.seal(&log)?;
-        let before = replica.prepare_pass(&log, Offset(u64::MAX), &mut true, now_us())?;
+        let may_checkpoint = &mut true;
+        let mut before = replica.prepare_pass(&log, Offset(u64::MAX), may_checkpoint, now_us())?;
+        if options.compact {
+            before = replica.prepare_compaction(&log, before, may_checkpoint, now_us())?;
+        }
         let options = PackOptions { before, ..options };
         let progress = &mut |_| ControlFlow::Continue(());
         replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us(), progress))

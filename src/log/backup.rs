@@ -6,6 +6,7 @@
 //!   [`BackupDir::mark_complete`].
 //! - An existing backup is marked in the same way while a compacted log in it isn't *whole*. A copy is whole once it
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
+//! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
 
 #[cfg(feature = "program")]
 pub(crate) mod kafka_copy;
@@ -13,6 +14,9 @@ pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
 #[cfg(feature = "program")]
 pub(crate) mod kafka_source;
+pub(crate) mod outcomes;
+#[cfg(test)]
+pub(crate) mod test_source;
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -33,6 +37,7 @@ use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, Segment
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
 use crate::log::system::writer_lock::WriterLock;
+use crate::log::transactions::{Numbers, Outcomes};
 use crate::log::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
@@ -65,6 +70,10 @@ pub(crate) struct LogCopy {
     /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
     /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can cut the log back.
     marked_at: Option<Offset>,
+    /// The copy's file `outcomes`, with all aborts of its catalog. The open log has those of when it was opened.
+    outcomes: Outcomes,
+    /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
+    numbers: Numbers,
 }
 
 /// The configuration of a copy. A copy starts a new segment wherever its source does. Its own limit on the segment size
@@ -192,15 +201,28 @@ impl BackupDir {
     /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.
     pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
         let is_default = entry.name.is_default();
+        // `entry` may be the source's, whose numbers are newer than the copy's.
+        let own = self.catalog()?.find(&entry.name, Some(entry.id)).map(|own| own.numbers.clone());
+        let mut entry = entry.clone();
+        entry.numbers = own.unwrap_or_default();
         let log = match is_default {
             true => Arc::clone(&self.default),
-            false => Arc::new(self.logs.open_entry(entry, config(Offset(0)))?),
+            false => Arc::new(self.logs.open_unsettled(&entry, config(Offset(0)))?),
         };
         log.refusal().map_or(Ok(()), Err)?;
+        let file = Outcomes::load(log.dir())?.unwrap_or_default();
+        let outcomes = file.with_numbers(&entry.numbers, log.next_offset());
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
-        receiver.compresses = self.is_compressed(entry)?;
-        Ok(LogCopy { receiver, root: self.default.dir().clone(), is_default, marked_at: None })
+        receiver.compresses = self.is_compressed(&entry)?;
+        Ok(LogCopy {
+            receiver,
+            root: self.default.dir().clone(),
+            is_default,
+            marked_at: None,
+            outcomes,
+            numbers: entry.numbers,
+        })
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.
@@ -239,7 +261,8 @@ impl BackupDir {
         }
     }
 
-    /// Gives logs the settings, definitions and cursors of these entries. Records before a cursor have to be durable.
+    /// Gives logs the settings, definitions, cursors and numbers of these entries, in one write. The records before a
+    /// cursor, and those of committed transactions, have to be durable.
     pub(crate) fn update(&self, entries: &[LogEntry]) -> Result<(), LogError> {
         let catalog = self.catalog()?;
         if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry)) {
@@ -248,6 +271,11 @@ impl BackupDir {
         self.logs.catalog().file.update(|catalog| {
             entries.iter().for_each(|entry| catalog.put_entry(entry.clone()));
         })
+    }
+
+    /// Aborts the transactions that the catalog hasn't decided, which ends the directory's time as a backup.
+    pub(crate) fn settle(&self) -> Result<(), LogError> {
+        self.logs.catalog().settle_backup()
     }
 
     pub(crate) fn close(&self) -> Result<(), LogError> {
@@ -291,7 +319,7 @@ impl LogCopy {
 
     /// Whether a repair has discarded this record.
     pub(crate) fn has_lost(&self, offset: Offset) -> bool {
-        matches!(self.log().read(offset), Err(LogError::Lost { .. }))
+        matches!(self.log().read_raw(offset), Err(LogError::Lost { .. }))
     }
 
     /// Whether the source of these frames has purged delete markers that the copy needs.

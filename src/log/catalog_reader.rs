@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
+    SharedCatalog,
 };
+#[cfg(feature = "directory")]
+use crate::log::checking::verify::{Report, verify_in};
 use crate::log::raft::RaftDir;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
@@ -37,6 +40,8 @@ use crate::log::types::{CatalogError, LogError, LogId};
 #[derive(Debug)]
 pub struct CatalogReader {
     pub(crate) file: Arc<CatalogFile>,
+    /// The same file, for the logs that are opened. They needn't read it again.
+    pub(in crate::log) shared: Arc<SharedCatalog>,
 }
 
 impl CatalogReader {
@@ -57,7 +62,8 @@ impl CatalogReader {
     }
 
     pub(in crate::log) fn of(folder: LogsFolder) -> CatalogReader {
-        CatalogReader { file: Arc::new(CatalogFile::new(folder)) }
+        let file = Arc::new(CatalogFile::new(folder));
+        CatalogReader { shared: SharedCatalog::of(Arc::clone(&file)), file }
     }
 
     /// Reads the catalog as it is now.
@@ -88,7 +94,18 @@ impl CatalogReader {
     /// The errors of [`CatalogReader::locate`] and [`LogReader::open`].
     pub fn read(&self, log: &LogEntry) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
-        LogReader::open_on(dir.fs, &dir.path)
+        LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))
+    }
+
+    /// Like [`verify`](crate::log::verify), without reading the catalog again.
+    #[cfg(feature = "directory")]
+    pub(crate) fn verify(
+        &self,
+        log: &LogEntry,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<Report, LogError> {
+        let dir = existing_dir(&self.file.folder, log)?;
+        verify_in(LogDir::open(dir.fs, &dir.path)?, Some(&self.shared), progress)
     }
 
     /// In a node's directory: the offset below which the cluster has truncated a log. The files may still have older

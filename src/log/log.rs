@@ -2,6 +2,8 @@
 
 mod committed_log;
 mod open;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has transactions"))]
+mod outcomes;
 mod packs;
 mod removal;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node applies entries"))]
@@ -16,11 +18,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
+#[cfg(feature = "program")]
+pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;
-use crate::log::reading::time_search::offset_at_time;
+use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::system::dir::LogDir;
 use crate::log::system::threading::{Mutex, MutexGuard};
@@ -60,6 +64,8 @@ pub struct Log {
     syncing: Mutex<()>,
     /// Held during a pass. Locked before `removing`.
     packing: Mutex<()>,
+    /// Held while the file `outcomes` is saved. Locked before the writer.
+    saving: Mutex<()>,
     recovery: Recovery,
     tailing_readers: Arc<TailingReaders>,
     background_sync: Mutex<Option<BackgroundSync>>,
@@ -167,18 +173,19 @@ impl Log {
     /// Reads one record.
     ///
     /// # Errors
-    /// `OutOfRange`, `Corrupt` if its bytes aren't what was written, `Lost` if a repair discarded the record,
-    /// `Compacted`, or a failed read.
+    /// `OutOfRange`, also from the [stable offset](Log::stable_offset) on; `Corrupt` if its bytes aren't what was
+    /// written, `Lost` if a repair discarded the record, `Compacted`, `Aborted`, or a failed read.
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        self.view.read(offset)
+        self.view.read_stable(offset)
     }
 
-    /// Reads records in order, starting at `from`, which may be the next offset.
+    /// Reads records in order, starting at `from`, which may be the next offset. The scan skips the records of aborted
+    /// transactions, and waits at the [stable offset](Log::stable_offset).
     ///
     /// # Errors
     /// `OutOfRange`.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
-        Scan::new(&self.view, from)
+        Scan::stable(&self.view, from)
     }
 
     #[cfg(feature = "program")]
@@ -232,10 +239,10 @@ impl Log {
     }
 
     /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`] never removes those
-    /// below it. [`Log::durable_offset`] says what survives a power failure.
+    /// below it. [`Log::durable_offset`] says what survives a power failure. It is at most the stable offset.
     #[must_use]
     pub fn committed_offset(&self) -> Offset {
-        self.committed.next()
+        self.committed.stable()
     }
 
     /// The log as its users should see it, if a consensus layer decides what is committed.
@@ -280,18 +287,18 @@ impl Log {
         Ends::of(&self.view)
     }
 
-    /// The first offset whose timestamp is `timestamp_us` (Unix microseconds) or later; the next
-    /// offset if there is none.
+    /// The first offset whose timestamp is `timestamp_us` (Unix microseconds) or later; the
+    /// [stable offset](Log::stable_offset) if there is none before that.
     ///
     /// # Errors
     /// A failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        offset_at_time(&self.view, timestamp_us)
+        stable_offset_at_time(&self.view, timestamp_us)
     }
 
     /// Removes the segments that lie wholly below `offset`, but never the active one, and returns the new lowest
     /// offset. A scan that is reading a removed segment continues to the end of that segment. Appends continue
-    /// meanwhile. Works also while appends are rejected because the disk is full.
+    /// meanwhile. Works also while appends are rejected because the disk is full. It stops at the stable offset.
     ///
     /// # Errors
     /// `OutOfRange` if `offset` is past the end, `Damaged`, `Closed`, or an I/O error. Segments that were removed
@@ -301,7 +308,9 @@ impl Log {
         if offset > self.view.next() {
             return Err(self.view.out_of_range(offset));
         }
-        self.remove_below(offset, &mut lock)?;
+        // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
+        let limit = self.view.stable().max(self.committed.lowest());
+        self.remove_below(offset.min(limit), &mut lock)?;
         Ok(self.view.lowest())
     }
 
@@ -318,9 +327,9 @@ impl Log {
     /// Truncates the tail: removes the records from `offset` on. For consensus layers.
     ///
     /// # Errors
-    /// `Committed` if one of them is committed, `OutOfRange` if `offset` is not in the log, `Damaged`, `Closed`, or an
-    /// I/O error. After an I/O error in mid-truncation, the log rejects appends until it's opened again; after a full
-    /// disk [`Log::resume`] finishes the truncation.
+    /// `Committed` if one of them is committed, `OutOfRange` if `offset` is not in the log, `Catalog` if the log has an
+    /// open transaction, `Damaged`, `Closed`, or an I/O error. After an I/O error in mid-truncation, the log rejects
+    /// appends until it's opened again; after a full disk [`Log::resume`] finishes the truncation.
     pub fn truncate_after(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock();
         // After a failed `truncate_before` the list still begins with the segment that was being
@@ -338,8 +347,9 @@ impl Log {
         if offset == next {
             return Ok(());
         }
+        self.check_none_open()?;
         let committing = self.committing.lock();
-        let committed = self.committed_offset().max(self.packed_end());
+        let committed = self.committed.next().max(self.packed_end());
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }
@@ -354,10 +364,10 @@ impl Log {
         heads.map(|head| head.end.max(head.compacted_to)).max().unwrap_or_default()
     }
 
-    /// Blocks until the log holds `offset`, and returns `true`. Returns `false` if the timeout ends
-    /// or the log is closed first.
+    /// Blocks until the log holds `offset` below its stable offset, and returns `true`. Returns `false` if the timeout
+    /// ends or the log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.tailing_readers.wait(timeout, || self.view.next() > offset)
+        self.tailing_readers.wait(timeout, || self.view.stable() > offset)
     }
 
     /// Syncs the log, truncates its files to their content and rejects all further appends. Reads still work.

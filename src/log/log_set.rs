@@ -18,6 +18,7 @@ use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::{self, WriterLock};
+use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
 
 /// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
@@ -173,7 +174,8 @@ impl LogSet {
         let dir = folder.log_dir(name, id);
         folder.create(&dir)?;
         let config = LogConfig { initial_offset, ..new_log(&self.config) };
-        Log::open_on(dir.fs, &dir.path, config)?.close()
+        let listed = (&self.reader.shared, &Numbers::default());
+        Log::open_listed(dir.fs, &dir.path, config, Some(listed))?.close()
     }
 
     /// Removes the new directory of a log whose creation has failed.
@@ -259,27 +261,58 @@ impl LogSet {
         Ok(deleted.into_iter().map(Change::Forget).collect())
     }
 
-    /// Opens a named log for writing, with its settings.
+    /// Opens a named log for writing, with its settings. If it is a backup's, this aborts its open transactions.
     ///
     /// # Errors
     /// A [`CatalogError`] such as `NoSuchLog` or `LogMissing`; the errors of [`Log::open`].
     pub fn get(&self, name: &LogName) -> Result<Log, LogError> {
+        self.get_by(name, LogSet::open_entry)
+    }
+
+    /// Like [`LogSet::get`], for a caller that appends nothing. A backup can be continued afterwards.
+    #[cfg(feature = "directory")]
+    pub(crate) fn get_unsettled(&self, name: &LogName) -> Result<Log, LogError> {
+        self.get_by(name, LogSet::open_unsettled)
+    }
+
+    fn get_by(
+        &self,
+        name: &LogName,
+        open: fn(&LogSet, &LogEntry, LogConfig) -> Result<Log, LogError>,
+    ) -> Result<Log, LogError> {
         if name.is_default() {
             let reason = "the default log is the directory itself";
             return Err(CatalogError::bad_log_name(name.as_str(), reason).into());
         }
         let catalog = self.list()?;
         let entry = catalog.get(name)?;
-        let log = self.open_entry(entry, entry.settings.apply_to(&self.config))?;
+        let log = open(self, entry, entry.settings.apply_to(&self.config))?;
         // Another process may have deleted it before the lock was taken.
         self.list()?.find(name, Some(entry.id))?;
         Ok(log)
     }
 
-    /// Opens a listed log. It is never created: that would hand out its offsets again.
+    /// Opens a listed log for appends. A backup's log is settled first.
     pub(crate) fn open_entry(&self, entry: &LogEntry, config: LogConfig) -> Result<Log, LogError> {
+        let log = self.open_unsettled(entry, config.clone())?;
+        if !log.outcomes().is_backup() {
+            return Ok(log);
+        }
+        let current = || Ok::<_, LogError>(self.list()?.find(&entry.name, Some(entry.id))?.clone());
+        // The open log keeps other writers out meanwhile.
+        self.reader.settle([&current()?].into_iter())?;
+        drop(log);
+        self.open_unsettled(&current()?, config)
+    }
+
+    /// Opens a listed log as it is. It is never created: that would hand out its offsets again.
+    pub(in crate::log) fn open_unsettled(
+        &self,
+        entry: &LogEntry,
+        config: LogConfig,
+    ) -> Result<Log, LogError> {
         let dir = existing_dir(&self.file().folder, entry)?;
-        Log::open_on(dir.fs, &dir.path, config)
+        Log::open_listed(dir.fs, &dir.path, config, Some((&self.reader.shared, &entry.numbers)))
     }
 }
 

@@ -12,6 +12,7 @@
 //! format     a record's bytes: fields, checksum, frame
 //! raft       a cluster node's persistent Raft state, apart from records
 //! segments   one store and its index
+//! transactions  the outcomes of a log's transactions
 //! reading    all segments as readers see them
 //! opening    crash recovery
 //! writing    group commit, syncs, new segments, tail truncation
@@ -21,7 +22,7 @@
 //! ```
 //!
 //! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `receiver.rs`, `open_logs.rs`, `producers`,
-//! `member.rs` and `replica.rs` put them together.
+//! `settling.rs`, `member.rs` and `replica.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one, unless compaction has removed it.
@@ -57,7 +58,10 @@ mod receiver;
 #[cfg_attr(not(feature = "program"), allow(unused, reason = "only a node applies entries"))]
 pub(crate) mod replica;
 mod segments;
+mod settling;
 mod system;
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers run transactions"))]
+mod transactions;
 mod types;
 mod writing;
 
@@ -67,6 +71,9 @@ pub(crate) mod fuzzing;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/catalog.rs"]
 pub(crate) mod fuzzing_catalog;
+#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
+#[path = "../../fuzz/properties/outcomes.rs"]
+pub(crate) mod fuzzing_outcomes;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/pack.rs"]
 pub(crate) mod fuzzing_pack;
@@ -93,6 +100,12 @@ pub(crate) use {
     writing::batch::check_batch,
     writing::writer::WriteBuffer,
 };
+#[cfg(feature = "directory")]
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers run transactions"))]
+pub(crate) use {
+    catalog::{PendingCursor, ProducerEpoch, TransactionChange, TransactionState},
+    transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome},
+};
 
 #[cfg(feature = "directory")]
 pub use catalog::TopicSummary;
@@ -103,6 +116,8 @@ pub use catalog::{
 };
 pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};
+#[cfg(feature = "directory")]
+pub(crate) use checking::dump::{dump_numbered_index, dump_outcomes};
 pub use checking::dump_blocks::{DumpedBlock, dump_blocks};
 pub use checking::finding::{Finding, FindingKind};
 pub use checking::repair::{
@@ -112,6 +127,8 @@ pub use checking::repair_plan::{Plan, RepairStep};
 pub use checking::verify::{Report, Verdict, verify, verify_on};
 pub use format::headers::{Header, Headers};
 pub use format::record::{NewRecord, Record, RecordRef, TYPE_DATA, TYPE_LOST};
+#[cfg(feature = "program")]
+pub(crate) use log::StableHold;
 pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
 pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
@@ -128,12 +145,15 @@ pub use reading::pack_status::PackStatus;
 pub(crate) use reading::revision::Revision;
 pub use reading::scan::Scan;
 pub use reading::view::SegmentInfo;
+#[cfg(feature = "directory")]
+pub(crate) use reading::visibility::ReadStop;
 pub use system::fs;
 pub use types::{
     CatalogError, Commit, CommitPolicy, ConfigError, CorruptReason, Corruption,
     DEFAULT_MAX_RECORD_BYTES, DEFAULT_MAX_WAITING_BYTES, DEFAULT_SEGMENT_BYTES, Durability,
     LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Offset,
     Position, ProducerError, Recovery, RecoveryProgress, RelativeOffset, SyncPolicy, TornTail,
+    TransactionError,
 };
 pub use writing::batch::Append;
 pub use writing::writer::Appended;

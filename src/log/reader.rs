@@ -8,7 +8,10 @@
 //! - While a process writes the log, only records with an index entry are visible: they have the durability of that
 //!   process's policy. The first entry of a segment looks like unused space, so a single record at its start is visible
 //!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
+//! - A refresh finds the end of the frames first, then reads the catalog, and then the file `outcomes`.
 
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only the program needs all of it"))]
+mod outcomes;
 mod refresh;
 
 use std::path::Path;
@@ -18,12 +21,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
+use crate::log::catalog::{OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
-use crate::log::reading::time_search::offset_at_time;
+use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
@@ -40,6 +44,17 @@ pub struct LogReader {
     view: Arc<View>,
     has_writer: AtomicBool,
     last: Mutex<LastRefresh>,
+    /// Locked after `last`.
+    watching: Mutex<Watching>,
+}
+
+/// A reader's watch, and whether it is needed at each refresh.
+#[derive(Debug)]
+struct Watching {
+    watch: OutcomeWatch,
+    /// A standalone server saves the file `outcomes` at a log's first join. Until it is there, the catalog isn't read
+    /// again, however often the cursors in it move.
+    is_needed: bool,
 }
 
 /// The result of the last refresh.
@@ -58,6 +73,7 @@ struct LastRefresh {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct DirectoryState {
     has_writer: bool,
+    has_outcomes: bool,
     segments: Vec<SegmentFiles>,
     newest_lengths: [u64; 2],
     newest_store: Option<FileId>,
@@ -68,7 +84,8 @@ struct DirectoryState {
 type RecordTail = [u8; 5];
 
 impl LogReader {
-    /// Opens the log in `dir`. Damage is no error: [`LogReader::recovery`] reports it.
+    /// Opens the log in `dir`. Damage is no error: [`LogReader::recovery`] reports it. For a named log, the
+    /// directory's catalog is read, too: it says which transactions are open.
     ///
     /// # Errors
     /// `NoSuchLog`, `NotADirectory`, or an I/O error.
@@ -81,14 +98,23 @@ impl LogReader {
     /// # Errors
     /// The errors of [`LogReader::open`].
     pub fn open_on(fs: Arc<dyn FileSystem>, dir: &Path) -> Result<LogReader, LogError> {
-        let dir = LogDir::open(fs, dir)?;
+        LogReader::open_in(&LogDir::open(fs, dir)?, None)
+    }
+
+    /// Opens a log, for a caller that may have read its catalog already.
+    pub(in crate::log) fn open_in(
+        dir: &LogDir,
+        catalog: Option<&Arc<SharedCatalog>>,
+    ) -> Result<LogReader, LogError> {
         let mut view = View::new(&dir.path, Vec::new(), Offset(0), Offset(0));
         view.is_reopened = true;
+        let watch = OutcomeWatch::new(dir, catalog);
         let reader = LogReader {
             view: Arc::new(view),
-            dir,
+            dir: dir.clone(),
             has_writer: AtomicBool::new(false),
             last: Mutex::default(),
+            watching: Mutex::new(Watching { is_needed: watch.is_named(), watch }),
         };
         reader.refresh()?;
         Ok(reader)
@@ -111,18 +137,18 @@ impl LogReader {
     /// # Errors
     /// The errors of [`Log::read`](crate::log::Log::read).
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        self.view.read(offset)
+        self.view.read_stable(offset)
     }
 
-    /// Reads records in order, starting at `from`, which may be the next offset. After a
+    /// Reads records in order, starting at `from`, which may be the append offset. After a
     /// [`LogReader::refresh`] the scan continues with new records, or reports that another log is
     /// in the directory.
     ///
     /// # Errors
     /// `OutOfRange`, or a failed read.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
-        let mut scan = Scan::new(&self.view, from)?;
-        if from == self.view.next() {
+        let mut scan = Scan::stable(&self.view, from)?;
+        if from >= self.view.stable() {
             scan.remember_before()?;
         }
         Ok(scan)
@@ -155,10 +181,13 @@ impl LogReader {
         self.view.lowest()
     }
 
-    /// The offset after the last visible record.
+    /// The offset after the last visible record: the [stable offset](crate::log::Log::stable_offset).
+    ///
+    /// The catalog of a cluster node or of a backup may be older than the log. Once a read meets a record of a
+    /// transaction that the catalog doesn't know yet, this is the offset of that record.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
-        self.view.next()
+        self.view.stable()
     }
 
     /// All segments, in order.
@@ -193,7 +222,7 @@ impl LogReader {
     /// # Errors
     /// A failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        offset_at_time(&self.view, timestamp_us)
+        stable_offset_at_time(&self.view, timestamp_us)
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.
@@ -210,8 +239,8 @@ impl LogReader {
         synced.map_err(|error| LogError::io("sync", &newest.store_path(), error))
     }
 
-    /// Waits until the log holds `offset`, and returns `true`; `false` if the timeout ends first. Another process can't
-    /// wake this thread, so it polls the directory at least every 25 ms.
+    /// Waits until `offset` is below the [next offset](LogReader::next_offset), and returns `true`; `false` if the
+    /// timeout ends first. Another process can't wake this thread, so it polls the directory at least every 25 ms.
     ///
     /// # Errors
     /// An I/O error.
@@ -219,11 +248,11 @@ impl LogReader {
         let deadline = Instant::now().checked_add(timeout);
         let mut pause = MIN_POLL;
         loop {
-            if self.view.next() > offset {
+            if self.view.stable() > offset {
                 return Ok(true);
             }
             self.refresh()?;
-            if self.view.next() > offset {
+            if self.view.stable() > offset {
                 return Ok(true);
             }
             let left = deadline.map_or(pause, |at| at.saturating_duration_since(Instant::now()));

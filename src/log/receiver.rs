@@ -8,6 +8,8 @@
 
 use std::sync::Arc;
 
+#[cfg(feature = "directory")]
+use crate::log::format::{frame, pack::split_frame};
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::PackOptions;
@@ -25,6 +27,27 @@ impl Frames {
             Offset(0) => self.next.since(start),
             _ => self.records().count() as u64 + self.end().since(self.next),
         }
+    }
+
+    /// Drops the first frame whose transaction has `number` or a higher one, and all frames after it. Returns whether
+    /// there was one.
+    pub(crate) fn stop_at_transaction(&mut self, number: u64) -> bool {
+        if self.highest_transaction < number {
+            return false;
+        }
+        let mut rest = &self.bytes[..];
+        while let Ok((bytes, after)) = split_frame(rest) {
+            // A damaged frame stays, so that the copy rejects it.
+            if let Some(record) = frame::decode(bytes).ok().filter(|it| it.transaction() >= number)
+            {
+                self.next = record.offset;
+                self.lost_to = Offset(0);
+                self.bytes.truncate(self.bytes.len() - rest.len());
+                return true;
+            }
+            rest = after;
+        }
+        false
     }
 }
 

@@ -10,6 +10,7 @@
 //! - `fingerprint`: what nodes compare to detect divergence
 //! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
 //! - `producers`: completing and saving the producer tables
+//! - `outcomes`: saving the aborts of transactions, and the file with them that comes with a snapshot
 //! - `lost_files`: files and directories that vanish while the node runs
 //! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
@@ -17,7 +18,8 @@
 //! - `config`, `open`, `migrate`, `create`, `inspect`: creating and starting a node, and operations on a stopped one
 //!
 //! Invariants
-//! - The state after an entry depends only on the entries up to it, so it is the same on all nodes.
+//! - The state after an entry depends only on the entries up to it, so it is the same on all nodes. They differ only
+//!   in which aborts they have moved from the catalog to a log's file.
 //! - The checkpoint, the logs up to it, and the WAL reproduce everything that the node has acknowledged.
 //! - No log or segment that the durable checkpoint needs is removed, and the WAL keeps all entries after that
 //!   checkpoint.
@@ -37,6 +39,7 @@ mod log_files;
 mod lost_files;
 mod migrate;
 mod open;
+mod outcomes;
 mod packing;
 mod producers;
 mod replacing;
@@ -52,7 +55,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
-use self::ballast::Ballast;
+pub(crate) use self::ballast::Ballast;
 pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
 pub(crate) use self::create::MAX_FRAME_BYTES;

@@ -257,6 +257,20 @@ impl Caller {
         guard.allows(subject, &format!("group:{group}"), Action::Consume)
     }
 
+    /// Checks a permission on a transactional id: `produce` to use the id, and `admin` to abort its transaction.
+    pub(super) fn require_transaction(&self, id: &str, action: Action) -> Result<(), Refusal> {
+        let Some((guard, subject)) = &self.identity else { return Ok(()) };
+        guard.require_allowed(subject, &format!("transaction:{id}"), action)
+    }
+
+    /// Whether the caller may use a transactional id or abort its transaction, and so may know of it. A denial is
+    /// neither counted nor logged.
+    pub(super) fn may_see_transaction(&self, id: &str) -> bool {
+        let Some((guard, subject)) = &self.identity else { return true };
+        let object = format!("transaction:{id}");
+        [Action::Produce, Action::Admin].into_iter().any(|it| guard.allows(subject, &object, it))
+    }
+
     /// When its credentials expire, in Unix seconds.
     pub(super) fn expires_at_s(&self) -> Option<u64> {
         let Some((_, Subject::Named { expires_at_s, .. })) = &self.identity else { return None };

@@ -33,6 +33,8 @@ mod listen;
 mod rejection_log;
 mod serve_connection;
 mod shutdown;
+#[cfg(feature = "simulation")]
+pub(crate) mod simulation;
 mod status_table;
 
 pub(crate) use addresses::reachable;

@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 use tonic::Code;
 
-use crate::log::{CatalogError, LogError, ProducerError};
+use crate::log::{CatalogError, LogError, ProducerError, TransactionError};
 use crate::service::ServiceError;
 
 /// How an error is reported to a client.
@@ -32,7 +32,9 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         }
         ServiceError::OutOfRange { .. } => row(StatusCode::RANGE_NOT_SATISFIABLE, Code::OutOfRange),
         ServiceError::Lost { .. } => row(StatusCode::GONE, Code::DataLoss),
-        ServiceError::Failed(LogError::Compacted { .. }) => row(StatusCode::GONE, Code::NotFound),
+        ServiceError::Failed(LogError::Compacted { .. } | LogError::Aborted { .. }) => {
+            row(StatusCode::GONE, Code::NotFound)
+        }
         ServiceError::Corrupt(_) => row(StatusCode::INTERNAL_SERVER_ERROR, Code::DataLoss),
         ServiceError::InUse(_) => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         ServiceError::OffsetMismatch { .. } => {
@@ -92,12 +94,20 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::BadTopicName { .. }
         | CatalogError::BadPartitions { .. }
         | CatalogError::BadGroup { .. }
+        | CatalogError::Transaction(
+            TransactionError::BadId
+            | TransactionError::BadTimeout { .. }
+            | TransactionError::DefaultLog,
+        )
         | CatalogError::BadCursor { .. } => row(StatusCode::BAD_REQUEST, Code::InvalidArgument),
         CatalogError::NoSuchLog { .. }
         | CatalogError::NoSuchTopic { .. }
         | CatalogError::NoSuchPartition { .. }
         | CatalogError::NoSuchGroup { .. }
         | CatalogError::NoSuchOffset { .. }
+        | CatalogError::Transaction(
+            TransactionError::NoSuchId { .. } | TransactionError::UnknownProducer,
+        )
         | CatalogError::NoSuchCursor { .. } => row(StatusCode::NOT_FOUND, Code::NotFound),
         CatalogError::LogExists { .. } | CatalogError::TopicExists { .. } => {
             row(StatusCode::CONFLICT, Code::AlreadyExists)
@@ -111,6 +121,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TopicHasHole { .. }
         | CatalogError::PartitionerMismatch { .. }
         | CatalogError::GroupActive { .. }
+        | CatalogError::Transaction(_)
         | CatalogError::Full { .. } => row(StatusCode::CONFLICT, Code::FailedPrecondition),
         CatalogError::Damaged { .. } | CatalogError::LogMissing { .. } => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::FailedPrecondition)

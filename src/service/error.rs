@@ -171,6 +171,7 @@ impl ServiceError {
                 | LogError::Producer(_)
                 | LogError::KeyRequired { .. }
                 | LogError::Compacted { .. }
+                | LogError::Aborted { .. }
                 | LogError::UpgradeNeeded),
             ) => error.code(),
             ServiceError::Failed(_) => "failed",
@@ -189,7 +190,7 @@ impl ServiceError {
     pub const fn hint(&self) -> &'static str {
         match self {
             ServiceError::OutOfRange { .. } => {
-                "ask for an offset from `lowest` on and below `next`"
+                "ask for an offset from `lowest` on and below `next`; an open transaction may hold back later records"
             }
             ServiceError::Corrupt(_) => {
                 "the other records can still be read; stop the server and run `proglog verify`, which says what to do"

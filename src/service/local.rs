@@ -23,7 +23,7 @@ use self::storage::{Storage, blocking};
 use super::logs::reads::{self, LocalCopy};
 use super::logs::stats::figures;
 use super::meter::Meter;
-use super::retention::enforcer::{RetentionEnforcer, TICK};
+use super::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use super::{
     Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
@@ -100,7 +100,8 @@ impl LocalLog {
         let mut enforcer = RetentionEnforcer::default();
         let slot = Arc::clone(&self.slot);
         self.storage.background.start("proglog-retain", TICK, move || {
-            enforcer.tick(&slot, retention, Offset(u64::MAX))
+            let keep_from = KeepFrom { for_size: Offset(u64::MAX), stable: slot.info().next };
+            enforcer.tick(&slot, retention, keep_from);
         })
     }
 
@@ -172,6 +173,10 @@ impl LocalCopy for LocalLog {
         AsRef::<LogFiles>::as_ref(&*self.slot).revision()
     }
 
+    fn has_committed(&self, number: u64) -> bool {
+        AsRef::<LogFiles>::as_ref(&*self.slot).has_committed(number)
+    }
+
     async fn with_records<T: Send + 'static>(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
@@ -210,14 +215,18 @@ impl CommitLog for LocalLog {
         self.with_log(Log::saved_producers).await
     }
 
+    async fn outcomes(&self) -> Result<Vec<u8>, ServiceError> {
+        self.with_log(Log::export_outcomes).await
+    }
+
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
         reads::offset_at_time(self, timestamp_us).await
     }
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
         let mut state = self.slot.subscribe();
-        match state.wait_for(|now| now.next > offset || now.end.is_some()).await {
-            Ok(now) if now.next > offset => Ok(()),
+        match state.wait_for(|now| now.stable > offset || now.end.is_some()).await {
+            Ok(now) if now.stable > offset => Ok(()),
             Ok(now) => Err(now.end.clone().unwrap_or(LogError::Closed).into()),
             Err(_) => Err(ServiceError::Closed),
         }
@@ -245,6 +254,10 @@ impl CommitLog for LocalLog {
             disk: disk.usage,
             ..info
         }
+    }
+
+    fn append_offset(&self) -> Offset {
+        self.slot.append_offset()
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {

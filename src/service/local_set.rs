@@ -3,6 +3,7 @@
 //! A named log is opened at its first use, and the least recently used one is closed, so an idle log costs no thread
 //! and no file descriptor.
 
+mod catalog_ballast;
 mod config;
 mod direct;
 mod directory;
@@ -23,12 +24,12 @@ use super::local::storage::Storage;
 use super::logs::service::warn_of_hole;
 use super::meter::Meter;
 use super::{
-    CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs, start_packer,
-    start_retention,
+    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs,
+    start_packer, start_retention,
 };
 use crate::log::{
-    CursorStatus, CursorUpdate, Expected, Log, LogId, LogName, LogSet, LogSettings, LogSummary,
-    SyncPolicy,
+    CursorStatus, CursorUpdate, Expected, Log, LogError, LogId, LogName, LogSet, LogSettings,
+    LogSummary, SyncPolicy,
 };
 use crate::telemetry::Metrics;
 
@@ -54,6 +55,14 @@ impl LocalLogSet {
         let log_config = log.config().clone();
         let log = Arc::new(log);
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
+        match logs.catalog().settle_backup() {
+            // `report` names a damaged catalog.
+            Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
+            // A log that isn't settled yet is settled when it is opened, or else fails to open.
+            Err(error) => {
+                tracing::warn!(%error, "can't abort the open transactions of a backup yet")
+            }
+        }
         let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
         let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
@@ -69,10 +78,12 @@ impl LocalLogSet {
             let slots = Arc::clone(&slots);
             storage.background.start("proglog-sync", pause, move || slots.sync_all())?;
         }
+        let set = LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) };
         if let Some(metrics) = metrics {
-            export_logs(&slots, metrics);
+            export_logs(&set.direct.slots, set.direct.coordinator(), metrics);
         }
-        Ok(LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) })
+        set.service().start_transaction_clock();
+        Ok(set)
     }
 
     /// Monitors the disk from now on, for all logs; see [`LocalLog::watch_disk`].
@@ -87,8 +98,11 @@ impl LocalLogSet {
         self.direct.local_log(Arc::clone(&self.direct.slots.default))
     }
 
-    fn service(&self) -> Logs {
-        Logs { backend: Arc::clone(&self.direct) as _ }
+    pub(crate) fn service(&self) -> Logs {
+        let logs = Logs { backend: Arc::clone(&self.direct) as _ };
+        // The set may have been started outside of a runtime.
+        logs.start_transaction_clock();
+        logs
     }
 
     /// Creates the catalog, unless there is one, so that Kafka's clients get the same cluster id before and after the

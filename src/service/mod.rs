@@ -51,6 +51,7 @@ pub(crate) use logs::search::{SEARCH_STEP_BYTES, search};
 pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;
 pub(crate) use logs::stats::export as export_logs;
+pub(crate) use logs::transactions::{IdLock, TransactionCoordinator};
 pub use meter::observer;
 pub(crate) use meter::{AppendStats, Meter};
 pub(crate) use periodic::Background;

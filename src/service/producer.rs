@@ -68,6 +68,11 @@ impl Producer {
     pub(crate) const fn starting_anywhere(self) -> Producer {
         Producer { claim: Claim { may_start_anywhere: true, ..self.claim } }
     }
+
+    /// Makes the batch part of the open transaction that has this number in the batch's log.
+    pub(crate) const fn in_transaction(self, number: u64) -> Producer {
+        Producer { claim: Claim { transaction: number, ..self.claim } }
+    }
 }
 
 /// Cryptographic, so that no subject can choose an id that is another's.

@@ -4,6 +4,7 @@
 //! - By size: the newest segments stay that together fit into the limit, and always the newest records.
 //! - Only whole segments are removed, the oldest first. So that those of a quiet log expire, too, the active one is
 //!   sealed once its oldest record has a quarter of the age. Limits of size never remove it.
+//! - Records from the stable offset on stay, since an open transaction has kept readers from them.
 //! - The packer seals segments long before they are full. A limit of size must not remove records that would otherwise
 //!   still be in the active segment, so a packed log keeps at least the records of one full segment.
 //!

@@ -20,7 +20,7 @@ pub use metrics::{
 };
 pub(crate) use metrics::{
     ConnectionMetrics, CursorStats, FetchMetrics, GroupStats, LogSetStats, NamedLogStats,
-    PackFigures,
+    PackFigures, TransactionEnd, TransactionStats,
 };
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]

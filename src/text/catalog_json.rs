@@ -19,7 +19,10 @@ pub(crate) struct ListedLog {
     #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
     permissions: Option<Vec<String>>,
     lowest_offset: u64,
+    /// The stable offset, up to which records can be read.
     next_offset: u64,
+    /// The offset of the next append. It is beyond `next_offset` while an open transaction holds back records.
+    append_offset: u64,
     /// 0 if the log can't be read, and its offsets are unknown.
     segments: u64,
     bytes: u64,
@@ -37,6 +40,7 @@ impl ListedLog {
             permissions,
             lowest_offset: log.lowest.0,
             next_offset: log.next.0,
+            append_offset: log.append_offset.0,
             segments: log.n_segments,
             bytes: log.size_bytes,
             problem: log.problem.clone(),

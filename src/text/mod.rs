@@ -38,6 +38,8 @@ pub(crate) mod time_point;
 pub(crate) mod time_rules;
 #[cfg(feature = "directory")]
 pub(crate) mod topic_json;
+#[cfg(feature = "directory")]
+pub(crate) mod transaction_summary;
 pub(crate) mod unix_time;
 pub(crate) mod values;
 

@@ -7,7 +7,12 @@ use crate::log::{LogError, LogReader, Offset};
 /// The offsets and times of a log, by which a range is resolved.
 pub(crate) trait Extent {
     fn lowest(&self) -> Offset;
+    /// The stable offset, up to which records can be read.
     fn next(&self) -> Offset;
+    /// The offset of the next append. It is beyond the stable offset while an open transaction holds back records.
+    fn end(&self) -> Offset {
+        self.next()
+    }
     /// Finds the first offset at or after this time.
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError>;
 }
@@ -19,6 +24,10 @@ impl Extent for LogReader {
 
     fn next(&self) -> Offset {
         self.next_offset()
+    }
+
+    fn end(&self) -> Offset {
+        self.append_offset()
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
@@ -33,8 +42,9 @@ pub(crate) struct ReadRange {
     pub(crate) to: Option<Offset>,
 }
 
-/// Resolves `spec` for a log. An offset in numbers has to be in the log, or be the next one if `follow` is set. All
-/// other forms fit any log. `now_us` is the time to which relative times refer.
+/// Resolves `spec` for a log. An offset in numbers has to be in the log, or be that of the next append if `follow`
+/// is set. All other forms fit any log, and follow its stable offset. `now_us` is the time to which relative times
+/// refer.
 pub(crate) fn resolve(
     spec: OffsetSpec,
     log: &impl Extent,
@@ -43,9 +53,10 @@ pub(crate) fn resolve(
 ) -> Result<ReadRange, LogError> {
     let lowest = log.lowest();
     let next = log.next();
+    let end = log.end();
     let within = |offset: u64| {
         let offset = Offset(offset);
-        let may_start = offset < next || (follow && offset == next);
+        let may_start = offset < end || (follow && offset == end);
         if offset >= lowest && may_start {
             Ok(offset)
         } else {

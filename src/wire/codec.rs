@@ -195,6 +195,12 @@ pub(crate) fn bad_filter(reason: &str) -> Status {
 impl MessageLimits for extended::ProduceBatchResponse {}
 impl MessageLimits for extended::ConsumeBatchResponse {}
 impl MessageLimits for extended::GetLogResponse {}
+impl MessageLimits for extended::ReadFramesRequest {}
+impl MessageLimits for extended::ReadFramesResponse {}
+impl MessageLimits for v1::GetCatalogRequest {}
+impl MessageLimits for extended::CatalogPart {}
+impl MessageLimits for v1::GetOutcomesRequest {}
+impl MessageLimits for v1::GetOutcomesResponse {}
 impl MessageLimits for extended::Topic {}
 impl MessageLimits for extended::CreateTopicRequest {}
 impl MessageLimits for v1::DeleteTopicRequest {}
@@ -244,6 +250,10 @@ impl MessageLimits for v1::DeleteGroupRequest {}
 impl MessageLimits for v1::DeleteGroupResponse {}
 impl MessageLimits for v1::ResetGroupOffsetsRequest {}
 impl MessageLimits for v1::DeleteGroupOffsetsRequest {}
+impl MessageLimits for v1::ListTransactionsRequest {}
+impl MessageLimits for v1::ListTransactionsResponse {}
+impl MessageLimits for v1::AbortTransactionRequest {}
+impl MessageLimits for v1::AbortTransactionResponse {}
 impl MessageLimits for v1::ReadFramesRequest {}
 impl MessageLimits for v1::ReadFramesResponse {}
 

@@ -32,7 +32,7 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
         OffsetFetch,
         "group:string@0-7=g topics:[@0-7 name:string=t partitions:( index:i32=1 ) ]
          groups:[@8 name:string=g member:string@9=null epoch:i32@9=-1
-         topics:[ name:string=t partitions:( index:i32=1 ) ] ] | stable:i8@7",
+         topics:[ name:string=t partitions:( index:i32=1 ) ] ] stable:i8@7",
     ),
     (FindCoordinator, "key:string@0-3=g type:i8@1 keys:(@4 key:string=g )"),
     (
@@ -68,7 +68,19 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
         DeleteRecords,
         "topics:[ name:string=t partitions:[ index:i32=1 offset:i64=1 ] ] | timeout:i32=30000",
     ),
-    (InitProducerId, "transaction:string=null | timeout:i32=30000 id:i64@3=-1 epoch:i16@3=-1"),
+    (InitProducerId, "transaction:string=null timeout:i32=30000 id:i64@3=-1 epoch:i16@3=-1"),
+    (
+        AddPartitionsToTxn,
+        "transaction:string=app id:i64=1 epoch:i16 topics:[ name:string=t partitions:( index:i32=1 ) ]",
+    ),
+    (AddOffsetsToTxn, "transaction:string=app id:i64=1 epoch:i16 group:string=g"),
+    (EndTxn, "transaction:string=app id:i64=1 epoch:i16 commit:i8=1"),
+    (
+        TxnOffsetCommit,
+        "transaction:string=app group:string=g id:i64=1 epoch:i16 generation:i32@3=-1 member:string@3
+         instance:string@3=null
+         topics:[ name:string=t partitions:[ index:i32=1 offset:i64=5 epoch:i32@2=-1 metadata:string=note ] ]",
+    ),
     (
         DescribeAcls,
         "| type:i8=2 name:string=t pattern:i8@1=3 principal:string=ann host:string=* operation:i8=3 allow:i8=3",
@@ -108,4 +120,7 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
     (ListPartitionReassignments, "| timeout:i32=30000 topics:[ name:string=t partitions:( index:i32=1 ) ]"),
     (OffsetDelete, "group:string=g topics:[ name:string=t partitions:[ index:i32=1 ] ]"),
     (DescribeCluster, "| operations:i8 endpoint:i8@1=1"),
+    (DescribeProducers, "topics:[ name:string=t partitions:( index:i32=1 ) ]"),
+    (DescribeTransactions, "transactions:( name:string=app )"),
+    (ListTransactions, "states:( state:string=Ongoing ) producers:( id:i64=1 ) duration:i64@1=-1"),
 ];

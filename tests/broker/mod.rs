@@ -5,6 +5,9 @@
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
+//! - `replicated_transactions`: transactions through failovers, snapshots, damage and `cluster init`
+//! - `transaction_kills`: transactions with aborts, zombies and delayed requests, while servers are killed
+//! - `backups`: a backup has each transaction whole or not at all, and what is served or restored from it
 //! - `leaders`: what clients are told when their leader stops, or loses its quorum
 //! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `conformance`: every version of every API against the crate kafka-protocol
@@ -12,6 +15,7 @@
 //! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
 //! - `producer_codecs`: a topic is compressed because its producers compress
 //! - `times`: a topic's rules for timestamps, through every interface
+//! - `transactions`: fencing, what consumers see, pending offsets, the order of connections, and the ACL
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
 //! - `unsupported`: Kafka's APIs that aren't offered, and its internal topics
 //! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
@@ -25,6 +29,7 @@
 //! decompresses, and `support` the broker and its consumers.
 
 mod administration;
+mod backups;
 mod batches;
 mod cached_fetches;
 mod commits;
@@ -40,12 +45,15 @@ mod leaders;
 mod logins;
 mod operations;
 mod producer_codecs;
+mod replicated_transactions;
 mod requests;
 mod restarts;
 mod schema;
 mod settings;
 pub(crate) mod support;
 mod times;
+mod transaction_kills;
+mod transactions;
 mod unsupported;
 mod upgrades;
 mod wire;

@@ -16,7 +16,7 @@ use crate::broker::definitions::alter;
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Broker, TOPIC, block_on, until};
 use crate::broker::wire::{Wire, only, text};
-use crate::kafka::{Batch, Connection, Record, code};
+use crate::kafka::{Batch, Connection, Record, Transactional, code};
 use crate::servers::{Servers, proglog};
 
 const TYPE: &str = "message.timestamp.type";
@@ -233,6 +233,16 @@ fn a_retry_gets_the_time_of_its_first_attempt_also_after_a_failover() {
     let leader = find_coordinator(&servers, Some(leader));
     assert_eq!(produce(&servers.kafka[leader], &batch), first);
     assert_eq!(fetch_batches(&servers.kafka[leader]), [(true, first.1, 2)]);
+}
+
+#[test]
+fn a_producer_behind_an_open_transaction_is_told_the_time_of_its_append() {
+    let broker = Broker::start();
+    assert_eq!(alter(broker.address(), TOPIC, &[Set(TYPE, "LogAppendTime")]), 0);
+    assert_eq!(Transactional::start(broker.address(), "id").send(TOPIC, 0, &["open"]), Ok(0));
+    let before = now();
+    let (offset, time) = produce(broker.address(), &batch_at(&[LONG_AGO]));
+    assert!(offset == 1 && time >= before, "{offset} {time}");
 }
 
 #[test]

@@ -39,9 +39,6 @@ fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
     let broker = Broker::start();
     assert_unsupported! {
         &broker;
-        AddPartitionsToTxn, 4: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
-        AddOffsetsToTxn, 0: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
-        EndTxn, 0: EndTxnRequest => EndTxnResponse,
         CreateDelegationToken, 0: CreateDelegationTokenRequest => CreateDelegationTokenResponse,
         RenewDelegationToken, 0: RenewDelegationTokenRequest => RenewDelegationTokenResponse,
         ExpireDelegationToken, 0: ExpireDelegationTokenRequest => ExpireDelegationTokenResponse,
@@ -52,7 +49,6 @@ fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
         DescribeQuorum, 0: DescribeQuorumRequest => DescribeQuorumResponse,
         UpdateFeatures, 0: UpdateFeaturesRequest => UpdateFeaturesResponse,
         UnregisterBroker, 0: UnregisterBrokerRequest => UnregisterBrokerResponse,
-        ListTransactions, 0: ListTransactionsRequest => ListTransactionsResponse,
         ConsumerGroupHeartbeat, 0: ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse,
         GetTelemetrySubscriptions, 0: GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse,
         PushTelemetry, 0: PushTelemetryRequest => PushTelemetryResponse,
@@ -117,16 +113,6 @@ fn a_request_about_partitions_that_is_not_offered_gets_an_error_for_each() {
         );
         message!(wire, ElectLeadersRequest { topic_partitions: Some(vec![topic]) })
     });
-    check::<DescribeProducersResponse, _>(broker, DescribeProducers, 0, NAME, |wire| {
-        let topic = message!(
-            wire,
-            describe_producers_request::TopicRequest {
-                name: text(NAME),
-                partition_indexes: vec![4, 9]
-            }
-        );
-        message!(wire, DescribeProducersRequest { topics: vec![topic] })
-    });
     check::<DescribeTopicPartitionsResponse, _>(broker, DescribeTopicPartitions, 0, NAME, |wire| {
         let topic = |name| {
             message!(wire, describe_topic_partitions_request::TopicRequest { name: text(name) })
@@ -136,34 +122,8 @@ fn a_request_about_partitions_that_is_not_offered_gets_an_error_for_each() {
 }
 
 #[test]
-fn transactions_and_new_groups_get_an_error_for_each_element() {
-    use add_partitions_to_txn_request::AddPartitionsToTxnTopic;
-    use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
-
+fn new_groups_get_an_error_for_each_element() {
     let broker = &Broker::start();
-    check::<AddPartitionsToTxnResponse, _>(broker, AddPartitionsToTxn, 3, NAME, |wire| {
-        let topic =
-            message!(wire, AddPartitionsToTxnTopic { name: text(NAME), partitions: vec![4, 9] });
-        message!(wire, AddPartitionsToTxnRequest { v3_and_below_topics: vec![topic] })
-    });
-    check::<TxnOffsetCommitResponse, _>(broker, TxnOffsetCommit, 4, NAME, |wire| {
-        let partition =
-            |partition_index| message!(wire, TxnOffsetCommitRequestPartition { partition_index });
-        let topic = message!(
-            wire,
-            TxnOffsetCommitRequestTopic {
-                name: text(NAME),
-                partitions: vec![partition(4), partition(9)]
-            }
-        );
-        message!(wire, TxnOffsetCommitRequest { group_id: text("g"), topics: vec![topic] })
-    });
-    check::<DescribeTransactionsResponse, _>(broker, DescribeTransactions, 0, NAME, |wire| {
-        message!(
-            wire,
-            DescribeTransactionsRequest { transactional_ids: vec![text("a"), text(NAME)] }
-        )
-    });
     check::<ConsumerGroupDescribeResponse, _>(broker, ConsumerGroupDescribe, 0, NAME, |wire| {
         message!(wire, ConsumerGroupDescribeRequest { group_ids: vec![text("a"), text(NAME)] })
     });

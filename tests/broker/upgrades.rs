@@ -15,7 +15,7 @@ use crate::broker::restarts::start_cluster;
 use crate::broker::support::{TOPIC, block_on, until};
 use crate::broker::wire::Wire;
 use crate::cluster::compressed_rounds::{events, has_plain_events};
-use crate::kafka::{Connection, Fields, api, code};
+use crate::kafka::{Connection, Fields, LONG_TIMEOUT_MS, Transactional, api, code};
 use crate::servers::Servers;
 
 const DOWN: usize = 2;
@@ -138,4 +138,31 @@ fn rounds_stay_plain_while_a_node_could_not_decompress_them() {
     restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
     block_on(servers.append(&Vec::from_iter(events().iter().map(String::as_str))));
     assert!((0..DOWN).all(|number| has_plain_events(&servers.log_dir(number))));
+}
+
+#[test]
+fn a_transactional_producer_is_told_to_retry_until_the_last_node_has_transactions() {
+    let (mut servers, _) = start_cluster(&[]);
+    restart_without_one(&mut servers, |release| release["protocol"] = 5.into());
+    let address = &servers.kafka[block_on(servers.leader())].clone();
+    let mut early = Connection::to(address);
+    let mut response = early.call(api::API_VERSIONS, 0, &Fields::default());
+    assert!(!response.skip(2).array(|api| (api.i16(), api.i32()).0).contains(&api::END_TXN));
+    let mut find = || {
+        let body = Fields::default().string("app").i8(1);
+        early.call(api::FIND_COORDINATOR, 2, &body).skip_throttle_time().outcome()
+    };
+    assert_eq!(find(), Err(code::COORDINATOR_NOT_AVAILABLE));
+    let init = Fields::default().string("app").i32(LONG_TIMEOUT_MS);
+    let mut response = Connection::to(address).call(api::INIT_PRODUCER_ID, 1, &init);
+    assert_eq!(response.skip_throttle_time().outcome(), Err(code::NOT_COORDINATOR));
+
+    servers.start_one(DOWN);
+    until("a coordinator", || find().ok());
+    let address = &servers.kafka[block_on(servers.leader())];
+    let mut producer = Transactional::start(address, "other");
+    producer.send(TOPIC, 0, &["a"]).and_then(|_| producer.commit()).expect("committed");
+    // This client has to connect again, because it doesn't know of EndTxn. A node that has ceased to lead says so.
+    let response = early.send(api::INIT_PRODUCER_ID, 1, &init).try_receive();
+    assert_ne!(response.map(|mut it| it.skip_throttle_time().outcome()), Some(Ok(())));
 }

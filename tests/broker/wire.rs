@@ -47,6 +47,10 @@ requests! {
     DeleteTopics: DeleteTopicsRequest => DeleteTopicsResponse,
     DeleteRecords: DeleteRecordsRequest => DeleteRecordsResponse,
     InitProducerId: InitProducerIdRequest => InitProducerIdResponse,
+    AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
+    AddOffsetsToTxn: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
+    EndTxn: EndTxnRequest => EndTxnResponse,
+    TxnOffsetCommit: TxnOffsetCommitRequest => TxnOffsetCommitResponse,
     DescribeAcls: DescribeAclsRequest => DescribeAclsResponse,
     CreateAcls: CreateAclsRequest => CreateAclsResponse,
     DeleteAcls: DeleteAclsRequest => DeleteAclsResponse,
@@ -61,6 +65,9 @@ requests! {
     ListPartitionReassignments: ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse,
     OffsetDelete: OffsetDeleteRequest => OffsetDeleteResponse,
     DescribeCluster: DescribeClusterRequest => DescribeClusterResponse,
+    DescribeProducers: DescribeProducersRequest => DescribeProducersResponse,
+    DescribeTransactions: DescribeTransactionsRequest => DescribeTransactionsResponse,
+    ListTransactions: ListTransactionsRequest => ListTransactionsResponse,
 }
 
 /// Builds a structure with the wire's tagged fields. `[5..] field: value` sets a field only in these versions.

@@ -14,6 +14,8 @@
 //! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
 //! - `groups`: resets, deletions and sorted lists
+//! - `transactions` and `transaction_readers`: listing and aborting them, and all readers beside them
+//! - `transaction_upkeep`: compaction, truncation and repairs beside them
 //! - `topic_hints`: what users of Kafka's tools type first
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
@@ -62,6 +64,10 @@ mod topic_appends;
 mod topic_hints;
 mod topic_routes;
 mod topics;
+mod transaction_files;
+mod transaction_readers;
+mod transaction_upkeep;
+mod transactions;
 mod truncate;
 mod users;
 

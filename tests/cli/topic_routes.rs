@@ -115,7 +115,7 @@ fn a_reader_resumes_with_new_records_and_never_in_another_topic() {
         call(server.serving.http, "POST /v1/topics/t/truncate", &[], r#"{"before":"end"}"#, 200);
     assert_eq!(
         emptied["partitions"][3],
-        json!({"partition": 3, "lowest_offset": 1, "next_offset": 1})
+        json!({"partition": 3, "lowest_offset": 1, "next_offset": 1, "append_offset": 1})
     );
     assert_eq!(server.read(""), [Value::Null; 0]);
     assert_eq!(server.page(&resume, 410)["code"], "offset_out_of_range");

@@ -4,6 +4,7 @@ use std::iter::successors;
 
 use proglog::log::{
     CatalogError, CorruptReason, Corruption, LogConfig, LogError, Position, ProducerError,
+    TransactionError,
 };
 use proglog::service::{Offset, RecoveryProgress, ServiceError};
 
@@ -46,6 +47,9 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::NoSuchGroup { name: name() },
         CatalogError::NoSuchOffset { name: name(), topic: name(), partition: None },
         CatalogError::GroupActive { name: name(), n_members: 1 },
+        TransactionError::NoSuchId { id: name() }.into(),
+        TransactionError::NothingOpen { id: name() }.into(),
+        TransactionError::BadId.into(),
     ];
     let of_producers = [
         ProducerError::Invalid(""),
@@ -60,6 +64,7 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
             LogError::UpgradeNeeded,
             LogError::KeyRequired { record: 1 },
             LogError::Compacted { offset },
+            LogError::Aborted { offset },
         ])
         .map(ServiceError::from)
 }

@@ -127,6 +127,20 @@ tests:
             exp_annotations:
               summary: "The catalog of a is 85% full"
               description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+  - name: a transaction raises an alert once it has been open for 15 minutes, and until it ends
+    interval: 1m
+    input_series:
+      - {series: 'proglog_oldest_transaction_age_seconds{instance="a"}', values: '0+60x20 0x5'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: ProglogTransactionOpenLong}
+      - eval_time: 16m
+        alertname: ProglogTransactionOpenLong
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "A transaction on a has been open for 16m 0s"
+              description: "It holds up the readers and the retention of its logs. `proglog transactions list` names it, and `proglog transactions abort` discards its records."
+      - {eval_time: 22m, alertname: ProglogTransactionOpenLong}
   - name: a packer that fails again or stays behind raises an alert
     interval: 1m
     input_series:

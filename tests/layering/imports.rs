@@ -8,21 +8,32 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 28] = [
+const FOLDERS: [(&str, &str, &[&str]); 29] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
     ("log", "raft", &["types", "system", "format"]),
     ("log", "segments", &["types", "system", "format"]),
-    ("log", "reading", &["types", "system", "format", "segments"]),
-    ("log", "opening", &["types", "system", "format", "segments", "reading"]),
-    ("log", "writing", &["types", "system", "format", "segments", "reading"]),
-    ("log", "packing", &["types", "system", "format", "segments", "reading"]),
-    ("log", "catalog", &["types", "system", "format", "raft", "reading"]),
+    ("log", "transactions", &["types", "system", "format"]),
+    ("log", "reading", &["types", "system", "format", "segments", "transactions"]),
+    ("log", "opening", &["types", "system", "format", "segments", "transactions", "reading"]),
+    ("log", "writing", &["types", "system", "format", "segments", "transactions", "reading"]),
+    ("log", "packing", &["types", "system", "format", "segments", "transactions", "reading"]),
+    ("log", "catalog", &["types", "system", "format", "raft", "transactions", "reading"]),
     (
         "log",
         "checking",
-        &["types", "system", "format", "raft", "segments", "reading", "catalog", "opening"],
+        &[
+            "types",
+            "system",
+            "format",
+            "raft",
+            "segments",
+            "transactions",
+            "reading",
+            "catalog",
+            "opening",
+        ],
     ),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),

@@ -11,7 +11,8 @@ use crate::callers::Callers;
 use crate::security::server::{Caller, Mode, Server, basic};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\np, root, log, admin\n\
-                      p, root, log, metrics\np, reader, log, consume\np, gone, *, consume\n";
+                      p, root, log, metrics\np, reader, log, consume\np, gone, *, consume\n\
+                      p, root, transaction:, admin\n";
 
 /// The permission that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +99,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 41] = [
+const METHODS: [(&str, Permission); 45] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -116,6 +117,8 @@ const METHODS: [(&str, Permission); 41] = [
     ("/log.v1.Logs/GetLog", Permission::Consume),
     ("/log.v1.Logs/ListCursors", Permission::Consume),
     ("/log.v1.Logs/ReadFrames", Permission::Consume),
+    ("/log.v1.Logs/GetOutcomes", Permission::Consume),
+    ("/log.v1.Logs/GetCatalog", Permission::Authenticated),
     ("/log.v1.Logs/DeleteCursor", Permission::Consume),
     ("/log.v1.Logs/CreateLog", Permission::Admin),
     ("/log.v1.Logs/ConfigureLog", Permission::Admin),
@@ -135,6 +138,8 @@ const METHODS: [(&str, Permission); 41] = [
     ("/log.v1.Logs/DeleteGroup", Permission::Group),
     ("/log.v1.Logs/ResetGroupOffsets", Permission::Group),
     ("/log.v1.Logs/DeleteGroupOffsets", Permission::Group),
+    ("/log.v1.Logs/ListTransactions", Permission::Authenticated),
+    ("/log.v1.Logs/AbortTransaction", Permission::Admin),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),

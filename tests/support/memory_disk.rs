@@ -60,6 +60,19 @@ struct State {
     left: Option<DiskImage>,
     prints_calls: bool,
     has_file_ids: bool,
+    interceptor: Option<Interceptor>,
+}
+
+/// Sees each call that changes something, and may delay it or make it fail.
+#[derive(Clone)]
+struct Interceptor(Arc<InterceptCall>);
+
+type InterceptCall = dyn Fn(Call, &Path) -> io::Result<()> + Send + Sync;
+
+impl std::fmt::Debug for Interceptor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Interceptor")
+    }
 }
 
 /// The numbers of files by path, `DIRECTORY` for a directory.
@@ -115,6 +128,15 @@ impl MemoryDisk {
     pub(super) fn with_file_ids(self) -> MemoryDisk {
         self.state().has_file_ids = true;
         self
+    }
+
+    /// Calls `before` ahead of each call that changes something. That call fails with its error.
+    #[allow(dead_code, reason = "only the tests of transactions need it")]
+    pub(super) fn intercept(
+        &self,
+        before: impl Fn(Call, &Path) -> io::Result<()> + Send + Sync + 'static,
+    ) {
+        self.state().interceptor = Some(Interceptor(Arc::new(before)));
     }
 
     /// Ends the program before the call that changes something after `n_calls` others. Then all calls fail.
@@ -215,6 +237,8 @@ impl MemoryDisk {
 
     /// Counts a call that changes something.
     fn enter(&self, call: Call, path: &Path) -> io::Result<MutexGuard<'_, State>> {
+        let interceptor = self.state().interceptor.clone();
+        interceptor.map_or(Ok(()), |before| before.0(call, path))?;
         let mut state = self.state();
         if state.prints_calls {
             eprintln!("  {call:?} {}", path.display());

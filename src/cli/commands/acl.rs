@@ -22,7 +22,8 @@ Evaluates the ACL as a server does: a request is allowed if a rule allows it for
 to test a policy before a server uses it.
 
 Without --acl-model-file a rule is `p, SUBJECT, LOG, ACTION`, and it allows a request if all three are
-equal.
+equal. A consumer group needs `consume` on `group:NAME`, and a transactional producer `produce` on
+`transaction:ID`.
 
 Exit codes: 0 allowed, 1 denied, 2 the model or the policy is invalid.
 
@@ -63,7 +64,7 @@ struct CheckArgs {
     #[arg(value_name = "SUB", value_parser = subject)]
     subject: String,
 
-    /// The log, or group:NAME; `*` stands for all, and a partition for its topic
+    /// The log, group:NAME or transaction:ID; `*` stands for all, and a partition for its topic
     #[arg(value_name = "OBJ")]
     object: String,
 

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use self::outcome::is_of_one_log;
+use self::outcome::{Outcome, is_of_one_log};
 use self::pass::BackupPass;
 use self::session::{Options, is_signal, open_backup};
 use crate::cli::parsing::server_args::ServerArgs;
@@ -33,7 +33,7 @@ const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
 checks that each log in DEST matches the start of the source's log, and then copies what is new. Exit
 code 0 means that everything before the printed offsets is synced. A log that fails doesn't stop the
-others. `proglog restore` copies a backup back.
+others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
 
@@ -133,7 +133,8 @@ pub(crate) fn run(
         let source =
             &args.server.lasting_target(&context.root, &LogName::default(), args.follow, stop)?;
         let backup = &open_destination(path, source, options, context)?;
-        run_passes(&BackupPass { source, backup, path, options, context, stop }, args.follow, out)
+        let pass = BackupPass { source, backup, path, options, context, stop };
+        pass.session().repeat(|is_first, outcome| pass.run(is_first, outcome), args.follow, out)
     };
     let Err(error) = back_up() else { return Ok(Exit::Done) };
     match error.downcast::<Failure>()? {
@@ -165,7 +166,13 @@ pub(super) fn restore(
     let source = &Target::directory(from);
     let options = &Options { compresses, is_restore: true, ..Options::default() };
     let backup = &open_destination(path, source, options, context)?;
-    run_passes(&BackupPass { source, backup, path, options, context, stop }, false, out)
+    let pass = BackupPass { source, backup, path, options, context, stop };
+    // The copy is complete before it is settled. If this is killed in between, the next writer settles it.
+    let restore = |is_first, outcome: &mut Outcome| {
+        pass.run(is_first, outcome)?;
+        if outcome.failures.is_empty() { pass.session().own(backup.settle()) } else { Ok(()) }
+    };
+    pass.session().repeat(restore, false, out)
 }
 
 /// Opens the destination. It is created only if the source has something to copy.
@@ -198,15 +205,14 @@ fn open_destination(
     if backup.is_of_kafka() {
         return Err(mismatch::of_kafka(path));
     }
+    // A server's producers could end transactions that the source's outcomes have decided otherwise.
+    if backup.catalog().is_ok_and(|catalog| catalog.n_transactional_ids() > 0) {
+        return Err(mismatch::of_server(path));
+    }
     if !options.is_restore {
         backup.omit_cluster_id();
     }
     Ok(backup)
-}
-
-/// Runs the passes of a backup or a restore whose source is a directory or a server of proglog.
-fn run_passes(pass: &BackupPass<'_>, follows: bool, out: &mut impl Write) -> anyhow::Result<()> {
-    pass.session().repeat(|is_first, outcome| pass.run(is_first, outcome), follows, out)
 }
 
 #[cfg(test)]

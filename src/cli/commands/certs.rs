@@ -32,7 +32,7 @@ Examples:
   proglog certs client --cn root
   proglog certs server --name log.example.com --force";
 
-/// Create a certificate authority (CA) for TLS, and issue server and client certificates
+/// Create a certificate authority (CA) for TLS, and server and client certificates
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct CertsArgs {

@@ -11,7 +11,9 @@ use serde::Serialize;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::system::log_dir;
-use crate::log::{DumpedEntry, EntryState, LogReader, Offset, dump_index};
+use crate::log::{
+    DumpedEntry, EntryState, Fate, LogReader, Offset, Outcomes, dump_numbered_index, dump_outcomes,
+};
 use crate::text::offset_spec::OffsetSpec;
 
 const DETAILS: &str = "\
@@ -21,6 +23,8 @@ With --check the last column shows for each record
   missing  it is in the store, but the index has no entry for it
   BAD      the entry leads elsewhere, or to a damaged record; the reason follows
 and the exit code is 3 if anything is BAD, else 7 if anything is missing.
+In a log that has been in a transaction, two more columns show the number of each record's transaction and
+its outcome: committed, aborted, open or unknown.
 A compressed or compacted segment has no entries. Its blocks are listed first, in a table of their own.
 Segments that a writer removes or rewrites meanwhile may be left out.
 
@@ -70,11 +74,12 @@ pub(crate) fn run(
     let json = context.is_json();
     let offsets = args.offset.map_or(0..u64::MAX, |Offsets(offsets)| offsets);
     let blocks = blocks::print(args.segment.map(Offset), &offsets, context, out)?;
-    let mut printer = Printer { json, check: args.check, has_head: json, out };
+    let outcomes = dump_outcomes(&context.dir)?;
+    let mut printer = Printer { json, check: args.check, outcomes, has_head: json, out };
     let mut exit = if args.check && blocks.has_damage { Exit::Damaged } else { Exit::Done };
     let mut printed = Ok(());
     let mut has_entries = false;
-    dump_index(&context.dir, args.segment.map(Offset), &mut |entry| {
+    dump_numbered_index(&context.dir, args.segment.map(Offset), &mut |entry, transaction| {
         has_entries = true;
         if printed.is_err() {
             return ControlFlow::Break(());
@@ -86,7 +91,7 @@ pub(crate) fn run(
         if args.check {
             exit = worse(exit, &entry.state);
         }
-        printed = printer.entry(&entry);
+        printed = printer.entry(&entry, transaction);
         ControlFlow::Continue(())
     })?;
     printed?;
@@ -112,6 +117,8 @@ fn worse(exit: Exit, state: &EntryState) -> Exit {
 struct Printer<'a, W> {
     json: bool,
     check: bool,
+    /// `None` if the log isn't known to have been in a transaction.
+    outcomes: Option<Outcomes>,
     /// Whether the header line was printed. JSON has none.
     has_head: bool,
     out: &'a mut W,
@@ -127,6 +134,10 @@ struct EntryDocument {
     bytes: Option<u64>,
     crc: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outcome: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -141,15 +152,18 @@ impl<W: Write> Printer<'_, W> {
         }
         self.has_head = true;
         let state = if self.check { "  state" } else { "" };
+        let transaction = if self.outcomes.is_some() { "  transaction    outcome" } else { "" };
         writeln!(
             self.out,
-            "{:>12} {:>12} {:>10} {:>12} {:>10}  {:>8}{state}",
+            "{:>12} {:>12} {:>10} {:>12} {:>10}  {:>8}{transaction}{state}",
             "segment", "offset", "relative", "position", "bytes", "crc"
         )
     }
 
-    fn entry(&mut self, entry: &DumpedEntry) -> io::Result<()> {
+    fn entry(&mut self, entry: &DumpedEntry, transaction: u64) -> io::Result<()> {
         self.head()?;
+        let transaction = Some(transaction).filter(|number| *number != 0);
+        let outcome = transaction.map(|number| self.outcome(entry.offset, number));
         let crc = entry.checksum.map(|checksum| format!("{checksum:08x}"));
         let state = self.check.then(|| name(&entry.state));
         let reason = match &entry.state {
@@ -164,6 +178,8 @@ impl<W: Write> Printer<'_, W> {
                 position: entry.position.0,
                 bytes: entry.frame_bytes,
                 crc,
+                transaction,
+                outcome,
                 state,
                 reason,
             };
@@ -180,6 +196,10 @@ impl<W: Write> Printer<'_, W> {
             entry.position,
             crc.as_deref().unwrap_or("-")
         )?;
+        if self.outcomes.is_some() || transaction.is_some() {
+            let number = transaction.map_or_else(|| "-".to_owned(), |number| number.to_string());
+            write!(self.out, "  {number:>11}  {:>9}", outcome.unwrap_or("-"))?;
+        }
         if let Some(state) = state {
             write!(self.out, "  {state}")?;
         }
@@ -187,6 +207,17 @@ impl<W: Write> Printer<'_, W> {
             write!(self.out, ": {reason}")?;
         }
         writeln!(self.out)
+    }
+
+    fn outcome(&self, offset: Offset, number: u64) -> &'static str {
+        let known = self.outcomes.as_ref().filter(|outcomes| offset >= outcomes.complete_from());
+        let Some(outcomes) = known else { return "unknown" };
+        match outcomes.fate(number) {
+            Fate::Committed => "committed",
+            Fate::Aborted => "aborted",
+            Fate::Undecided if outcomes.numbers().joined_at(number).is_some() => "open",
+            Fate::Undecided => "unknown",
+        }
     }
 }
 

@@ -121,16 +121,12 @@ fn note_limits(reset: &GroupReset, to: ResetTo, context: &Context) {
 
 /// A shift whose response was lost may have happened, so repeating the command could shift the group twice.
 fn warn_of_shift(failure: Failure, options: ResetOptions) -> Failure {
-    let is_unknown =
-        ["unavailable", "deadline", "protocol", "answer_lost"].contains(&&*failure.code);
-    if !is_unknown || options.dry_run || !matches!(options.to, ResetTo::Shift(_)) {
+    if options.dry_run || !matches!(options.to, ResetTo::Shift(_)) {
         return failure;
     }
-    let warning =
-        "the group may have moved: check `proglog groups describe NAME` before you shift it again";
-    let hint =
-        failure.hint.as_ref().map_or(warning.to_owned(), |hint| format!("{warning}; {hint}"));
-    failure.hint(hint)
+    failure.warn_if_unknown(
+        "the group may have moved: check `proglog groups describe NAME` before you shift it again",
+    )
 }
 
 /// Completes the command that a hint suggests for looking at the group.

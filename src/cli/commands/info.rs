@@ -12,6 +12,7 @@ use self::report::Info;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::print_json;
 use crate::cli::system::named_log;
 use crate::log::LogError;
@@ -19,6 +20,9 @@ use crate::log::LogError;
 const DETAILS: &str = "\
 Reads only the oldest and the newest record and the ends of each segment, so it is quick for a log of
 any size. `proglog verify` reads everything.
+
+Records can be read up to the next offset. While a transaction is open, appends go to a later offset,
+which is shown as the append offset.
 
 Examples:
   proglog info
@@ -54,6 +58,7 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         print_json(out, &info)?;
     } else {
         info.print(out)?;
+        note_stop(context, &context.log, info.stop);
     }
     Ok(Exit::Done)
 }

@@ -1,6 +1,7 @@
 //! The subcommands, one module each, with its `Args` and a `run` that prints to a writer and returns an `Exit`.
 //!
-//! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `backup`, `restore`.
+//! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `transactions`, `backup`,
+//!   `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
 //! - Servers: `serve`, `cluster`, and for security `users`, `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
@@ -20,6 +21,7 @@ pub(super) mod read;
 pub(super) mod repair;
 pub(super) mod restore;
 pub(super) mod topics;
+pub(super) mod transactions;
 pub(super) mod truncate;
 pub(super) mod verify;
 

@@ -84,7 +84,7 @@ pub(crate) fn run(
     }
     let mut exits = Vec::new();
     for entry in named {
-        let packed = logs.get(&entry.name).and_then(|it| packer.pack(&it, &entry.name));
+        let packed = logs.get_unsettled(&entry.name).and_then(|it| packer.pack(&it, &entry.name));
         exits.push(report(&entry.name, packed, context, out)?);
     }
     // The default log takes the same lock.

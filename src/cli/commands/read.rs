@@ -123,6 +123,9 @@ fn print(
     };
     printer.progress.finish_and_clear();
     printed?;
+    if args.ends_at_stable_offset() {
+        printer.note_stop(log.stop());
+    }
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
 }
 

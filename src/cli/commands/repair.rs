@@ -256,6 +256,12 @@ impl StepDocument {
             RepairStep::AcceptIncompleteCopy => {
                 ("accept_incomplete_copy", Offset(0), None, None, None)
             }
+            RepairStep::AcceptUnknownOutcomes => {
+                ("accept_unknown_outcomes", Offset(0), None, None, None)
+            }
+            RepairStep::AbortTransactions { offset } => {
+                ("abort_transactions", Offset(0), Some(offset.0), None, None)
+            }
         };
         let segment = segment.0;
         let loses_data = step.loses_data();

@@ -16,7 +16,8 @@ use crate::log::backup::is_incomplete;
 const DETAILS: &str = "\
 Copies all logs with their settings and cursors into the directory of --dir, which has to be new or
 empty, and verifies every record. Until the copy has finished, `verify` reports it and `serve` rejects
-it; the same command continues it. Without BACKUP it changes nothing, and exits with 2.
+it; the same command continues it. Transactions that were open at the time of the backup are aborted.
+Without BACKUP it changes nothing, and exits with 2.
 
 Examples:
   proglog -d /var/lib/proglog restore /backup/proglog

@@ -83,7 +83,7 @@ while; /startupz shows the progress. SIGTERM or SIGINT stops it: a cluster's lea
 leadership, requests in flight are finished within --grace, and the log is synced and closed. A second
 signal ends it at once; what was acknowledged is safe in any case.";
 
-/// Serve the logs over HTTP, gRPC and Kafka's protocol, until a signal asks to stop
+/// Serve the logs over HTTP, gRPC and Kafka's protocol
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct ServeArgs {
@@ -236,6 +236,7 @@ async fn serve(
     let mut open = None;
     let started = tokio::select! {
         opened = opener.run() => opened.and_then(|opened| {
+            opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
             open.insert(opened).offer(&logs);
             notifier.status(&addresses);
             notifier.ready();

@@ -21,7 +21,7 @@ use crate::text::values::parse_bytes;
 const DETAILS: &str = "\
 Only whole segments are removed: one that holds a record at OFFSET or later stays as it is, so some
 older records may stay, too. `end` empties the log, and offsets continue. Records that a
-holding cursor hasn't read stay.
+holding cursor hasn't read stay, and so do those from the oldest open transaction on.
 
 With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
 count only if the directory holds no standalone log.

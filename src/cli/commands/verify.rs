@@ -17,8 +17,9 @@ use crate::cli::system::{log_dir, named_log};
 use crate::log::{self, Finding, FindingKind, Report, Verdict};
 
 const DETAILS: &str = "\
-Checks every frame, checksum, offset and timestamp, and that each index agrees with its store. Safe
-while a writer runs; records that it has not made visible yet aren't checked.
+Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
+that the outcomes of the log's transactions are known. Safe while a writer runs; records that it has
+not made visible yet aren't checked.
 
 Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer does it), 3 damaged.
 
@@ -43,9 +44,12 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     if args.all {
-        return all::verify(context, out, verify);
+        return all::verify(context, out, |context, verify, out| {
+            show(&with_progress(context, verify)?, context, true, out)
+        });
     }
-    let exit = verify(context, false, out)?;
+    let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
+    let exit = show(&report, context, false, out)?;
     // A damaged catalog fails here.
     if let Some(others) = named_log::mention(named_log::n_others(context)?) {
         context.note(&format!(
@@ -55,18 +59,22 @@ pub(crate) fn run(
     Ok(exit)
 }
 
-/// Checks one log. `is_named` makes the output say which.
-fn verify(context: &Context, is_named: bool, out: &mut impl Write) -> anyhow::Result<Exit> {
-    let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
+/// Prints the report of one log. `is_named` makes the output say which.
+fn show(
+    report: &Report,
+    context: &Context,
+    is_named: bool,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
     if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
         return Err(log_dir::failure(&context.dir).into());
     }
     let log = is_named.then(|| context.log.as_str());
     if context.is_json() {
-        print_json(out, &VerifyDocument { log, ..VerifyDocument::new(&report) })?;
+        print_json(out, &VerifyDocument { log, ..VerifyDocument::new(report) })?;
     } else {
-        print_text(&report, &log.map(|log| format!("{log}: ")).unwrap_or_default(), out)?;
-        advise(&report, context);
+        print_text(report, &log.map(|log| format!("{log}: ")).unwrap_or_default(), out)?;
+        advise(report, context);
     }
     Ok(match report.verdict() {
         Verdict::Sound => Exit::Done,

@@ -31,9 +31,8 @@ pub(crate) enum LogTarget {
 /// it names two servers, or a server and a flag that only applies to a directory.
 pub(crate) fn log_target(matches: &ArgMatches) -> Result<LogTarget, Failure> {
     let Some((name, subcommand)) = matches.subcommand() else { return Ok(LogTarget::AsNamed) };
-    let leaf = subcommand
-        .subcommand()
-        .filter(|_| ["bench", "logs", "topics", "cursors", "groups"].contains(&name));
+    let has_leaves = ["bench", "logs", "topics", "cursors", "groups", "transactions"];
+    let leaf = subcommand.subcommand().filter(|_| has_leaves.contains(&name));
     let matches = leaf.map_or(subcommand, |(_, matches)| matches);
     let source = |id: &str| {
         let is_there = matches.ids().any(|known| known.as_str() == id);

@@ -12,7 +12,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
-use crate::client::{ClientConfig, ClientError, LogStatus, RetryConfig, Token};
+use crate::client::{ClientConfig, ClientError, FullStatus, RetryConfig, Token};
 use crate::log::LogName;
 use crate::security::tls::{ClientTls, ClientTlsOptions, IdentityFiles};
 use crate::text::time::parse_duration;
@@ -29,7 +29,7 @@ pub(crate) struct ServerArgs {
     pub(crate) server: Option<String>,
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
-    /// forever; 3s for `logs`, `topics`, `cursors`, `groups`, `truncate` and `cluster`]
+    /// forever; 3s for `logs`, `topics`, `cursors`, `groups`, `transactions`, `truncate` and `cluster`]
     #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) retry_for: Option<Duration>,
 
@@ -192,7 +192,7 @@ impl ServerArgs {
         log: &LogName,
         follows: bool,
         times: &[u64],
-    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
+    ) -> Result<(BlockingClient, Result<FullStatus, ClientError>), Failure> {
         let default = if follows { Duration::MAX } else { RetryConfig::default().total };
         let total = self.retry_for.unwrap_or(default);
         let retry = RetryConfig { total, ..RetryConfig::default() };

@@ -23,8 +23,8 @@ pub(crate) const LOG_COMMANDS: [&str; 11] = [
     "backup",
 ];
 
-/// The commands that hints suggest if a log, a topic or a group is missing, or exists already.
-const CATALOG_COMMANDS: [&str; 7] = [
+/// The commands that hints suggest if a log, a topic, a group or a transaction is missing, or exists already.
+const CATALOG_COMMANDS: [&str; 8] = [
     "logs list",
     "logs create NAME",
     "logs set NAME",
@@ -32,6 +32,7 @@ const CATALOG_COMMANDS: [&str; 7] = [
     "topics create NAME",
     "topics set NAME",
     "groups list",
+    "transactions list",
 ];
 
 /// The values of the global flags.
@@ -74,7 +75,7 @@ impl Context {
         })
     }
 
-    /// Adds the place to the commands for logs, topics and groups that a text suggests.
+    /// Adds the place to the commands for logs, topics, groups and transactions that a text suggests.
     pub(crate) fn for_place(&self, text: &str) -> String {
         CATALOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
             let placed = format!("`proglog {command}{}`", self.place_flags);

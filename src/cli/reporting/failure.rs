@@ -56,6 +56,16 @@ impl Failure {
         self
     }
 
+    /// Puts a warning before the hint, if a server may have made a change although its call has failed.
+    pub(crate) fn warn_if_unknown(self, warning: &str) -> Failure {
+        if !["unavailable", "deadline", "protocol", "answer_lost"].contains(&&*self.code) {
+            return self;
+        }
+        let hint =
+            self.hint.as_ref().map_or(warning.to_owned(), |hint| format!("{warning}; {hint}"));
+        self.hint(hint)
+    }
+
     pub(crate) fn field(mut self, name: &str, value: impl Into<Value>) -> Failure {
         self.fields.insert(name.into(), value.into());
         self

@@ -42,9 +42,12 @@ impl From<LogError> for Failure {
 /// The exit code for a failure of a log, which a directory and a server name by the same codes.
 pub(crate) fn exit_by_code(code: &str) -> Exit {
     match code {
-        "offset_out_of_range" | "lost" | "compacted" | "log_replaced" | "no_such_segment" => {
-            Exit::NotInLog
-        }
+        "offset_out_of_range"
+        | "lost"
+        | "compacted"
+        | "aborted"
+        | "log_replaced"
+        | "no_such_segment" => Exit::NotInLog,
         "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" | "catalog_damaged"
         | "log_missing" => Exit::Damaged,
         "in_use" => Exit::InUse,
@@ -66,16 +69,24 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "no_such_group"
         | "no_such_offset"
         | "group_active"
+        | "no_such_transaction"
+        | "transaction_not_open"
+        | "transaction_open"
+        | "too_many_transactions"
         | "upgrade_needed"
         | "sequence_reused"
         | "producer_unknown"
         | "producer_fenced"
         | "sequence_out_of_order" => Exit::Precondition,
         "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" | "bad_topic_name"
-        | "bad_partitions" | "bad_group" => Exit::Usage,
+        | "bad_partitions" | "bad_group" | "bad_transaction" => Exit::Usage,
         _ => Exit::Failed,
     }
 }
+
+/// The hint for a request that an open transaction is in the way of.
+const END_TRANSACTION: &str = "`proglog transactions list` shows the open transactions; wait until they have ended, or \
+                               end one with `proglog transactions abort ID`";
 
 /// The hint for an error code that a directory and a server have in common.
 pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<String> {
@@ -101,6 +112,13 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         }
         "no_such_group" => Some("`proglog groups list` shows the groups".into()),
         "no_such_offset" => Some("`proglog groups describe NAME` shows its offsets".into()),
+        "no_such_transaction" | "transaction_not_open" => {
+            Some("`proglog transactions list` shows the open transactions".into())
+        }
+        "transaction_open" => Some(END_TRANSACTION.into()),
+        "group_active" if fields.get("members").is_some_and(|n_members| *n_members == 0) => {
+            Some(END_TRANSACTION.into())
+        }
         "group_active" => Some(
             "stop its consumers, which `proglog groups describe NAME` shows; if they are gone for good, \
              `proglog groups reset` and `delete` take --force"
@@ -112,7 +130,7 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
             Some(match expected < next {
                 true => format!(
                     "the records from offset {expected} on may be this input, from an earlier run: look at them with \
-                     `proglog read --offset {expected}`, and append only what is missing"
+                     `proglog read --offset {expected}`, and append only what is missing while no transaction is open"
                 ),
                 false => "the log ends before that offset: check that it is the right log, and that nothing is missing \
                           from it"
@@ -131,6 +149,10 @@ fn hint(error: &LogError) -> Option<String> {
         }
         LogError::Damaged { .. } => {
             "`proglog repair` shows what can be done; the intact records can still be read"
+        }
+        LogError::OutcomesDamaged { .. } => {
+            "put back the file or the catalog, whichever was lost or replaced; otherwise `proglog repair` shows what \
+             can be done. Records outside of transactions can still be read"
         }
         LogError::RecordTooLarge { .. } => RAISE_RECORD_LIMIT,
         LogError::NoSuchLog { .. } => "`proglog append` creates it",
@@ -225,7 +247,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
         LogError::Failed { cause } => {
             add("cause", cause.code().into());
         }
-        LogError::MemberDamaged { path, reason } => {
+        LogError::MemberDamaged { path, reason } | LogError::OutcomesDamaged { path, reason } => {
             add("path", text(path));
             add("reason", (*reason).into());
         }

@@ -2,11 +2,12 @@
 //!
 //! - Results: `output` (text and JSON), `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.
-//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`.
+//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `held_back`.
 
 pub(super) mod context;
 pub(super) mod exit;
 pub(super) mod failure;
+pub(super) mod held_back;
 pub(super) mod log_failure;
 pub(super) mod log_rows;
 pub(super) mod logging;

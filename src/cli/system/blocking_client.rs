@@ -9,7 +9,7 @@ use tokio::runtime::{Builder, Runtime};
 use super::stop::{CHECK_INTERVAL, Stop};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
+use crate::client::{Client, ClientConfig, ClientError, FullStatus, RetryConfig};
 use crate::log::{LogEntry, LogError, LogName, Offset};
 use crate::text::read_range::Extent;
 
@@ -40,16 +40,16 @@ impl BlockingClient {
         config: ClientConfig,
         retry_for: Duration,
         times: &[u64],
-    ) -> Result<(BlockingClient, Result<LogStatus, ClientError>), Failure> {
+    ) -> Result<(BlockingClient, Result<FullStatus, ClientError>), Failure> {
         let is_hasty = retry_for < config.retry.total;
         let retry = RetryConfig { total: retry_for, ..config.retry.clone() };
         let mut server = BlockingClient::lazy(address, config)?;
         server.client = server.client.log(log);
         let hasty = server.client.with_retry(retry);
-        let mut response = server.block_on(hasty.info(times));
+        let mut response = server.block_on(hasty.status(times));
         // The node that was reached may have stopped just then, while the others run.
         if address.contains(',') && matches!(response, Err(ClientError::Unavailable { .. })) {
-            response = server.block_on(hasty.info(times));
+            response = server.block_on(hasty.status(times));
         }
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
@@ -57,7 +57,7 @@ impl BlockingClient {
             && let Err(ClientError::Refused(refusal)) = &response
             && refusal.retry_after.is_some()
         {
-            response = server.block_on(server.client.info(times));
+            response = server.block_on(server.client.status(times));
         }
         if let Err(error) = &response
             && !matches!(error, ClientError::Refused(_))
@@ -96,23 +96,27 @@ impl BlockingClient {
 /// The bounds of a server's log, and its offsets at the times in `--offset`.
 pub(crate) struct ServerBounds {
     pub(crate) times: Vec<u64>,
-    pub(crate) status: LogStatus,
+    pub(crate) status: FullStatus,
 }
 
 impl Extent for ServerBounds {
     fn lowest(&self) -> Offset {
-        self.status.lowest
+        self.status.log.lowest
     }
 
     fn next(&self) -> Offset {
-        self.status.next
+        self.status.log.next
+    }
+
+    fn end(&self) -> Offset {
+        self.status.append_offset
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let mut offsets = self.times.iter().zip(&self.status.offsets_at);
+        let mut offsets = self.times.iter().zip(&self.status.log.offsets_at);
         let found = offsets.find(|(time, _)| **time == timestamp_us);
         // The server was asked about every time, so one of them fits.
-        Ok(found.map_or(self.status.next, |(_, offset)| *offset))
+        Ok(found.map_or(self.status.log.next, |(_, offset)| *offset))
     }
 }
 

@@ -45,7 +45,7 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let catalog = dir.catalog()?.load()?;
-                let next = dir.refreshed(log)?.next_offset();
+                let next = dir.refreshed(log)?.append_offset();
                 let log = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
                 let cursors = log.cursors().filter(|it| only.is_none_or(|only| it.name == only));
                 Ok(cursors.map(|cursor| CursorStatus::of(cursor.clone(), next)).collect())
@@ -85,7 +85,7 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let cursor = dir.catalog()?.set_cursor(log, update).map_err(Directory::rejected)?;
-                Ok(CursorStatus::of(cursor, dir.reader(log)?.next_offset()))
+                Ok(CursorStatus::of(cursor, dir.reader(log)?.append_offset()))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.of(log).set_cursor(update)),

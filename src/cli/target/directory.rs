@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::locks::Mutex;
-use crate::log::{CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
+use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
 
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
@@ -32,6 +32,14 @@ impl Directory {
             Some(catalog) => Ok(catalog),
             None => CatalogReader::open(&self.root).map(|new| self.catalog.get_or_init(|| new)),
         }
+    }
+
+    /// The catalog. Rejects a directory without a log, and that of a node, where groups and transactions may be stale.
+    pub(super) fn standalone_catalog(&self) -> Result<Arc<Catalog>, Failure> {
+        let reader = self.catalog()?;
+        reader.check_standalone().map_err(Directory::rejected)?;
+        self.existing(&LogEntry::default())?;
+        Ok(reader.load()?)
     }
 
     /// The log of this name, as the catalog has it now.

@@ -1,13 +1,11 @@
 //! Lists, describes, resets and deletes the consumer groups of a target.
 
-use std::sync::Arc;
-
 use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{
     Catalog, Change, Destination, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary,
-    LogEntry, LogError, LogName, ResetOptions, ResetPlan,
+    LogEntry, LogError, LogName, ResetOptions, ResetPlan, ResetTo,
 };
 
 impl Target {
@@ -37,7 +35,7 @@ impl Target {
     ) -> Result<GroupReset, Failure> {
         match self {
             Target::Directory(dir) => {
-                Ok(dir.reset_group(&*dir.for_groups()?, name, topic, options)?)
+                Ok(dir.reset_group(&*dir.standalone_catalog()?, name, topic, options)?)
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.reset_group(name, topic, options)),
@@ -47,7 +45,7 @@ impl Target {
     pub(crate) fn delete_group(&self, name: &str, force: bool) -> Result<(), Failure> {
         match self {
             Target::Directory(dir) => {
-                let logs = dir.for_groups()?.logs_of_group(name).map_err(LogError::from)?;
+                let logs = dir.standalone_catalog()?.logs_of_group(name).map_err(LogError::from)?;
                 dir.catalog()?
                     .file
                     .change(Change::Group(name.into(), GroupChange::Delete { logs, force }))?;
@@ -66,7 +64,7 @@ impl Target {
     ) -> Result<(), Failure> {
         match self {
             Target::Directory(dir) => {
-                let change = dir.for_groups()?.plan_offset_deletion(name, topic, force);
+                let change = dir.standalone_catalog()?.plan_offset_deletion(name, topic, force);
                 dir.catalog()?.file.change(change.map_err(LogError::from)?)?;
                 Ok(())
             }
@@ -79,21 +77,13 @@ impl Target {
 }
 
 impl Directory {
-    /// The catalog. Rejects a directory without a log, and that of a node, where groups may be stale.
-    fn for_groups(&self) -> Result<Arc<Catalog>, Failure> {
-        let reader = self.catalog()?;
-        reader.check_standalone().map_err(Directory::rejected)?;
-        self.existing(&LogEntry::default())?;
-        Ok(reader.load()?)
-    }
-
     fn read_groups<T>(
         &self,
         read: impl FnOnce(&Catalog, GroupReader<'_>) -> Result<T, LogError>,
     ) -> Result<T, Failure> {
-        let catalog = self.for_groups()?;
+        let catalog = self.standalone_catalog()?;
         let offsets_of = |log: &LogEntry| {
-            self.refreshed(log).map(|reader| reader.lowest_offset()..reader.next_offset())
+            self.refreshed(log).map(|reader| reader.lowest_offset()..reader.append_offset())
         };
         Ok(read(&catalog, GroupReader::new(&catalog, &offsets_of, &|_| true))?)
     }
@@ -108,14 +98,18 @@ impl Directory {
         let (mut plan, logs) = ResetPlan::begin(catalog, name, topic, options)?;
         for log in logs {
             let reader = self.refreshed(log)?;
-            let offset = match plan.destination(log, reader.lowest_offset()..reader.next_offset()) {
+            let end = match options.to {
+                ResetTo::End => reader.next_offset(),
+                _ => reader.append_offset(),
+            };
+            let offset = match plan.destination(log, reader.lowest_offset()..end) {
                 Destination::Offset(offset) => offset,
                 Destination::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
             };
             if !options.dry_run {
                 reader.sync_before(offset)?;
             }
-            plan.add(log, offset, reader.next_offset());
+            plan.add(log, offset, reader.append_offset());
         }
         let (change, reset) = plan.finish();
         if !options.dry_run {

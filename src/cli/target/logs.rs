@@ -45,7 +45,10 @@ impl Target {
             Target::Directory(dir) => {
                 // A refresh doesn't notice a pack that was rewritten under the same name.
                 let reader = dir.catalog()?.read(log)?;
-                Ok(LogSummary::of(log, &reader.segments(), None).with_packs(&reader.pack_status()))
+                let summary = LogSummary::of(log, &reader.segments(), None);
+                Ok(summary
+                    .with_stable_offset(reader.next_offset())
+                    .with_packs(&reader.pack_status()))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
@@ -105,7 +108,8 @@ impl Directory {
             Ok(log) => {
                 let damage =
                     log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
-                LogSummary::of(entry, &log.segments(), damage)
+                let damage = damage.or_else(|| Some(log.outcomes_damage()?.to_string()));
+                LogSummary::of(entry, &log.segments(), damage).with_stable_offset(log.next_offset())
             }
             Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
         }

@@ -1,22 +1,26 @@
 //! The directory or the server that a command works on. Commands call a [`Target`], and so are written once for both.
 //!
 //! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
-//! their cursors, and `groups` consumer groups. `records` has offsets and frames, `scans` reads records in parts, and
-//! `truncation` removes segments. `directory` keeps a directory's files open between calls.
+//! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
+//! frames, `scans` reads records in parts, and `truncation` removes segments. `directory` keeps a directory's files
+//! open between calls, and `cut` has what only backups need.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
 mod cursors;
+mod cut;
 mod directory;
 mod groups;
 mod logs;
 mod records;
 mod scans;
 mod topics;
+mod transactions;
 mod truncation;
 
 use std::path::Path;
 
+pub(super) use self::cut::Cut;
 use self::directory::Directory;
 pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;

@@ -8,7 +8,9 @@ use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::cli::{reporting::exit::Exit, system::blocking_client::ServerBounds};
-use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset};
+#[cfg(feature = "program")]
+use crate::client::FullStatus;
+use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, resolve};
 use crate::text::time::now_us;
@@ -18,7 +20,12 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The records that a log holds now.
 pub(crate) struct Bounds {
+    /// From the log start offset to the stable offset.
     pub(crate) offsets: Range<Offset>,
+    /// The offset of the next append.
+    pub(crate) append_offset: Offset,
+    /// Why that is beyond the stable offset, if it is.
+    pub(crate) stop: Option<ReadStop>,
     /// Damage that opening the log has found.
     pub(crate) damage: Option<Failure>,
 }
@@ -41,7 +48,7 @@ impl Target {
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let times = spec.times(now_us);
-                let status = server.call(server.of(log).info(&times))?;
+                let status = server.call(server.of(log).status(&times))?;
                 resolve(spec, &ServerBounds { times, status }, true, now_us)?
             }
         })
@@ -55,32 +62,47 @@ impl Target {
         Ok(log.lowest..log.next)
     }
 
+    /// Where and why reading stops before the end of a listed log, if it does.
+    pub(crate) fn stop(&self, log: &LogSummary) -> Option<ReadStop> {
+        match self {
+            _ if log.next >= log.append_offset => None,
+            Target::Directory(dir) => dir.reader(&entry_of(log)).ok()?.stop(),
+            #[cfg(feature = "program")]
+            Target::Server(_) => Some(ReadStop::Open { offset: log.next }),
+        }
+    }
+
     /// The offsets of a log, of which the records before `seen` were read earlier.
     pub(crate) fn bounds(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
         match self {
             Target::Directory(dir) => {
                 let reader = dir.existing(log)?;
-                if reader.has_writer() && reader.next_offset() < seen {
+                if reader.has_writer() && reader.append_offset() < seen {
                     reader.wait_for(Offset(seen.0 - 1), RECOVERY_TIMEOUT)?;
                 }
                 let damage = reader.recovery().damage.into_iter().next();
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
-                Ok(Bounds { offsets: reader.lowest_offset()..reader.next_offset(), damage })
+                let offsets = reader.lowest_offset()..reader.next_offset();
+                let stop = reader.stop();
+                Ok(Bounds { offsets, append_offset: reader.append_offset(), stop, damage })
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
-                let status = server.call(server.of(log).info(&[]))?;
+                let status = server.call(server.of(log).status(&[]))?;
+                let stop = status.stop();
+                let FullStatus { log: status, append_offset } = status;
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)
                         .hint("stop the server and run `proglog repair` on its directory")
                 });
-                Ok(Bounds { offsets: status.lowest..status.next, damage })
+                Ok(Bounds { offsets: status.lowest..status.next, append_offset, stop, damage })
             }
         }
     }
 
-    /// Like [`Target::bounds`], without the truncated records that the files of a node may still have.
+    /// Like [`Target::bounds`], but up to the append offset, and without the truncated records that the files of a node
+    /// may still have.
     pub(crate) fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
         let trimmed_to = match self {
             Target::Directory(dir) => dir.catalog()?.trimmed_to(log)?,
@@ -89,6 +111,7 @@ impl Target {
         };
         let mut bounds = self.bounds(log, seen)?;
         let offsets = &mut bounds.offsets;
+        offsets.end = bounds.append_offset;
         offsets.start = offsets.start.max(trimmed_to).min(offsets.end);
         Ok(bounds)
     }
@@ -109,7 +132,7 @@ impl Target {
                     return Err(LogError::OutOfRange {
                         offset,
                         lowest,
-                        next: reader.next_offset(),
+                        next: reader.append_offset(),
                     }
                     .into());
                 }

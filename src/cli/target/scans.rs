@@ -6,7 +6,7 @@ use super::Target;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::client::{Client, ClientError, RecordsOptions};
-use crate::log::{LogEntry, LogError, Offset, RecordRef, Scan};
+use crate::log::{LogEntry, LogError, Offset, ReadStop, RecordRef, Scan};
 use crate::text::filter::RecordFilter;
 
 /// The records to read.
@@ -25,6 +25,9 @@ pub(crate) struct Scanned {
     pub(crate) next: Offset,
     /// May reach beyond `next`.
     pub(crate) gaps: Vec<Gap>,
+    /// Why the range can't be read beyond `next`. The directory of a node or of a backup may have transactions that its
+    /// catalog doesn't know, and only a scan finds them.
+    pub(crate) stop: Option<ReadStop>,
 }
 
 /// Records that can't be read any more.
@@ -45,14 +48,19 @@ impl Target {
         request: &ScanRequest<'_>,
         take: Take<'_>,
     ) -> Result<Scanned, Failure> {
-        let mut scanned = Scanned { next: request.offsets.start, gaps: Vec::new() };
+        let mut scanned = Scanned { next: request.offsets.start, gaps: Vec::new(), stop: None };
         let ended = match self {
             Target::Directory(dir) => {
-                let mut scan = dir.reader(log)?.scan(request.offsets.start)?;
+                let reader = dir.reader(log)?;
+                let mut scan = reader.scan(request.offsets.start)?;
                 let ended = scan_files(&mut scan, request, take, &mut scanned);
                 let lost = scan.take_lost().into_iter();
                 scanned.gaps.extend(lost.map(|offsets| Gap { offsets, damage: None }));
-                ended.map_err(Failure::from)
+                let ends_early =
+                    |stop: &ReadStop| ended.as_ref().is_ok_and(|next| stop.offset() < *next);
+                scanned.stop = reader.stop().filter(ends_early);
+                let stop = scanned.stop.map(|stop| stop.offset().max(request.offsets.start));
+                ended.map(|next| stop.unwrap_or(next)).map_err(Failure::from)
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {

@@ -8,7 +8,9 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::named_log;
-use crate::log::{LogConfig, LogEntry, LogError, LogName, Offset, SegmentInfo, held_before};
+use crate::log::{
+    LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo, held_before,
+};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time_point::TimePoint;
 
@@ -51,12 +53,12 @@ impl Target {
             Target::Directory(dir) => {
                 let log = if name.is_default() { LogEntry::default() } else { dir.entry(name)? };
                 let reader = dir.existing(&log)?;
-                Ok((log, reader.lowest_offset()..reader.next_offset()))
+                Ok((log, reader.lowest_offset()..reader.append_offset()))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let log = server.call(server.client.describe_log(name))?;
-                Ok((LogEntry::new(log.name, log.id, log.settings), log.lowest..log.next))
+                Ok((LogEntry::new(log.name, log.id, log.settings), log.lowest..log.append_offset))
             }
         }
     }
@@ -115,11 +117,12 @@ impl Target {
                 let mut lowest = request.before;
                 if request.is_dry_run {
                     request.check(offsets)?;
+                    lowest = lowest.min(server.call(server.client.describe_log(&log.name))?.next);
                 } else {
                     lowest = server.call(server.of(log).truncate_before(request.before))?;
                 }
                 if lowest < request.before {
-                    context.note("only whole segments are removed, and none that a cursor holds");
+                    context.note("only whole segments are removed, and none that a cursor or an open transaction holds");
                 }
                 let records = lowest.0.saturating_sub(offsets.start.0);
                 Ok(Removal { records, lowest, segments: None, is_compacted: false })
@@ -137,7 +140,7 @@ impl Truncation {
         Ok(())
     }
 
-    /// Lowers `before` as far as cursors hold records.
+    /// Lowers `before` as far as cursors and open transactions hold records.
     fn unheld(
         &self,
         dir: &Directory,
@@ -145,14 +148,21 @@ impl Truncation {
         segments: &[SegmentInfo],
         context: &Context,
     ) -> Result<Offset, LogError> {
-        let hold = dir.entry(name)?.hold();
+        let entry = dir.entry(name)?;
+        let hold = entry.hold();
         let held = held_before(segments, self.before, hold, self.hold_bytes);
         if let Some(hold) = hold.filter(|_| held < self.before) {
             context.note(&format!(
                 "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
             ));
         }
-        Ok(held)
+        let Some(stable) = entry.numbers.stable_limit().filter(|stable| *stable < held) else {
+            return Ok(held);
+        };
+        context.note(&format!(
+            "an open transaction holds the records from offset {stable} on; `proglog transactions list` shows it"
+        ));
+        Ok(stable)
     }
 
     fn execute(
@@ -161,7 +171,7 @@ impl Truncation {
         LogEntry { name, id, .. }: &LogEntry,
         context: &Context,
     ) -> Result<Removal, Failure> {
-        let opened = named_log::open(&dir.root, name, &LogConfig::default());
+        let opened = named_log::open(&dir.root, name, &LogConfig::default(), LogSet::get_unsettled);
         let (log, locked_set) = opened.map_err(|error| self.explain(error))?;
         if let Some(set) = &locked_set {
             // The log may have been replaced before the lock was taken.

@@ -13,26 +13,21 @@ use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
-use crate::log::{Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, TopicChange};
+use crate::log::{
+    Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
+    TransactionChange,
+};
 use crate::service::{
     Backend, BrokerInfo, BrokerWatch, KafkaAddresses, Limits, LogHandle, LogTable, Reply,
-    Retention, ServiceError,
+    Retention, ServiceError, TransactionCoordinator,
 };
 use crate::wire::peers;
 
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
     async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
-        let rejection = self.health.borrow().rejection.clone();
-        rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
-        let (reply, outcome) = oneshot::channel();
         let request = Arc::new(request);
-        self.queue.send(Submission {
-            request: Arc::clone(&request),
-            deadline: Submission::deadline(),
-            reply: router::Reply::Change(reply),
-        })?;
-        match outcome.await.unwrap_or(Outcome::Unknown) {
+        match self.route(Arc::clone(&request)).await? {
             Outcome::Changed(cursors) => {
                 log_change(&request);
                 Ok(cursors)
@@ -40,11 +35,30 @@ impl Frontend {
             other => Err(other.into_error()),
         }
     }
+
+    async fn route(&self, request: Arc<Request>) -> Result<Outcome, ServiceError> {
+        let rejection = self.health.borrow().rejection.clone();
+        rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
+        let (reply, outcome) = oneshot::channel();
+        let deadline = Submission::deadline();
+        self.queue.send(Submission { request, deadline, reply: router::Reply::Change(reply) })?;
+        Ok(outcome.await.unwrap_or(Outcome::Unknown))
+    }
+
+    /// Submits a coordinator's request to this node's sequencer. It is never forwarded to another leader.
+    async fn decide_here(&self, request: Request) -> Outcome {
+        let decided = self.member.sequencer.submit(Arc::new(request));
+        timeout(LEADER_WAIT, decided).await.unwrap_or(Outcome::Unknown)
+    }
 }
 
 impl Backend for Frontend {
     fn table(&self) -> Arc<dyn LogTable> {
         Arc::clone(&self.table) as _
+    }
+
+    fn coordinator(&self) -> &Arc<TransactionCoordinator> {
+        &self.coordinator
     }
 
     fn limits(&self) -> Limits {
@@ -90,12 +104,31 @@ impl Backend for Frontend {
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
         Box::pin(async move {
-            let decided =
-                self.member.sequencer.submit(Arc::new(Request::AsLeader { term, change }));
-            match timeout(LEADER_WAIT, decided).await.unwrap_or(Outcome::Unknown) {
+            match self.decide_here(Request::AsLeader { term, change }).await {
                 Outcome::Changed(_) => Ok(()),
                 other => Err(other.into_error()),
             }
+        })
+    }
+
+    fn change_transaction(
+        &self,
+        term: Option<u64>,
+        id: String,
+        change: TransactionChange,
+    ) -> Reply<'_, Option<ProducerEpoch>> {
+        Box::pin(async move {
+            let request = Request::Transaction { term, id, change };
+            let outcome = match term {
+                Some(_) => self.decide_here(request).await,
+                None => self.route(Arc::new(request)).await?,
+            };
+            let Outcome::Producer(producer) = outcome else { return Err(outcome.into_error()) };
+            if term.is_none() {
+                // Another node may have decided it, and this node's readers have to see it, too.
+                self.wait_for_read_index().await?;
+            }
+            Ok(producer)
         })
     }
 

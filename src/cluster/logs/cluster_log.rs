@@ -97,7 +97,9 @@ impl ClusterLog {
                 damage.note(&LogError::Corrupt(corruption.clone()))
             }
             ServiceError::Io(error)
-            | ServiceError::Failed(error @ LogError::NodeDamaged { .. }) => damage.note(error),
+            | ServiceError::Failed(
+                error @ (LogError::NodeDamaged { .. } | LogError::OutcomesDamaged { .. }),
+            ) => damage.note(error),
             _ => return false,
         }
         true
@@ -152,6 +154,10 @@ impl LocalCopy for ClusterLog {
         AsRef::<LogFiles>::as_ref(&*self.log).revision()
     }
 
+    fn has_committed(&self, number: u64) -> bool {
+        AsRef::<LogFiles>::as_ref(&*self.log).has_committed(number)
+    }
+
     async fn with_records<T: Send + 'static>(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
@@ -163,10 +169,11 @@ impl LocalCopy for ClusterLog {
         Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
     }
 
-    /// "Out of range" names the end of the log, so only a record that this node has needs no read index.
+    /// "Out of range" names the end of the log, and an open transaction may have ended. So only a record below this
+    /// node's stable offset needs no read index.
     async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
-        let Extent { lowest, next, .. } = self.log.extent();
-        if offset.is_some_and(|offset| (lowest..next).contains(&offset)) {
+        let stable = self.log.extent().lowest..self.log.stable_offset();
+        if offset.is_some_and(|offset| stable.contains(&offset)) {
             return Ok(());
         }
         self.wait_for_read_index().await
@@ -181,15 +188,27 @@ impl LocalCopy for ClusterLog {
         self.note_damage(error).then_some(())?;
         allow_peer_copy().await;
         let member = &self.frontend.member;
-        let own = self.with_records(|log| Ok(log.pack_status())).await.ok();
+        // The outcomes are read after the stable offset, so they have decided all records below it.
+        let rest = from..self.log.stable_offset();
+        let own = self.with_records(|log| Ok((log.pack_status(), log.outcomes()))).await.ok();
         let is_compacted = member.consensus.replica().settings(&self.log.name).compact
-            || own.is_some_and(|own| own.compacted_to > Offset(0));
+            || own.as_ref().is_some_and(|(packs, _)| packs.compacted_to > Offset(0));
         if is_compacted {
-            let rest = from..self.log.extent().next;
-            return peer_copy::scan_from_peer(member, self.log.id, rest, &own?, limits).await;
+            let (packs, outcomes) = own?;
+            let own = (&packs, &*outcomes);
+            return peer_copy::scan_from_peer(member, self.log.id, rest, own, limits).await;
         }
-        let record = peer_copy::read_from_peer(member, self.log.id, from).await?;
-        Some(Chunk { next: from.next(), records: vec![record], missing: Vec::new() })
+        peer_copy::read_from_peer(member, self.log.id, from).await
+    }
+
+    fn explain_gap(&self, offset: Offset) -> LogError {
+        let catalog = self.frontend.member.consensus.replica().catalog();
+        match catalog.get(&self.log.name) {
+            Ok(log) if !log.settings.compact && log.numbers.n_aborts() > 0 => {
+                LogError::Aborted { offset }
+            }
+            _ => LogError::Compacted { offset },
+        }
     }
 }
 
@@ -225,6 +244,17 @@ impl CommitLog for ClusterLog {
         Frontend::blocking(move || replica.with_log(&log, Log::saved_producers)).await
     }
 
+    async fn outcomes(&self) -> Result<Vec<u8>, ServiceError> {
+        self.wait_for_read_index().await?;
+        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let log = Arc::clone(&self.log);
+        Frontend::blocking(move || replica.with_log(&log, Log::export_outcomes)).await
+    }
+
+    fn append_offset(&self) -> Offset {
+        self.log.extent().next
+    }
+
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
         reads::offset_at_time(self, timestamp_us).await
     }
@@ -234,7 +264,7 @@ impl CommitLog for ClusterLog {
         let reached = async {
             loop {
                 self.log.check_exists()?;
-                if self.log.extent().next > offset {
+                if self.log.stable_offset() > offset {
                     return Ok(());
                 }
                 changes.changed().await.map_err(|_| ServiceError::Closed)?;
@@ -277,7 +307,8 @@ impl CommitLog for ClusterLog {
     }
 
     fn info(&self) -> LogInfo {
-        let Extent { lowest, next, .. } = self.log.extent();
+        let lowest = self.log.extent().lowest;
+        let next = self.log.stable_offset();
         let member = &self.frontend.member;
         let own_limit = member.consensus.replica().settings(&self.log.name).max_record_bytes;
         let limit = self.frontend.state.config.log.max_record_bytes;

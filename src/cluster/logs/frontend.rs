@@ -20,7 +20,7 @@ use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
     Background, BrokerState, BrokerWatch, LocalLogConfig, Meter, Packing, Queue, Retention,
-    ServiceError, export_logs, start_packer, start_retention,
+    ServiceError, TransactionCoordinator, export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -32,6 +32,7 @@ pub(in crate::cluster) struct Frontend {
     pub(in crate::cluster) health: watch::Sender<Health>,
     pub(super) broker_state: watch::Sender<BrokerState>,
     pub(super) table: Arc<NodeLogs>,
+    pub(super) coordinator: Arc<TransactionCoordinator>,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
@@ -62,8 +63,9 @@ impl Frontend {
         ];
         let table =
             Arc::new(NodeLogs::new(member.clone(), health.subscribe(), Meter::new(metrics)));
+        let coordinator = Arc::default();
         if let Some(metrics) = metrics {
-            export_logs(&table, metrics);
+            export_logs(&table, &coordinator, metrics);
             metrics::watch(metrics, &state, health.subscribe());
         }
         let read_index = ReadIndex::new(member.clone());
@@ -75,6 +77,7 @@ impl Frontend {
             health,
             broker_state,
             table,
+            coordinator,
             read_index,
             router,
             tasks,

@@ -109,6 +109,10 @@ impl ServedLog for NodeLog<'_> {
         extent.lowest..extent.next
     }
 
+    fn stable_offset(&self) -> Offset {
+        self.log.stable_offset()
+    }
+
     fn meter(&self) -> Meter {
         self.table.meter(self.log.id)
     }
@@ -131,7 +135,12 @@ impl ServedLog for NodeLog<'_> {
         options: &PackOptions,
         may_checkpoint: &mut bool,
     ) -> Result<Offset, LogError> {
-        self.table.replica().prepare_pass(&self.log, options.before, may_checkpoint, now_us())
+        let replica = self.table.replica();
+        let covered = replica.prepare_pass(&self.log, options.before, may_checkpoint, now_us())?;
+        match options.compact {
+            true => replica.prepare_compaction(&self.log, covered, may_checkpoint, now_us()),
+            false => Ok(covered),
+        }
     }
 
     fn pack(

@@ -1,4 +1,5 @@
-//! Takes checkpoints when they are due, and purges the WAL behind them. Each node does so by itself.
+//! Takes checkpoints when they are due, purges the WAL behind them, and saves the aborts of transactions. Each node
+//! does so by itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,12 +58,14 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         } else {
             member.consensus.compact(is_due, last.max(last_released)).await;
         }
-        match limit.and(released).and(saved) {
+        let replica = Arc::clone(member.consensus.replica());
+        let outcomes = spawn_blocking(move || replica.save_outcomes()).await.unwrap_or(Ok(()));
+        match limit.and(released).and(saved).and(outcomes) {
             Ok(()) | Err(LogError::Closed) => has_warned = false,
             Err(_) if has_warned => {}
             Err(error) => {
                 has_warned = true;
-                tracing::warn!(%error, "maintaining the WAL failed, and will be retried");
+                tracing::warn!(%error, "maintaining the WAL or the outcomes failed, and will be retried");
             }
         }
     }

@@ -2,6 +2,15 @@
 //!
 //! The decider starts from the applied state. If another leader's round is committed in between, the applier skips all
 //! of this decider's later rounds, so their decisions have no effect.
+//!
+//! - `changes`, `transactions`: the requests that change the catalog
+//! - `protocols`: what has to wait until all members are upgraded
+
+mod changes;
+mod protocols;
+#[cfg(test)]
+mod tests;
+mod transactions;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,17 +20,11 @@ use std::sync::Arc;
 use super::config::NodeLimits;
 use super::outcome::Outcome;
 use super::request::Request;
-use crate::cluster::peers::protocol::{
-    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL,
-};
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
-use crate::log::{
-    Catalog, Change, CursorStatus, Edit, GroupChange, LogError, LogId, Offset, SegmentInfo,
-    TopicChange, check_batch,
-};
+use crate::log::{Catalog, LogError, LogId, Offset, ProducerError, SegmentInfo, check_batch};
 use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold, time_rules};
 
 /// The decisions of one leader, until one of its rounds fails.
@@ -62,7 +65,8 @@ impl Decider {
         let consensus = consensus.clone();
         // This is read first: if it is still the last round later, the catalog hasn't changed.
         let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
-        let catalog = Catalog::clone(&replica.catalog());
+        let mut catalog = Catalog::clone(&replica.catalog());
+        catalog.forget_all_aborts();
         Decider {
             term,
             consensus,
@@ -107,7 +111,14 @@ impl Decider {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
             Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
-            Request::AsLeader { term, .. } if *term != self.term => Ok(Outcome::NotLeader),
+            Request::AsLeader { term, .. } | Request::Transaction { term: Some(term), .. }
+                if *term != self.term =>
+            {
+                Ok(Outcome::NotLeader)
+            }
+            Request::Transaction { id, change, .. } => {
+                self.change_transaction(id, change).map(Outcome::Producer)
+            }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
             Request::Trim { log, before, segments } => self.trim(log, *before, segments),
         };
@@ -127,7 +138,9 @@ impl Decider {
         batch: &Batch,
         producer: Option<Producer>,
     ) -> Result<Outcome, LogError> {
-        let settings = self.catalog.find(name, Some(*id))?.settings;
+        let entry = self.catalog.find(name, Some(*id))?;
+        let joined_at = transactions::joined_at(entry, producer.as_ref().map(|it| &it.claim))?;
+        let settings = entry.settings;
         let own_limit = settings.max_record_bytes;
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
@@ -136,6 +149,10 @@ impl Decider {
         while let Some((claim, content)) = &producer {
             match self.tail(*id).producers.decide(claim, *content, next)? {
                 Some(Decision::Append) => break,
+                // That batch belongs to an earlier transaction, which may have been aborted.
+                Some(Decision::Duplicate(first)) if first < joined_at => {
+                    return Err(ProducerError::SequenceReused { first_offset: first }.into());
+                }
                 Some(Decision::Duplicate(first)) => {
                     return Ok(Outcome::Appended { first, is_duplicate: true });
                 }
@@ -156,10 +173,11 @@ impl Decider {
         let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
         let stamp = producer.map(|(claim, _)| claim.stamp);
+        let transaction = producer.map_or(0, |(claim, _)| claim.transaction);
         let frames = self.frames(*id);
         // A buffer that grows record by record is copied again and again.
         frames.reserve(size.max_store_bytes() as usize);
-        extent.append(frames, records, stamp, now_us);
+        extent.append(frames, records, stamp, transaction, now_us);
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = producer {
@@ -170,7 +188,8 @@ impl Decider {
         Ok(Outcome::Appended { first: next, is_duplicate: false })
     }
 
-    /// The frames that this round appends to a log. They take one write, and commute with its other commands.
+    /// The frames that this round appends to a log. They take one write, and commute with its other commands except
+    /// for a join, after which they begin anew.
     fn frames(&mut self, id: LogId) -> &mut Vec<u8> {
         let commands = &mut self.round.commands;
         let number = *self.appends.entry(id).or_insert_with(|| {
@@ -201,139 +220,6 @@ impl Decider {
         read
     }
 
-    fn change_topic(&mut self, change: &TopicChange) -> Result<Vec<CursorStatus>, LogError> {
-        if change.definition.producer_codec.is_some() && !self.may_store_codec() {
-            return Err(LogError::UpgradeNeeded);
-        }
-        let mut plan = self.catalog.plan(change, self.limits.max_logs)?;
-        let is_definition = |change: &Change| matches!(change, Change::Define { .. });
-        if plan.iter().any(is_definition) && !self.may_define() {
-            if change.definition.is_required {
-                return Err(LogError::UpgradeNeeded);
-            }
-            plan.retain(|change| !is_definition(change));
-        }
-        self.change(&Change::All(plan))
-    }
-
-    fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
-        if let Change::All(changes) = change {
-            // The round must not get the commands of some.
-            self.catalog.clone().apply(change)?;
-            let results = changes.iter().map(|change| self.change(change));
-            return Ok(results.collect::<Result<Vec<_>, _>>()?.concat());
-        }
-        if let Change::Group(name, change) = change {
-            return self.change_group(name, change).map(|()| Vec::new());
-        }
-        let mut change = change.clone();
-        if let Change::Create { max_logs, .. } = &mut change {
-            *max_logs = self.limits.max_logs;
-        }
-        let had_definition = matches!(&change, Change::Configure { name, .. }
-            if self.catalog.get(name).is_ok_and(|log| !log.definition.is_empty()));
-        let cursors = self.catalog.apply(&change)?;
-        let command = match change {
-            Change::Create { name, id, settings, .. } => (id, Command::Create(name, settings)),
-            Change::Configure { name, id, .. } => {
-                let log = self.catalog.get(&name)?;
-                // The new settings may have outdated some texts.
-                let defined = had_definition.then(|| Command::Define(log.definition.clone()));
-                self.round.commands.extend(defined.map(|command| (id, command)));
-                (id, Command::Configure(log.settings))
-            }
-            Change::Define { name, id, .. } => {
-                (id, Command::Define(self.catalog.get(&name)?.definition.clone()))
-            }
-            Change::Delete { id, .. } | Change::Forget(id) => {
-                self.catalog.apply(&Change::Forget(id))?;
-                self.tails.remove(&id);
-                (id, Command::Delete)
-            }
-            Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
-            Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
-            Change::All(_) | Change::Group(..) => unreachable!("these have returned above"),
-            Change::SetCursors(updates) => {
-                let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
-                    self.round.commands.push((id, Command::SetCursor(cursor.clone())));
-                    CursorStatus::of(cursor, self.tail(id).extent.next)
-                });
-                return Ok(set.collect());
-            }
-        };
-        self.round.commands.push(command);
-        Ok(Vec::new())
-    }
-
-    fn change_group(&mut self, name: &str, change: &GroupChange) -> Result<(), LogError> {
-        let may_mark = self.may_mark();
-        if !may_mark && matches!(change, GroupChange::Reset { .. }) {
-            return Err(LogError::UpgradeNeeded);
-        }
-        for edit in self.catalog.change_group(name, change, may_mark)? {
-            let id_of = |log| self.catalog.get(&log).map(|log| log.id);
-            self.round.commands.push(match edit {
-                Edit::SetCursor(log, cursor) => (id_of(log)?, Command::SetCursor(cursor)),
-                Edit::DeleteCursor(log, cursor) => (id_of(log)?, Command::DeleteCursor(cursor)),
-                Edit::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
-            });
-        }
-        Ok(())
-    }
-
-    /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
-    fn may_mark(&mut self) -> bool {
-        let waiting = "groups can't be reset, their offsets aren't marked, and logs can't be compacted or compressed";
-        self.catalog.has_group_cursors() || self.do_all_speak(TOPICS_PROTOCOL, waiting)
-    }
-
-    /// Whether logs may get settings about packing, at which such a node would stop, too.
-    fn may_pack(&mut self) -> bool {
-        self.catalog.logs().any(|log| log.settings.has_packing()) || self.may_mark()
-    }
-
-    /// Whether topics may get definitions, at which a node of protocol 3 would stop.
-    fn may_define(&mut self) -> bool {
-        let waiting =
-            "topics don't remember their replication factor or the text of their settings";
-        self.catalog.logs().any(|log| !log.definition.is_empty())
-            || self.do_all_speak(DEFINITIONS_PROTOCOL, waiting)
-    }
-
-    /// Whether definitions may get the codec of their producers, at which a node of protocol 4 would stop.
-    fn may_store_codec(&mut self) -> bool {
-        let waiting = "topics aren't compressed just because their producers compress";
-        self.catalog.logs().any(|log| log.definition.producer_codec.is_some())
-            || self.do_all_speak(COMPRESSION_PROTOCOL, waiting)
-    }
-
-    /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
-    fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
-        let consensus = &self.consensus;
-        let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, protocol);
-        let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
-        let awaited = Vec::from_iter(awaited.map(|member| member.name));
-        let before = self.awaited.entry(protocol).or_default();
-        if !awaited.is_empty() && awaited != *before {
-            tracing::warn!(
-                nodes = awaited.join(","),
-                "{waiting}, until these nodes have reported that they are upgraded"
-            );
-        }
-        *before = awaited;
-        before.is_empty()
-    }
-
-    /// Rejects cursors beyond the end of their logs.
-    fn check_cursors(&mut self, change: &Change) -> Result<(), LogError> {
-        let Change::SetCursors(updates) = change else { return Ok(()) };
-        for (name, id, update) in updates {
-            self.catalog.find(name, Some(*id))?;
-            self.check_range(*id, update.offset)?;
-        }
-        Ok(())
-    }
-
     fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
         let Extent { lowest, next, .. } = self.tail(id).extent;
         if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
@@ -345,8 +231,11 @@ impl Decider {
         before: Offset,
         segments: &[SegmentInfo],
     ) -> Result<Outcome, LogError> {
-        let hold = self.catalog.find(name, Some(*id))?.hold();
+        let entry = self.catalog.find(name, Some(*id))?;
+        let hold = entry.hold();
+        let stable_limit = entry.numbers.stable_limit();
         self.check_range(*id, before)?;
+        let before = stable_limit.map_or(before, |limit| limit.min(before));
         let before = kept_for_hold(name, segments, before, hold, self.limits.hold_bytes);
         let ends = segments.iter().map(|segment| segment.next_offset);
         let cut = ends.take_while(|end| *end <= before).last();

@@ -1,8 +1,11 @@
 //! The outcome of a request, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
-use crate::log::{CatalogError, CursorStatus, LogError, Offset, ProducerError};
+use crate::log::{
+    CatalogError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError, TransactionError,
+};
 use crate::service::ServiceError;
+use crate::wire::peers::transaction_rejection::Reason;
 use crate::wire::peers::{self, Done, proposal_response};
 
 #[derive(Clone, Debug)]
@@ -11,6 +14,8 @@ pub(crate) enum Outcome {
     Appended { first: Offset, is_duplicate: bool },
     /// The change is committed, and has set these cursors.
     Changed(Vec<CursorStatus>),
+    /// The change of a transaction is committed, and its id has this producer, unless it was removed.
+    Producer(Option<ProducerEpoch>),
     /// The log has this lowest offset now.
     Trimmed(Offset),
     /// Any leader would reject it.
@@ -50,6 +55,10 @@ impl From<Outcome> for peers::ProposalResponse {
             Outcome::Changed(cursors) => Message::Changed(peers::Cursors {
                 cursors: cursors.into_iter().map(Into::into).collect(),
             }),
+            Outcome::Producer(producer) => Message::Producer(peers::ProducerEpoch {
+                id: producer.map(|producer| producer.id),
+                epoch: producer.map_or(0, |producer| producer.epoch.into()),
+            }),
             Outcome::NotLeader => Message::NotLeader(Done {}),
             Outcome::Unknown | Outcome::Trimmed(_) => Message::Unknown(Done {}),
             Outcome::Rejected(ServiceError::OffsetMismatch { next, .. }) => {
@@ -73,6 +82,10 @@ pub(crate) fn from_response(
         Some(Message::DuplicateOffset(first)) => appended(first, true),
         Some(Message::Changed(changed)) => {
             Outcome::Changed(changed.cursors.into_iter().map(Into::into).collect())
+        }
+        Some(Message::Producer(peers::ProducerEpoch { id, epoch })) => {
+            let epoch = epoch.try_into().unwrap_or(u16::MAX);
+            Outcome::Producer(id.map(|id| ProducerEpoch { id, epoch }))
         }
         Some(Message::NotLeader(Done {})) => Outcome::NotLeader,
         Some(Message::NextOffset(next)) => Outcome::Rejected(ServiceError::OffsetMismatch {
@@ -106,11 +119,49 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
     let number = nth(0);
     let max = nth(1);
     let numbers = numbers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    peers::Rejection { code, message: rejection.to_string(), number, max, numbers, name }
+    let message = rejection.to_string();
+    let reason = rejection.transaction_error().map(to_reason);
+    let transaction = reason.map(|reason| peers::TransactionRejection { reason: Some(reason) });
+    peers::Rejection { code, message, number, max, numbers, name, transaction }
+}
+
+fn to_reason(error: &TransactionError) -> Reason {
+    match error.clone() {
+        TransactionError::BadId => Reason::BadId(Done {}),
+        TransactionError::BadTimeout { max_ms } => Reason::BadTimeout(max_ms),
+        TransactionError::UnknownProducer => Reason::UnknownProducer(Done {}),
+        TransactionError::Fenced => Reason::Fenced(Done {}),
+        TransactionError::NotOpen => Reason::NotOpen(Done {}),
+        TransactionError::NoSuchId { id } => Reason::NoSuchId(id),
+        TransactionError::NothingOpen { id } => Reason::NothingOpen(id),
+        TransactionError::TooManyIds => Reason::TooManyIds(Done {}),
+        TransactionError::TooManyAborts { log } => Reason::TooManyAborts(log),
+        TransactionError::DefaultLog => Reason::DefaultLog(Done {}),
+        TransactionError::Open { log } => Reason::Open(log),
+    }
+}
+
+fn from_reason(reason: Reason) -> TransactionError {
+    match reason {
+        Reason::BadId(_) => TransactionError::BadId,
+        Reason::BadTimeout(max_ms) => TransactionError::BadTimeout { max_ms },
+        Reason::UnknownProducer(_) => TransactionError::UnknownProducer,
+        Reason::Fenced(_) => TransactionError::Fenced,
+        Reason::NotOpen(_) => TransactionError::NotOpen,
+        Reason::NoSuchId(id) => TransactionError::NoSuchId { id },
+        Reason::NothingOpen(id) => TransactionError::NothingOpen { id },
+        Reason::TooManyIds(_) => TransactionError::TooManyIds,
+        Reason::TooManyAborts(log) => TransactionError::TooManyAborts { log },
+        Reason::DefaultLog(_) => TransactionError::DefaultLog,
+        Reason::Open(log) => TransactionError::Open { log },
+    }
 }
 
 pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
-    let peers::Rejection { code, message, number, max, numbers, name } = rejection;
+    let peers::Rejection { code, message, number, max, numbers, name, transaction } = rejection;
+    if let Some(reason) = transaction.and_then(|transaction| transaction.reason) {
+        return LogError::from(from_reason(reason)).into();
+    }
     let optional = |name| numbers.get(name).copied().map(Offset);
     let offset = Offset(number);
     let percent = |number| u8::try_from(number).unwrap_or(100);
@@ -210,11 +261,24 @@ mod tests {
             ProducerError::Unknown { next: Offset(2) }.into(),
             ProducerError::Fenced { epoch: 2 }.into(),
             ProducerError::OutOfOrder { sequence: 2, expected: 1 }.into(),
+            TransactionError::BadId.into(),
+            TransactionError::BadTimeout { max_ms: 7 }.into(),
+            TransactionError::UnknownProducer.into(),
+            TransactionError::Fenced.into(),
+            TransactionError::NotOpen.into(),
+            TransactionError::NoSuchId { id: name() }.into(),
+            TransactionError::NothingOpen { id: name() }.into(),
+            TransactionError::TooManyIds.into(),
+            TransactionError::TooManyAborts { log: name() }.into(),
+            TransactionError::DefaultLog.into(),
+            TransactionError::Open { log: name() }.into(),
         ];
         let others = [
             Outcome::Appended { first: Offset(7), is_duplicate: false },
             Outcome::Appended { first: Offset(0), is_duplicate: true },
             Outcome::Changed(vec![CursorStatus { lag: 2, ..CursorStatus::default() }]),
+            Outcome::Producer(Some(ProducerEpoch { id: 0, epoch: 3 })),
+            Outcome::Producer(None),
             Outcome::NotLeader,
             Outcome::Unknown,
             Outcome::Rejected(ServiceError::DiskNearlyFull { used_percent: 96, low_percent: 90 }),

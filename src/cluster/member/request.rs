@@ -1,12 +1,14 @@
 //! A request that only the leader can decide, and its encoding for a node that forwards it.
 
 use crate::cluster::peers::protocol::{
-    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, WAL_PROTOCOL,
+    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
+    WAL_PROTOCOL,
 };
 use crate::log::producers::Claim;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
     Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
+    TransactionChange,
 };
 use crate::service::{Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
@@ -27,6 +29,13 @@ pub(crate) enum Request {
         term: u64,
         change: Change,
     },
+    /// A change of a transaction. The coordinator's counts only in its `term`, and is never forwarded. An operator's
+    /// abort has no term.
+    Transaction {
+        term: Option<u64>,
+        id: String,
+        change: TransactionChange,
+    },
     /// Removes the leader's `segments` that lie wholly below an offset. This request is never forwarded.
     Trim {
         log: LogRef,
@@ -46,6 +55,11 @@ impl Request {
     /// its own clients.
     pub(crate) fn protocol(&self) -> u32 {
         match self {
+            // An older leader would drop the number, and so append the batch outside of its transaction.
+            Request::Append { producer: Some(Producer { claim }), .. } if claim.transaction > 0 => {
+                TRANSACTIONS_PROTOCOL
+            }
+            Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
             Request::Append { log, producer, .. }
                 if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()) =>
             {
@@ -90,6 +104,7 @@ impl Request {
                     sequence: claim.stamp.sequence,
                     not_before: claim.not_before.map(|offset| offset.0),
                     may_start_anywhere: claim.may_start_anywhere,
+                    transaction: claim.transaction,
                 }),
                 ..peers::Proposal::default()
             },
@@ -99,7 +114,17 @@ impl Request {
             Request::Topic(change) => {
                 peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
             }
-            Request::AsLeader { .. } | Request::Trim { .. } => peers::Proposal::default(),
+            Request::Transaction {
+                term: None,
+                id,
+                change: TransactionChange::Abort { started_us: None, new_producer_id },
+            } => {
+                let abort = peers::Abort { id: id.clone(), new_producer_id: *new_producer_id };
+                peers::Proposal { abort: Some(abort), ..peers::Proposal::default() }
+            }
+            Request::AsLeader { .. } | Request::Transaction { .. } | Request::Trim { .. } => {
+                peers::Proposal::default()
+            }
         }
     }
 
@@ -111,13 +136,12 @@ impl Request {
         if let Some(change) = message.topic {
             return to_topic(&change).map(Request::Topic);
         }
+        if let Some(peers::Abort { id, new_producer_id }) = message.abort {
+            let change = TransactionChange::Abort { started_us: None, new_producer_id };
+            return Some(Request::Transaction { term: None, id, change });
+        }
         let producer = match message.producer {
-            Some(peers::Producer { id, epoch, sequence, not_before, may_start_anywhere }) => {
-                let id = id[..].try_into().ok()?;
-                let stamp = ProducerStamp { id, epoch: epoch.try_into().ok()?, sequence };
-                let not_before = not_before.map(Offset);
-                Some(Producer { claim: Claim { stamp, not_before, may_start_anywhere } })
-            }
+            Some(producer) => Some(to_producer(&producer)?),
             None => None,
         };
         let batch = Batch {
@@ -126,6 +150,14 @@ impl Request {
         };
         Some(Request::Append { log: to_log(message.log)?, batch, producer })
     }
+}
+
+fn to_producer(message: &peers::Producer) -> Option<Producer> {
+    let peers::Producer { sequence, may_start_anywhere, transaction, .. } = *message;
+    let id = message.id[..].try_into().ok()?;
+    let stamp = ProducerStamp { id, epoch: message.epoch.try_into().ok()?, sequence };
+    let not_before = message.not_before.map(Offset);
+    Some(Producer { claim: Claim { stamp, not_before, may_start_anywhere, transaction } })
 }
 
 pub(crate) fn from_log(name: &LogName, id: LogId) -> Option<peers::LogRef> {
@@ -164,9 +196,12 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
             of_cursors(Kind::DeleteCursor, vec![from_update(name, *id, &update)])
         }
         Change::Group(group, change) => from_group_change(group, change)?,
-        Change::Define { .. } | Change::Forget(_) | Change::SetGroup(..) | Change::All(_) => {
-            return None;
-        }
+        Change::Define { .. }
+        | Change::Forget(_)
+        | Change::SetGroup(..)
+        | Change::All(_)
+        | Change::Transaction(..)
+        | Change::ForgetAborts(..) => return None,
     })
 }
 
@@ -343,79 +378,4 @@ fn to_update(message: peers::CursorUpdate) -> Option<(LogName, LogId, CursorUpda
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::log::LogSettings;
-
-    #[test]
-    fn settings_about_packing_are_never_forwarded_to_an_older_leader() {
-        let name = LogName::new("orders").expect("a name");
-        let id = LogId(7);
-        let plain = LogSettings::default();
-        let compacted = LogSettings { compact: true, ..plain };
-        for (settings, protocol) in [(plain, WAL_PROTOCOL), (compacted, TOPICS_PROTOCOL)] {
-            let create = Change::Create { name: name.clone(), id, settings, max_logs: 0 };
-            let change = SettingsChange::to(settings);
-            for change in [create, Change::Configure { name: name.clone(), id, change }] {
-                assert_eq!(Request::Change(change).protocol(), protocol);
-            }
-        }
-    }
-
-    #[test]
-    fn every_request_comes_through_whole() {
-        let name = LogName::new("orders").expect("a name");
-        let id = LogId(7);
-        let change =
-            SettingsChange::from_fn(|key| [None, Some(None), Some(Some(1))][position_of(key) % 3]);
-        let update =
-            CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };
-        let held = CursorUpdate { hold: Some(false), ..update.clone().expecting(Expected::Absent) };
-        let settings = LogSettings { retain_bytes: Some(9), ..LogSettings::default() };
-        let expected = Expected::At(Offset(0));
-        let changes = [
-            Change::Create { name: name.clone(), id, settings, max_logs: 0 },
-            Change::Configure { name: name.clone(), id, change },
-            Change::Delete { name: name.clone(), id },
-            Change::SetCursors(vec![
-                (name.clone(), id, update),
-                (LogName::default(), LogId(0), held),
-            ]),
-            Change::DeleteCursor { name: name.clone(), id, cursor: "c".to_owned(), expected },
-            Change::Group(
-                "g".to_owned(),
-                GroupChange::Reset { offsets: vec![(name.clone(), id, Offset(3))], force: true },
-            ),
-            Change::Group(
-                "g".to_owned(),
-                GroupChange::Delete { logs: vec![(name.clone(), id)], force: false },
-            ),
-            Change::Group(
-                "g".to_owned(),
-                GroupChange::DeleteUnused { logs: vec![(name.clone(), id)] },
-            ),
-        ];
-        let actions = [
-            TopicAction::Create { n_partitions: 6, settings },
-            TopicAction::Configure { n_partitions: None, settings: change },
-            TopicAction::Configure { n_partitions: Some(0), settings: change },
-            TopicAction::Delete,
-        ];
-        let texts = [("a".to_owned(), Some(String::new())), ("b".to_owned(), None)].into();
-        let producer_codec = Some(BatchCodec::Lz4);
-        let definition =
-            DefinitionChange { n_replicas: Some(2), texts, producer_codec, is_required: true };
-        let topics = actions.map(|action| {
-            let definition = definition.clone();
-            Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action, definition })
-        });
-        let producer =
-            Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();
-        let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
-        let append = Request::Append { log: (name, id), batch, producer: Some(producer) };
-        for request in changes.map(Request::Change).into_iter().chain(topics).chain([append]) {
-            let decoded = Request::of_message(request.to_message()).expect("a request");
-            assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
-        }
-    }
-}
+mod tests;

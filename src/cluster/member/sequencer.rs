@@ -28,7 +28,7 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::replica::Growth;
-use crate::log::{Change, GroupChange};
+use crate::log::{Change, GroupChange, TransactionChange};
 use crate::service::ServiceError;
 
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
@@ -168,9 +168,19 @@ impl Sequencer {
             Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
                 (0, BARE_CURSOR_BYTES * offsets.len() as u64)
             }
-            Request::Change(_) | Request::AsLeader { .. } | Request::Trim { .. } => {
-                (0, CURSOR_BYTES)
+            Request::Transaction {
+                change: TransactionChange::SetCursors { cursors, .. }, ..
+            } => {
+                let note_bytes: usize = cursors.iter().map(|(_, cursor)| cursor.note.len()).sum();
+                (0, note_bytes as u64 + BARE_CURSOR_BYTES * cursors.len() as u64)
             }
+            Request::Transaction { change: TransactionChange::Join { logs, .. }, .. } => {
+                (0, CURSOR_BYTES + 2 * BARE_CURSOR_BYTES * logs.len() as u64)
+            }
+            Request::Change(_)
+            | Request::AsLeader { .. }
+            | Request::Transaction { .. }
+            | Request::Trim { .. } => (0, CURSOR_BYTES),
         };
         // The other requests may be what frees space.
         let needs_space = match request {

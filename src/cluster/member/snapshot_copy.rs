@@ -104,6 +104,12 @@ impl Member {
         self.check_history(&snapshot, source).await?;
         let trimmed = (Arc::clone(replica), snapshot.clone());
         blocking(move || trimmed.0.trim_to(&trimmed.1)).await?;
+        let with_aborts = snapshot.catalog.logs().filter(|log| log.numbers.n_aborts() > 0);
+        let copy =
+            |log: &LogEntry| self.copy_outcomes(source, log.clone(), snapshot.logs[&log.id].extent);
+        for (id, extent) in run_all(with_aborts.map(copy).collect()).await? {
+            snapshot.logs.entry(id).and_modify(|log| log.extent = extent);
+        }
         let copy = |log: &&LogEntry| {
             self.copy_log(source, &snapshot.catalog, (*log).clone(), snapshot.logs[&log.id].extent)
         };
@@ -146,6 +152,19 @@ impl Member {
         let own =
             blocking(move || replica.with_log(&log, |log| log.read_frames(next..next))).await?;
         Ok(own.previous_tag.zip(theirs).is_some_and(|(own, theirs)| own != theirs))
+    }
+
+    /// Copies the outcomes of one log, and returns the part of its extent for which they are complete.
+    async fn copy_outcomes(
+        &self,
+        mut source: Source,
+        entry: LogEntry,
+        extent: Extent,
+    ) -> Result<(LogId, Extent), Status> {
+        let id = entry.id;
+        let outcomes = self.fetch_outcomes(&mut source, id).await?;
+        let replica = Arc::clone(self.consensus.replica());
+        Ok((id, blocking(move || replica.stage_outcomes(&entry, extent, outcomes.as_ref())).await?))
     }
 
     /// Copies one log, and returns what is left of its extent.

@@ -1,19 +1,21 @@
-//! Fetches the records of a snapshot from the peers, and serves those requests.
+//! Fetches the records and the outcomes of a snapshot from the peers, and serves those requests.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
-use crate::log::{Frames, LogId, Offset};
-use crate::wire::peers::{self, FramesRequest};
+use crate::log::{Frames, LogId, Offset, Outcomes};
+use crate::wire::channel::Channel;
+use crate::wire::peers::peers_client::PeersClient;
+use crate::wire::peers::{self, FramesRequest, OutcomesRequest, Route};
 
 /// How long a peer may take to send some megabytes.
-const FRAMES_TIMEOUT: Duration = Duration::from_secs(60);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often a fetch checks that its peer is still available.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -68,6 +70,7 @@ impl From<peers::Frames> for Frames {
             compacted_to: Offset(frames.compacted_to),
             purged_to: Offset(frames.purged_to),
             lost_to: Offset(frames.lost_to),
+            ..Frames::default()
         }
     }
 }
@@ -93,7 +96,7 @@ impl Member {
         id: LogId,
         range: Range<Offset>,
     ) -> Result<peers::Frames, Status> {
-        self.fetch_from_any(source, source.request(id, range)).await
+        self.fetch_frames(source, source.request(id, range)).await
     }
 
     /// The saved producer table of a log that has reached `end`. It is empty if the peer has none.
@@ -104,19 +107,47 @@ impl Member {
         end: Offset,
     ) -> Result<Vec<u8>, Status> {
         let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
-        Ok(self.fetch_from_any(source, request).await?.producers.into())
+        Ok(self.fetch_frames(source, request).await?.producers.into())
     }
 
-    async fn fetch_from_any(
+    /// A log's outcomes, from a peer that has applied the snapshot. `None` if the cluster has deleted the log.
+    pub(super) async fn fetch_outcomes(
+        &self,
+        source: &mut Source,
+        id: LogId,
+    ) -> Result<Option<Outcomes>, Status> {
+        let snapshot_next_index = source.next_index;
+        let call = move |mut client: PeersClient<Channel>, route| async move {
+            client.get_outcomes(OutcomesRequest { route, log: id.0, snapshot_next_index }).await
+        };
+        let Some(bytes) = self.fetch_from_any(source, call).await?.outcomes else {
+            return Ok(None);
+        };
+        let unreadable = || Status::data_loss("a peer's outcomes can't be read");
+        Outcomes::decode(&bytes).ok_or_else(unreadable).map(Some)
+    }
+
+    async fn fetch_frames(
         &self,
         source: &mut Source,
         request: FramesRequest,
     ) -> Result<peers::Frames, Status> {
+        let call = move |mut client: PeersClient<Channel>, route| async move {
+            client.get_frames(FramesRequest { route, ..request }).await
+        };
+        self.fetch_from_any(source, call).await
+    }
+
+    async fn fetch_from_any<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        source: &mut Source,
+        call: impl Fn(PeersClient<Channel>, Option<Route>) -> F + Copy,
+    ) -> Result<T, Status> {
         let first = source.peer;
-        let from_first = self.fetch_from(first, request).await;
+        let from_first = self.fetch_from(first, call).await;
         if from_first.is_err() {
             for peer in self.links.peer_table.ids().into_iter().filter(|id| *id != first) {
-                if let Ok(fetched) = self.fetch_from(peer, request).await {
+                if let Ok(fetched) = self.fetch_from(peer, call).await {
                     source.peer = peer;
                     return Ok(fetched);
                 }
@@ -125,16 +156,19 @@ impl Member {
         from_first
     }
 
-    async fn fetch_from(&self, peer: u64, request: FramesRequest) -> Result<peers::Frames, Status> {
-        let mut client = self.client(peer, Lane::Entries)?;
-        let request = FramesRequest { route: Some(self.links.route(peer)), ..request };
+    async fn fetch_from<T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        peer: u64,
+        call: impl FnOnce(PeersClient<Channel>, Option<Route>) -> F,
+    ) -> Result<T, Status> {
+        let response = call(self.client(peer, Lane::Entries)?, Some(self.links.route(peer)));
         let response = tokio::select! {
             biased;
             // Without that peer the quorum needs this node, so the copy must not wait for the timeout.
             () = self.wait_until_unavailable(peer) => return Err(Status::unavailable(PEER_UNAVAILABLE)),
-            response = timeout(FRAMES_TIMEOUT, client.get_frames(request)) => response,
+            response = timeout(FETCH_TIMEOUT, response) => response,
         };
-        let late = |_| Status::deadline_exceeded(format!("no frames within {FRAMES_TIMEOUT:?}"));
+        let late = |_| Status::deadline_exceeded(format!("no response within {FETCH_TIMEOUT:?}"));
         Ok(response.map_err(late)??.into_inner())
     }
 

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
 /// version of one of Kafka's APIs, which is offered only once all nodes have it.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=COMPRESSION_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TRANSACTIONS_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
@@ -17,6 +17,9 @@ pub(crate) const DEFINITIONS_PROTOCOL: u32 = 4;
 
 /// The first version with compressed rounds, and with the codec that a topic's producers use.
 pub(crate) const COMPRESSION_PROTOCOL: u32 = 5;
+
+/// The first version with transactions.
+pub(crate) const TRANSACTIONS_PROTOCOL: u32 = 6;
 
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
@@ -34,6 +37,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(6, 7));
+        assert!(!is_compatible(7, 8));
     }
 }

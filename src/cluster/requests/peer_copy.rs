@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::timeout;
+use tonic::Code;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
-use crate::log::{Frames, LogId, Offset, PackStatus};
+use crate::log::{Fate, Frames, LogId, Offset, Outcomes, PackStatus};
 use crate::service::{Chunk, Record, ScanLimits};
 use crate::wire::peers::{FramesRequest, RecordRequest};
 
@@ -22,29 +23,37 @@ fn peers(member: &Member) -> Vec<u64> {
     members.map(|other| other.id).filter(|id| *id != member.id()).collect()
 }
 
-/// A peer's copy of the record at `offset`. `None` if no peer returns one.
-pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Record> {
+/// A peer's copy of the record at `offset`, as a chunk, which is empty if the record is aborted. `None` if no peer can
+/// read it.
+pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Chunk> {
     for peer in peers(member) {
         let Ok(mut client) = member.client(peer, Lane::Clients) else { continue };
         let route = Some(member.links.route_about(log, peer));
         let request = RecordRequest { route, offset: offset.0, log: log.0 };
-        if let Ok(Ok(record)) = timeout(RPC_TIMEOUT, client.get_record(request)).await {
-            return Some(Record::from(record.into_inner()));
-        }
+        let records = match timeout(RPC_TIMEOUT, client.get_record(request)).await {
+            Ok(Ok(record)) => vec![Record::from(record.into_inner())],
+            Ok(Err(status)) if status.code() == Code::Aborted => Vec::new(),
+            _ => continue,
+        };
+        return Some(Chunk { next: offset.next(), records, missing: Vec::new() });
     }
     None
 }
 
-/// A peer's first records of a compacted log, of which this node has the offsets `rest` and the packs `own`. `None` if no
-/// peer has frames that fit those packs.
+/// A peer's first records of a compacted log, of which this node has the stable offsets `rest`, the packs `own` and
+/// these `outcomes`. `None` if no peer has frames that fit those packs.
 pub(crate) async fn scan_from_peer(
     member: &Member,
     log: LogId,
     rest: Range<Offset>,
-    own: &PackStatus,
+    (own, outcomes): (&PackStatus, &Outcomes),
     limits: ScanLimits,
 ) -> Option<Chunk> {
     let start = rest.start;
+    // The outcomes lack the aborts of records that were removed meanwhile.
+    if start < outcomes.complete_from() {
+        return None;
+    }
     let end = limits.end.unwrap_or(rest.end).min(rest.end).min(start.plus(MAX_OFFSETS));
     let mut readable_at = None;
     for peer in peers(member) {
@@ -63,7 +72,7 @@ pub(crate) async fn scan_from_peer(
         let frames = Frames::from(response.into_inner());
         if frames.next > start
             && frames.may_patch(start, own, rest.end)
-            && let Some(chunk) = first_chunk(&frames, limits)
+            && let Some(chunk) = first_chunk(&frames, outcomes, limits)
         {
             return Some(chunk);
         }
@@ -73,12 +82,18 @@ pub(crate) async fn scan_from_peer(
     None
 }
 
-/// `None` if a frame within the limits has no record.
-fn first_chunk(frames: &Frames, limits: ScanLimits) -> Option<Chunk> {
+/// Skips aborted records. `None` if a frame within the limits has no record, or an undecided one.
+fn first_chunk(frames: &Frames, outcomes: &Outcomes, limits: ScanLimits) -> Option<Chunk> {
     let mut chunk = Chunk { next: frames.next, ..Chunk::default() };
     let mut n_bytes = 0;
     for record in frames.records() {
-        let record = Record::from(record?.to_record());
+        let record = record?;
+        match outcomes.fate(record.transaction()) {
+            Fate::Committed => {}
+            Fate::Aborted => continue,
+            Fate::Undecided => return None,
+        }
+        let record = Record::from(record.to_record());
         n_bytes += record.memory_bytes();
         let is_full = chunk.records.len() >= limits.max_records || n_bytes > limits.max_bytes;
         if is_full && !chunk.records.is_empty() {

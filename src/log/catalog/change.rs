@@ -7,6 +7,8 @@ use super::cursor::{Cursor, CursorUpdate, Expected};
 use super::definition::DefinitionChange;
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
+use super::transaction::{TransactionChange, TransactionState};
+use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A change of the catalog. It names a log by name and id, so that it never reaches a re-created one.
@@ -56,6 +58,11 @@ pub(crate) enum Change {
     /// Changes the offsets of the group of this name: all or none.
     #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs have groups"))]
     Group(String, GroupChange),
+    /// Changes the state of a transactional id, together with its logs' numbers and its cursors: all or none.
+    Transaction(String, TransactionChange),
+    /// Drops aborts that the log's file has durably.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server saves aborts"))]
+    ForgetAborts(LogName, LogId, Vec<u64>),
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -91,12 +98,14 @@ pub(crate) enum GroupChange {
     },
 }
 
-/// The result of a change of cursors or groups.
-#[derive(Clone, Debug)]
+/// The result of a change of cursors, groups or transactions.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Edit {
     SetCursor(LogName, Cursor),
     DeleteCursor(LogName, String),
     SetGroup(String, Option<Arc<[u8]>>),
+    SetTransaction(String, Option<Arc<TransactionState>>),
+    Number(LogName, NumberEdit),
 }
 
 impl GroupChange {
@@ -125,7 +134,8 @@ impl Change {
             Change::Delete { name, .. } => {
                 reject_default(name, "the default log can't be deleted, only truncated")
             }
-            Change::Forget(_) => Ok(()),
+            Change::Forget(_) | Change::ForgetAborts(..) => Ok(()),
+            Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),
             Change::All(changes) => changes.iter().try_for_each(Change::validate),
             Change::SetCursors(updates) => {
                 let mut seen = BTreeSet::new();

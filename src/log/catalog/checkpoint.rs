@@ -102,6 +102,7 @@ impl Checkpoint {
             message.number(8, self.n_appended);
             message.number(9, self.is_installed.into());
             codec::write_groups(message, 10, &self.catalog);
+            codec::transactions::write_states(message, 11, &self.catalog);
         })
     }
 
@@ -158,6 +159,9 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         last_round: message.fixed_64(7)?,
         n_appended: message.number(8)?,
         is_installed: message.flag(9)?,
-        catalog: Arc::new(codec::read_groups(message, 10, catalog)?),
+        catalog: {
+            let catalog = codec::read_groups(message, 10, catalog)?;
+            Arc::new(codec::transactions::read_states(message, 11, catalog)?)
+        },
     })
 }

@@ -1,9 +1,15 @@
 //! The bytes of the catalog's first item, as `docs/format.md` specifies it.
 
+mod fields;
+pub(in crate::log) mod transactions;
+
 use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
+use self::fields::text;
+pub(in crate::log) use self::fields::{read_name, repeated};
+use self::transactions::{read_states, write_states};
 use super::batch_codec::BatchCodec;
 use super::cursor::Cursor;
 use super::definition::Definition;
@@ -12,13 +18,20 @@ use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::types::{LogError, LogId, LogName, Offset};
+use crate::log::transactions::{read_numbers, write_numbers};
+use crate::log::types::{LogError, LogId, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;
 
 /// The field with a log's definition, which follows its settings.
 const DEFINITION_FIELD: u8 = 13;
+
+/// The field with the numbers of a log's transactions.
+const NUMBERS_FIELD: u8 = 14;
+
+/// The field with the catalog's transactional ids.
+const TRANSACTIONS_FIELD: u8 = 8;
 
 /// The field with the catalog's id. Field 6 is left out, because it has the changes in an item of the tail.
 const CLUSTER_ID_FIELD: u8 = 7;
@@ -53,6 +66,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         }
         write_groups(message, 5, catalog);
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
+        write_states(message, TRANSACTIONS_FIELD, catalog);
     })
 }
 
@@ -104,6 +118,9 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
             });
             if !log.definition.is_empty() {
                 message.message(DEFINITION_FIELD, |it| write_definition(it, &log.definition));
+            }
+            if !log.numbers.is_unused() {
+                message.message(NUMBERS_FIELD, |message| write_numbers(message, &log.numbers));
             }
         });
     }
@@ -169,7 +186,7 @@ pub(super) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
-        Ok(catalog)
+        read_states(message, TRANSACTIONS_FIELD, catalog)
     })
 }
 
@@ -193,15 +210,14 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
         let (settings, cursors) =
             read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
         let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
+        let numbers = message.message(NUMBERS_FIELD, read_numbers)?;
         let is_valid = name.is_default() == (id == LogId::default())
+            && numbers.as_ref().is_none_or(|numbers| !numbers.is_unused())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
-        let log = LogEntry::new(name, id, settings).with_definition(definition);
+        let mut log = LogEntry::new(name, id, settings).with_definition(definition);
+        log.numbers = numbers.unwrap_or_default();
         is_valid.then(|| log.with_cursors(cursors)).ok_or(MALFORMED)
     })
-}
-
-pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogName, DecodeError> {
-    LogName::new(text(message, 2)?).map_err(|_| MALFORMED)
 }
 
 pub(in crate::log) fn read_settings(
@@ -238,16 +254,4 @@ pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cur
         hold: message.flag(5)?,
         is_group: message.flag(6)?,
     })
-}
-
-fn text<'a>(message: &mut MessageReader<'a>, field: u8) -> Result<&'a str, DecodeError> {
-    str::from_utf8(message.bytes(field)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)
-}
-
-pub(in crate::log) fn repeated<'a, T>(
-    message: &mut MessageReader<'a>,
-    field: u8,
-    read: impl Fn(&mut MessageReader<'a>) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    std::iter::from_fn(|| message.message(field, &read).transpose()).collect()
 }

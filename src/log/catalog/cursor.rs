@@ -126,14 +126,18 @@ impl CursorUpdate {
     /// The cursor after this update.
     pub(super) fn apply(&self, cursor: Option<&Cursor>) -> Result<Cursor, CatalogError> {
         self.expected.check(&self.name, cursor)?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         Ok(Cursor {
             name: self.name.clone(),
             offset: self.offset,
             note: self.note.as_ref().or(cursor.map(|old| &old.note)).cloned().unwrap_or_default(),
-            updated_us: u64::try_from(now.as_micros()).unwrap_or(u64::MAX),
+            updated_us: unix_micros(),
             hold: self.hold.or(cursor.map(|old| old.hold)).unwrap_or_default(),
             is_group: cursor.is_some_and(|old| old.is_group),
         })
     }
+}
+
+pub(super) fn unix_micros() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }

@@ -5,6 +5,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::settings::LogSettings;
+use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// A log in the [`Catalog`](super::Catalog).
@@ -19,6 +20,8 @@ pub struct LogEntry {
     pub settings: LogSettings,
     /// The definition of the topic whose partition 0 this log is. It is empty in all other logs.
     pub(crate) definition: Definition,
+    /// The numbers of the transactions that the log has joined.
+    pub(crate) numbers: Numbers,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -38,6 +41,7 @@ impl LogEntry {
     pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
         let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
         log.definition = self.definition.clone();
+        log.numbers = self.numbers.clone();
         cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
         log
     }
@@ -45,6 +49,19 @@ impl LogEntry {
     /// The log's cursors, sorted by name.
     pub fn cursors(&self) -> impl Iterator<Item = &Cursor> {
         self.cursors.values()
+    }
+
+    /// The cursors whose names come after `name`, sorted by name.
+    #[cfg(feature = "program")]
+    pub(crate) fn cursors_after(&self, name: &str) -> impl Iterator<Item = &Cursor> + use<'_> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        self.cursors.range((Excluded(Box::<str>::from(name)), Unbounded)).map(|(_, cursor)| cursor)
+    }
+
+    /// Whether a backup reads the log's stable offset before the catalog, to tell whether compaction has overtaken it.
+    #[cfg(feature = "directory")]
+    pub(crate) const fn needs_stable_offset(&self) -> bool {
+        self.settings.compact && !self.numbers.is_unused()
     }
 
     /// The cursor of this name.

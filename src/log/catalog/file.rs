@@ -191,7 +191,11 @@ impl CatalogFile {
         let mut transaction = self.begin()?;
         let mut catalog = transaction.catalog();
         let (results, edits) = apply_all(&mut catalog, changes);
-        if transaction.version.is_none() || results.iter().any(Result::is_ok) {
+        // A retry has no edits. It needs a write only if what it repeats may not be durable.
+        let needs_write = transaction.version.as_ref().is_none_or(|version| {
+            !edits.is_empty() || !version.is_own && results.iter().any(Result::is_ok)
+        });
+        if needs_write {
             let item = may_append.then(|| tail::encode(&edits).ok()).flatten();
             transaction.write(catalog, item)?;
         }
@@ -199,7 +203,6 @@ impl CatalogFile {
     }
 
     /// Replaces the file by a changed catalog. No rule applies.
-    #[cfg(feature = "directory")]
     pub(in crate::log) fn update(&self, change: impl FnOnce(&mut Catalog)) -> Result<(), LogError> {
         let mut transaction = self.begin()?;
         let mut catalog = transaction.catalog();

@@ -6,6 +6,7 @@
 //! - `batch_codec`, `compression`: Kafka's codecs, and whether a log is compressed
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
+//! - `transaction`: transactional ids and their open transactions
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
@@ -44,6 +45,7 @@ mod hold;
     allow(dead_code, reason = "only a coordinator needs all fields")
 )]
 pub(in crate::log) mod members;
+mod outcome_watch;
 mod settings;
 mod state;
 mod status;
@@ -52,15 +54,17 @@ pub(in crate::log) mod tail;
 mod topic;
 #[cfg(feature = "directory")]
 mod topic_summary;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only servers run transactions"))]
+mod transaction;
 mod version;
 
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use batch_codec::BatchCodec;
-pub(crate) use change::Change;
 #[cfg(feature = "directory")]
 pub(crate) use change::GroupChange;
 #[cfg(feature = "program")]
-pub(crate) use change::{Edit, OffsetUpdate};
+pub(crate) use change::OffsetUpdate;
+pub(crate) use change::{Change, Edit};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
 #[cfg(feature = "directory")]
 pub(crate) use compression::TopicCompression;
@@ -87,6 +91,7 @@ pub use group_status::{
 pub(crate) use hold::DEFAULT_HOLD_BYTES;
 #[cfg(feature = "directory")]
 pub(crate) use hold::held_before;
+pub(in crate::log) use outcome_watch::{OutcomeWatch, SharedCatalog};
 pub use settings::LogSettings;
 #[cfg(feature = "directory")]
 pub(crate) use settings::SettingKey;
@@ -100,3 +105,5 @@ pub(crate) use topic::{MAX_PARTITIONS, count_partitions};
 pub(crate) use topic::{TopicAction, TopicChange, describe_hole};
 #[cfg(feature = "directory")]
 pub use topic_summary::TopicSummary;
+#[cfg_attr(not(feature = "directory"), allow(unused, reason = "only programs need all"))]
+pub(crate) use transaction::{PendingCursor, ProducerEpoch, TransactionChange, TransactionState};

@@ -5,6 +5,11 @@
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
 mod groups;
 mod marks;
+mod transaction_rules;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
+mod transaction_table;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
+mod transactions;
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -12,6 +17,7 @@ use std::sync::Arc;
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use self::marks::Marks;
+use self::transaction_table::TransactionTable;
 use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
 use super::definition::Definition;
@@ -20,6 +26,7 @@ use super::definition::TimeRules;
 use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
+use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName};
 
 /// The default limit on the number of named logs.
@@ -51,7 +58,10 @@ pub struct Catalog {
     deleted: RedBlackTreeSetSync<LogId>,
     /// The members of Kafka's consumer groups, as the server has encoded them.
     groups: RedBlackTreeMapSync<String, Arc<[u8]>>,
-    /// An upper bound on the size of the encoded logs and groups.
+    transactions: TransactionTable,
+    /// See [`Catalog::forget_all_aborts`].
+    discards_aborts: bool,
+    /// An upper bound on the size of the encoded logs, groups and transactional ids, without the aborts that wait.
     n_bytes: u64,
 }
 
@@ -74,6 +84,8 @@ impl Catalog {
             marks: Marks::default(),
             deleted: deleted.into_iter().collect(),
             groups: RedBlackTreeMapSync::new_sync(),
+            transactions: TransactionTable::default(),
+            discards_aborts: false,
             n_bytes: 0,
         };
         logs.into_iter().for_each(|log| catalog.put_entry(log));
@@ -214,6 +226,11 @@ impl Catalog {
             }
             Change::All(changes) => return self.apply_all(changes),
             Change::Group(name, change) => drop(self.change_group(name, change, true)?),
+            Change::Transaction(id, change) => drop(self.change_transaction(id, change)?),
+            Change::ForgetAborts(name, id, saved) => {
+                self.find(name, Some(*id))?;
+                self.edit_numbers(name, &NumberEdit::Forget(saved.clone()));
+            }
         }
         Ok(Vec::new())
     }
@@ -284,13 +301,13 @@ impl Catalog {
         self.deleted.remove_mut(&id);
     }
 
-    /// Adds a log. Like the next eight methods it applies no rule, since a cluster's leader has done that.
+    /// Adds a log. Like the other `put` and `remove` methods it applies no rule, since a cluster's leader has done that.
     pub(in crate::log) fn put_log(&mut self, name: LogName, id: LogId, settings: LogSettings) {
         self.put_entry(LogEntry::new(name, id, settings));
     }
 
     pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
-        self.remove_log(&log.name);
+        self.unlist_log(&log.name);
         self.n_bytes += log_bytes(&log);
         log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
         log.cursors().for_each(|cursor| self.marks.add(&log.name, cursor));
@@ -311,6 +328,11 @@ impl Catalog {
     }
 
     pub(in crate::log) fn remove_log(&mut self, name: &LogName) {
+        self.unlist_log(name);
+        self.leave_transactions(name);
+    }
+
+    fn unlist_log(&mut self, name: &LogName) {
         let Some(log) = self.logs.get(name).cloned() else { return };
         self.n_bytes -= log_bytes(&log);
         log.cursors().for_each(|cursor| self.unindex_cursor(name, &cursor.name));
@@ -351,11 +373,13 @@ impl Catalog {
         }
     }
 
-    pub(super) fn put(&mut self, edit: Edit) {
+    pub(in crate::log) fn put(&mut self, edit: Edit) {
         match edit {
             Edit::SetCursor(log, cursor) => self.put_cursor(&log, cursor),
             Edit::DeleteCursor(log, cursor) => self.remove_cursor(&log, &cursor),
             Edit::SetGroup(name, state) => self.put_group(&name, state),
+            Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
+            Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
         }
     }
 

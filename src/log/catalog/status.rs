@@ -23,8 +23,10 @@ pub struct LogSummary {
     pub(crate) definition: Definition,
     /// The first offset still kept.
     pub lowest: Offset,
-    /// The offset that the next append gets.
+    /// The stable offset, up to which records can be read. It is `append_offset`, unless a transaction is open.
     pub next: Offset,
+    /// The offset that the next append gets.
+    pub append_offset: Offset,
     /// The number of segments; 0 if the log can't be read, and its offsets are unknown.
     pub n_segments: u64,
     /// Bytes of all frames and index entries.
@@ -61,9 +63,11 @@ impl LogSummary {
         segments: &[SegmentInfo],
         problem: Option<String>,
     ) -> LogSummary {
+        let end = segments.last().map_or(Offset(0), |last| last.next_offset);
         LogSummary {
             lowest: segments.first().map_or(Offset(0), |first| first.base_offset),
-            next: segments.last().map_or(Offset(0), |last| last.next_offset),
+            next: end,
+            append_offset: end,
             n_segments: segments.len() as u64,
             size_bytes: segments
                 .iter()
@@ -73,6 +77,11 @@ impl LogSummary {
             definition: entry.definition.clone(),
             ..LogSummary::of_new(entry.name.clone(), entry.id, entry.settings)
         }
+    }
+
+    /// Lowers `next` to the stable offset, which the segments don't tell.
+    pub(crate) fn with_stable_offset(self, stable: Offset) -> LogSummary {
+        LogSummary { next: stable.min(self.append_offset), ..self }
     }
 
     /// Adds the figures that lists leave out.

@@ -2,16 +2,23 @@
 //! so replaying them applies no rule.
 
 mod log_edit;
+#[cfg(test)]
+mod transaction_tests;
 
 use self::log_edit::{CONTRADICTION, LogEdit};
 use super::change::{Change, Edit};
+use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
 use super::codec::{self, repeated};
 use super::cursor::Cursor;
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::torn_tail::is_torn;
+use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogError, LogName};
+
+/// The field with an edit of a transactional id, or of the numbers of the log that the change names.
+const TRANSACTION_FIELD: u8 = 15;
 
 /// The content of the catalog's file.
 #[derive(Debug)]
@@ -26,23 +33,31 @@ pub(in crate::log) struct Replayed {
 /// One result in an item of the tail.
 #[derive(Clone, Debug)]
 pub(super) enum TailEdit {
-    CursorOrGroup(Edit),
+    /// An edit of a cursor, a group or a transaction.
+    State(Edit),
     Log(LogEdit),
 }
 
 impl TailEdit {
     fn write(&self, message: &mut MessageWriter) {
         match self {
-            TailEdit::CursorOrGroup(Edit::SetCursor(log, cursor)) => {
+            TailEdit::State(Edit::SetCursor(log, cursor)) => {
                 message.bytes(2, log.as_str().as_bytes());
                 message.message(7, |message| codec::write_cursor(message, cursor));
             }
-            TailEdit::CursorOrGroup(Edit::DeleteCursor(log, cursor)) => {
+            TailEdit::State(Edit::DeleteCursor(log, cursor)) => {
                 message.bytes(2, log.as_str().as_bytes());
                 message.bytes(8, cursor.as_bytes());
             }
-            TailEdit::CursorOrGroup(Edit::SetGroup(name, state)) => {
+            TailEdit::State(Edit::SetGroup(name, state)) => {
                 message.message(9, |message| codec::write_group(message, name, state.as_deref()));
+            }
+            TailEdit::State(Edit::SetTransaction(id, state)) => {
+                message.message(TRANSACTION_FIELD, |it| write_state(it, id, state.as_deref()));
+            }
+            TailEdit::State(Edit::Number(log, edit)) => {
+                message.bytes(2, log.as_str().as_bytes());
+                message.message(TRANSACTION_FIELD, |message| write_number_edit(message, edit));
             }
             TailEdit::Log(edit) => edit.write(message),
         }
@@ -55,26 +70,39 @@ impl TailEdit {
         let set = message.message(7, codec::read_cursor)?;
         let deleted = message.bytes(8)?.map(text).transpose()?;
         let group = message.message(9, codec::read_group)?;
-        Ok(TailEdit::CursorOrGroup(match (log, set, deleted, group) {
+        Ok(TailEdit::State(match (log, set, deleted, group) {
             (Some(log), Some(cursor), None, None) => Edit::SetCursor(log, cursor),
             (Some(log), None, Some(cursor), None) => Edit::DeleteCursor(log, cursor.to_owned()),
             (None, None, None, Some((name, state))) => Edit::SetGroup(name, state),
-            (log, None, None, None) => return LogEdit::read(log, message).map(TailEdit::Log),
+            (log, None, None, None) => match LogEdit::read(log.clone(), message)? {
+                Some(edit) => return Ok(TailEdit::Log(edit)),
+                None => read_transaction_edit(log, message)?.ok_or(DecodeError::Newer)?,
+            },
             _ => return Err(MALFORMED),
         }))
     }
 
     fn apply(self, catalog: &mut Catalog) -> Result<(), DecodeError> {
         let edit = match self {
-            TailEdit::CursorOrGroup(edit) => edit,
+            TailEdit::State(edit) => edit,
             TailEdit::Log(edit) => return edit.apply(catalog),
         };
-        if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) = &edit {
+        if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) | Edit::Number(log, _) = &edit {
             catalog.get(log).map_err(|_| CONTRADICTION)?;
         }
         catalog.put(edit);
         Ok(())
     }
+}
+
+fn read_transaction_edit(
+    log: Option<LogName>,
+    message: &mut MessageReader<'_>,
+) -> Result<Option<Edit>, DecodeError> {
+    message.message(TRANSACTION_FIELD, |message| match log {
+        Some(log) => Ok(Edit::Number(log, read_number_edit(message)?)),
+        None => read_state(message).map(|(id, state)| Edit::SetTransaction(id, state)),
+    })
 }
 
 /// Applies a change, and adds its results to `edits`; or does nothing. Returns the cursors that it has set.
@@ -89,7 +117,11 @@ pub(super) fn apply(
         Change::All(changes) => return apply_atomically(catalog, changes, edits),
         Change::Group(name, change) => {
             let results = catalog.change_group(name, change, true)?;
-            edits.extend(results.into_iter().map(TailEdit::CursorOrGroup));
+            edits.extend(results.into_iter().map(TailEdit::State));
+            return Ok(Vec::new());
+        }
+        Change::Transaction(id, change) => {
+            edits.extend(catalog.change_transaction(id, change)?.into_iter().map(TailEdit::State));
             return Ok(Vec::new());
         }
         _ => catalog.apply(change)?,
@@ -114,15 +146,18 @@ pub(super) fn apply(
         Change::SetCursors(updates) => {
             let set = updates.into_iter().zip(cursors.iter().cloned());
             let set = set.map(|((log, ..), cursor)| Edit::SetCursor(log, cursor));
-            edits.extend(set.map(TailEdit::CursorOrGroup));
+            edits.extend(set.map(TailEdit::State));
         }
         Change::DeleteCursor { name, cursor, .. } => {
-            edits.push(TailEdit::CursorOrGroup(Edit::DeleteCursor(name, cursor)));
+            edits.push(TailEdit::State(Edit::DeleteCursor(name, cursor)));
         }
         Change::SetGroup(name, state) => {
-            edits.push(TailEdit::CursorOrGroup(Edit::SetGroup(name, state)));
+            edits.push(TailEdit::State(Edit::SetGroup(name, state)));
         }
-        Change::All(_) | Change::Group(..) => {}
+        Change::ForgetAborts(name, _, saved) => {
+            edits.push(TailEdit::State(Edit::Number(name, NumberEdit::Forget(saved))));
+        }
+        Change::All(_) | Change::Group(..) | Change::Transaction(..) => {}
     }
     Ok(cursors)
 }

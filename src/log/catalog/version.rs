@@ -17,7 +17,11 @@ use crate::log::types::{CatalogError, LogError};
 /// older versions couldn't read.
 const MAX_REPLACED_BYTES: u64 = 4 << 10;
 
-/// The tail stays shorter than the first item.
+/// With transactional ids, even a small file gets a tail of up to this size. Appending takes one sync and replacing
+/// takes two, and each transaction waits for several changes.
+const SMALL_TAIL_BYTES: u64 = 256 << 10;
+
+/// In a large file, the tail stays shorter than the first item.
 const MAX_FILE_BYTES: u64 = 2 * item::MAX_BYTES as u64;
 
 /// The file as this process has last read or written it.
@@ -33,7 +37,7 @@ pub(super) struct Version {
     pub(super) is_torn: bool,
     /// Whether this process has written and synced all of the file. Only then may it append: an item must never
     /// follow one that may not be durable.
-    is_own: bool,
+    pub(super) is_own: bool,
 }
 
 impl Version {
@@ -95,9 +99,11 @@ impl Version {
         self.file.sync_data().map_err(|error| LogError::io("sync", path, error))
     }
 
-    pub(super) const fn may_append(&self, item: &[u8]) -> bool {
+    pub(super) fn may_append(&self, item: &[u8]) -> bool {
         let tail_bytes = self.n_bytes - self.first_bytes + item.len() as u64;
-        self.is_own && self.first_bytes > MAX_REPLACED_BYTES && tail_bytes < self.first_bytes
+        let is_large = self.first_bytes > MAX_REPLACED_BYTES && tail_bytes < self.first_bytes;
+        let is_busy = self.catalog.n_transactional_ids() > 0 && tail_bytes < SMALL_TAIL_BYTES;
+        self.is_own && (is_large || is_busy)
     }
 
     /// Appends the item that leads to `catalog`, and syncs it.

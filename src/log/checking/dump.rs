@@ -46,6 +46,8 @@ pub enum EntryState {
     Bad(CorruptReason),
 }
 
+type OnEntry<'a> = dyn FnMut(DumpedEntry, u64) -> ControlFlow<()> + 'a;
+
 /// Calls `on_entry` for each entry of all segments, or of the segment with base offset `only`,
 /// until it returns `Break`. Records after the last entry are passed to it as well, as
 /// [`EntryState::Missing`]. Packs have no entries; see [`dump_blocks`](crate::log::dump_blocks). Segments that a
@@ -57,6 +59,26 @@ pub fn dump_index(
     dir: &Path,
     only: Option<Offset>,
     on_entry: &mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
+) -> Result<(), LogError> {
+    dump_numbered_index(dir, only, &mut |entry, _| on_entry(entry))
+}
+
+/// What is known about the transactions of the log in `dir`; `None` if it has never been in one. After damage, all are
+/// undecided.
+#[cfg(feature = "directory")]
+pub(crate) fn dump_outcomes(
+    dir: &Path,
+) -> Result<Option<crate::log::transactions::Outcomes>, LogError> {
+    let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
+    let sources = crate::log::catalog::OutcomeWatch::new(&dir, None).look()?;
+    Ok(Some(sources.outcomes()).filter(|it| !it.is_unused() || sources.damage().is_some()))
+}
+
+/// Like [`dump_index`], with the number of each record's transaction, which is 0 if it has none or can't be read.
+pub(crate) fn dump_numbered_index(
+    dir: &Path,
+    only: Option<Offset>,
+    on_entry: &mut OnEntry<'_>,
 ) -> Result<(), LogError> {
     let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
     let mut segments = dir.list()?.segments;
@@ -80,7 +102,7 @@ pub fn dump_index(
 fn dump_segment(
     dir: &LogDir,
     files: SegmentFiles,
-    on_entry: &mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
+    on_entry: &mut OnEntry<'_>,
 ) -> Result<ControlFlow<()>, LogError> {
     let store_path = dir.store_path(files.base);
     let index_path = dir.index_path(files.base);
@@ -118,7 +140,7 @@ struct Dump<'a> {
     frames: Option<Frames>,
     /// The end of the last intact frame that an entry led to.
     end: Position,
-    on_entry: &'a mut dyn FnMut(DumpedEntry) -> ControlFlow<()>,
+    on_entry: &'a mut OnEntry<'a>,
 }
 
 impl Dump<'_> {
@@ -130,7 +152,7 @@ impl Dump<'_> {
         let mut n_shown = 0;
         while let Some(entry) = reader.entry(number)? {
             let is_zeros = entry.relative.0 == 0 && entry.position.0 == 0;
-            let is_first = number == 0 && self.follow(0, entry)?.state == EntryState::Ok;
+            let is_first = number == 0 && self.follow(0, entry)?.0.state == EntryState::Ok;
             number += 1;
             if is_zeros && !is_first {
                 continue;
@@ -138,9 +160,9 @@ impl Dump<'_> {
             // Zeros before this entry are bad entries, not unused space.
             while n_shown < number {
                 let Some(entry) = reader.entry(n_shown)? else { break };
-                let dumped = self.follow(n_shown, entry)?;
+                let (dumped, transaction) = self.follow(n_shown, entry)?;
                 n_shown += 1;
-                if (self.on_entry)(dumped).is_break() {
+                if (self.on_entry)(dumped, transaction).is_break() {
                     return Ok(ControlFlow::Break(()));
                 }
             }
@@ -148,8 +170,8 @@ impl Dump<'_> {
         Ok(ControlFlow::Continue(n_shown))
     }
 
-    /// Reads the frame that an entry leads to.
-    fn follow(&mut self, number: u64, entry: Entry) -> io::Result<DumpedEntry> {
+    /// Reads the frame that an entry leads to. Also returns the number of its transaction.
+    fn follow(&mut self, number: u64, entry: Entry) -> io::Result<(DumpedEntry, u64)> {
         let offset = self.base.plus(number);
         let mut dumped = DumpedEntry {
             segment: self.base,
@@ -160,19 +182,19 @@ impl Dump<'_> {
             checksum: None,
             state: EntryState::Bad(CorruptReason::NoStore),
         };
-        let Some(frames) = &mut self.frames else { return Ok(dumped) };
+        let Some(frames) = &mut self.frames else { return Ok((dumped, 0)) };
         match frames.read(entry.position, offset)? {
-            Ok((frame_bytes, checksum)) => {
+            Ok(Frame { frame_bytes, checksum, transaction }) => {
                 dumped.frame_bytes = Some(frame_bytes);
                 dumped.checksum = checksum;
                 self.end = Position(entry.position.0 + frame_bytes);
                 let is_own = u64::from(entry.relative.0) == number;
                 let reason = CorruptReason::Malformed("the entry says another relative offset");
                 dumped.state = if is_own { EntryState::Ok } else { EntryState::Bad(reason) };
+                Ok((dumped, transaction))
             }
-            Err(reason) => dumped.state = EntryState::Bad(reason),
+            Err(reason) => Ok((DumpedEntry { state: EntryState::Bad(reason), ..dumped }, 0)),
         }
-        Ok(dumped)
     }
 
     /// Dumps the records after the last entry.
@@ -180,7 +202,8 @@ impl Dump<'_> {
         let mut number = n_entries;
         let Some(frames) = &mut self.frames else { return Ok(ControlFlow::Continue(())) };
         let mut position = self.end;
-        while let Ok((frame_bytes, checksum)) = frames.read(position, self.base.plus(number))? {
+        while let Ok(frame) = frames.read(position, self.base.plus(number))? {
+            let Frame { frame_bytes, checksum, transaction } = frame;
             let dumped = DumpedEntry {
                 segment: self.base,
                 offset: self.base.plus(number),
@@ -190,7 +213,7 @@ impl Dump<'_> {
                 checksum,
                 state: EntryState::Missing,
             };
-            if (self.on_entry)(dumped).is_break() {
+            if (self.on_entry)(dumped, transaction).is_break() {
                 return Ok(ControlFlow::Break(()));
             }
             number += 1;
@@ -206,16 +229,26 @@ struct Frames {
     len: u64,
 }
 
+/// What a dump shows of an intact frame.
+struct Frame {
+    frame_bytes: u64,
+    checksum: Option<u32>,
+    transaction: u64,
+}
+
 impl Frames {
-    /// Length and checksum of the frame of record `offset`, or the reason why it isn't at
-    /// `position`.
+    /// The frame of record `offset`, or the reason why it isn't at `position`.
     fn read(
         &mut self,
         position: Position,
         offset: Offset,
-    ) -> io::Result<Result<(u64, Option<u32>), CorruptReason>> {
+    ) -> io::Result<Result<Frame, CorruptReason>> {
         match self.reader.record(position.0, self.len, offset) {
-            Ok(record) => Ok(Ok((record.frame_bytes, record.checksum))),
+            Ok(record) => Ok(Ok(Frame {
+                frame_bytes: record.frame_bytes,
+                checksum: record.checksum,
+                transaction: record.transaction(),
+            })),
             Err(FrameError::Corrupt(reason)) => Ok(Err(reason)),
             Err(FrameError::Io(error)) => Err(error),
         }

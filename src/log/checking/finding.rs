@@ -56,6 +56,9 @@ pub enum FindingKind {
     StrayFile,
     /// The directory is a first backup or a restore that hasn't finished, so records, logs and cursors may be missing.
     IncompleteCopy,
+    /// It isn't known which of the log's transactions were aborted: the file `outcomes` is missing or damaged, or it
+    /// doesn't fit the catalog or the records.
+    UnknownOutcomes,
 }
 
 impl FindingKind {
@@ -77,6 +80,7 @@ impl FindingKind {
             FindingKind::EmptyLeftover => "empty_leftover",
             FindingKind::StrayFile => "stray_file",
             FindingKind::IncompleteCopy => "incomplete_copy",
+            FindingKind::UnknownOutcomes => "unknown_outcomes",
         }
     }
 
@@ -93,6 +97,7 @@ impl FindingKind {
             | FindingKind::ImpossibleBatch
             | FindingKind::MemberFile
             | FindingKind::MissingEntry
+            | FindingKind::UnknownOutcomes
             | FindingKind::IncompleteCopy => true,
             FindingKind::TornTail
             | FindingKind::StaleIndex

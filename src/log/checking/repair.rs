@@ -9,15 +9,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::all_segments::check_all;
+use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
-use super::rewrite;
+use super::{repair_outcomes, rewrite};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 
 /// The changes that the user allows a repair to make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +51,7 @@ pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
     }
-    let mut steps = plan(&check(&dir)?);
+    let mut steps = check(&dir)?.steps;
     steps.extend(dir.list()?.is_incomplete.then_some(RepairStep::AcceptIncompleteCopy));
     Ok(Plan { steps })
 }
@@ -116,8 +117,7 @@ fn repair_segments(
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<Repaired, LogError> {
-    let mut planned = check(dir)?;
-    let steps = plan(&planned);
+    let Checked { mut planned, highest, steps } = check(dir)?;
     let mut repaired = Repaired::default();
     let (lossy, lossless): (Vec<_>, Vec<_>) = steps.into_iter().partition(RepairStep::loses_data);
     if consent == Consent::Lossless || lossy.is_empty() {
@@ -128,6 +128,15 @@ fn repair_segments(
         return Ok(repaired);
     }
     let mut quarantine = Quarantine::create(dir, quarantine)?;
+    if lossy.contains(&RepairStep::AcceptUnknownOutcomes) {
+        let lowest = planned.kept.first().map_or(Offset(0), |first| first.base());
+        let end = planned.kept.iter().map(|kept| kept.next()).chain(planned.lost_end).max();
+        let offsets = lowest..end.unwrap_or(lowest);
+        repair_outcomes::accept_unknown(dir, (highest, offsets), &mut quarantine)?;
+    }
+    if lossy.iter().any(|step| matches!(step, RepairStep::AbortTransactions { .. })) {
+        repair_outcomes::abort_open(dir)?;
+    }
     // The table may list records that are about to be discarded.
     dir.remove_producers()?;
     recover::remove_shadowed(dir, &mut planned)?;
@@ -139,7 +148,7 @@ fn repair_segments(
     lock.cover(dir)?;
     repaired.quarantine = Some(quarantine.into_path());
     // Rewritten segments have no index yet, and those that weren't closed still need recovery.
-    let mut planned = check(dir)?;
+    let mut planned = check(dir)?.planned;
     recover::apply(dir, &mut planned)?;
     repaired.done = lossless;
     repaired.left = plan(&planned);
@@ -147,12 +156,25 @@ fn repair_segments(
     Ok(repaired)
 }
 
+/// What a check has found, and the steps that would repair it.
+struct Checked {
+    planned: RecoveryPlan,
+    /// The record with the highest number of a transaction.
+    highest: Option<NumberedRecord>,
+    steps: Vec<RepairStep>,
+}
+
 /// Checks every record. Opening reads only the end of a clean segment, but a repair has to know all
 /// damage.
-fn check(dir: &LogDir) -> Result<RecoveryPlan, LogError> {
+fn check(dir: &LogDir) -> Result<Checked, LogError> {
     let checks = check_all(dir, false, &|_| {})?;
+    let highest = checks.iter().filter_map(|check| check.highest_numbered);
+    let highest = highest.max_by_key(|record| record.number);
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
     planned.check_end(dir);
-    Ok(planned)
+    let of_segments = plan(&planned);
+    let mut steps = repair_outcomes::plan(dir, highest, &of_segments)?;
+    steps.extend(of_segments);
+    Ok(Checked { planned, highest, steps })
 }

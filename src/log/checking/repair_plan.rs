@@ -73,6 +73,13 @@ pub enum RepairStep {
     },
     /// Accept a first backup or a restore that hasn't finished, without the records, logs and cursors that it lacks.
     AcceptIncompleteCopy,
+    /// Take the transactions whose outcomes are lost for committed ones. Aborted records may become readable.
+    AcceptUnknownOutcomes,
+    /// Abort the log's open transactions, in all their logs, because some of their records may be discarded.
+    AbortTransactions {
+        /// The stable offset, at which the oldest of them begins.
+        offset: Offset,
+    },
 }
 
 impl RepairStep {
@@ -86,6 +93,8 @@ impl RepairStep {
             RepairStep::GiveUp { .. }
             | RepairStep::GiveUpMore { .. }
             | RepairStep::Quarantine { .. }
+            | RepairStep::AcceptUnknownOutcomes
+            | RepairStep::AbortTransactions { .. }
             | RepairStep::AcceptIncompleteCopy => true,
         }
     }
@@ -102,6 +111,13 @@ impl RepairStep {
                 "accept the unfinished copy, without the records, logs and cursors that it lacks"
                     .to_owned()
             }
+            RepairStep::AcceptUnknownOutcomes => {
+                "take the transactions whose outcomes are lost for committed: aborted records may become readable"
+                    .to_owned()
+            }
+            RepairStep::AbortTransactions { offset } => format!(
+                "abort the transactions that are open from offset {offset} on, in all their logs, since they may lose records"
+            ),
             RepairStep::RebuildIndex { segment } => {
                 format!("segment {segment}: rebuild the index from the store")
             }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::quarantine::Quarantine;
-use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::frame::{self, Stamp};
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::opening::recover::RecoveryPlan;
@@ -235,8 +235,7 @@ impl Output for StoreWriter {
 impl StoreWriter {
     fn stamp(&self, offset: Offset) -> Stamp {
         let PreviousRecord { timestamp_us, term } = self.previous;
-        let batch = BatchFields::default();
-        Stamp { offset, term, timestamp_us: Some(timestamp_us), unsynced: 0, batch, producer: None }
+        Stamp { offset, term, timestamp_us: Some(timestamp_us), ..Stamp::default() }
     }
 
     fn flush_if_full(&mut self) -> io::Result<()> {

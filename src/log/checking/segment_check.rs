@@ -7,6 +7,7 @@ use std::io;
 
 use super::entry_order::EntryOrder;
 use super::finding::{Finding, FindingKind};
+use super::outcomes_check::NumberedRecord;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::opening::damage::MAX_LISTED;
 use crate::log::opening::examine::{OtherWriter, examine_fully};
@@ -34,6 +35,8 @@ pub(in crate::log) struct SegmentCheck {
     pub(in crate::log) n_unlisted: u64,
     pub(in crate::log) first_timestamp_us: Option<u64>,
     pub(in crate::log) last_timestamp_us: Option<u64>,
+    /// The first record with the highest number of a transaction.
+    pub(in crate::log) highest_numbered: Option<NumberedRecord>,
     /// The entries of a cluster's log.
     pub(super) raft_entries: EntryOrder,
 }
@@ -93,6 +96,7 @@ struct Checker {
     previous: Option<PreviousRecord>,
     first_timestamp_us: Option<u64>,
     last_timestamp_us: Option<u64>,
+    highest_numbered: Option<NumberedRecord>,
     /// `None` in a log that belongs to no cluster.
     raft_entries: Option<EntryOrder>,
 }
@@ -130,6 +134,7 @@ impl Checker {
             previous: None,
             first_timestamp_us: None,
             last_timestamp_us: None,
+            highest_numbered: None,
             raft_entries: RaftDir::of(dir).is_member()?.then(EntryOrder::default),
         })
     }
@@ -142,6 +147,7 @@ impl Checker {
         if let Some(entries) = &mut self.raft_entries {
             entries.record(record);
         }
+        NumberedRecord::note_highest(&mut self.highest_numbered, record);
         self.check_time(record);
         self.check_unsynced(record);
         self.check_entry(record);
@@ -248,6 +254,7 @@ impl Checker {
             n_unlisted: self.n_unlisted,
             first_timestamp_us: self.first_timestamp_us,
             last_timestamp_us: self.last_timestamp_us,
+            highest_numbered: self.highest_numbered,
             raft_entries: self.raft_entries.unwrap_or_default(),
         }
     }

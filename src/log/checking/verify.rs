@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, replacement, replica};
-use crate::log::catalog::Checkpoint;
+use super::{entries, losses, outcomes_check, replacement, replica};
+use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::State;
 use crate::log::raft::RaftDir;
@@ -86,7 +86,15 @@ pub fn verify_on(
     dir: &Path,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Report, LogError> {
-    let dir = LogDir::open(fs, dir)?;
+    verify_in(LogDir::open(fs, dir)?, None, progress)
+}
+
+/// Like [`verify`], for a caller that may have read the log's catalog already.
+pub(in crate::log) fn verify_in(
+    dir: LogDir,
+    catalog: Option<&Arc<SharedCatalog>>,
+    progress: &(dyn Fn(u64) + Sync),
+) -> Result<Report, LogError> {
     let mut live_writer = dir.has_writer()?;
     let strays = dir.list()?.strays;
     let mut checks = check_all(&dir, live_writer, progress)?;
@@ -104,6 +112,8 @@ pub fn verify_on(
     };
     let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
     let sum = |count: fn(&Counts) -> u64| counts.iter().map(count).sum();
+    let highest = checks.iter().filter_map(|check| check.highest_numbered);
+    let highest = highest.rev().max_by_key(|record| record.number);
     let mut untold = 0;
     let mut examined = Vec::new();
     for check in checks {
@@ -124,6 +134,8 @@ pub fn verify_on(
         compare_with_checkpoint(&root, (&dir, id), &mut findings)?;
     }
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
+    let watch = OutcomeWatch::new(&dir, catalog);
+    findings.extend(outcomes_check::finding((&dir, watch), highest, lowest_offset)?);
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));

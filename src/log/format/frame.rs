@@ -11,6 +11,7 @@ mod decode;
 mod encode;
 mod head;
 mod layout;
+mod tail;
 
 pub(in crate::log) use decode::{
     MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_with, has_right_checksum,
@@ -24,6 +25,7 @@ pub(in crate::log) use head::{
 pub(in crate::log) use layout::{
     MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, PREFIX_BYTES, TAG_CRC, frame_len, has_length,
 };
+pub(in crate::log) use tail::TransactionHint;
 
 #[cfg(test)]
 mod tests;

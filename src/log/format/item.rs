@@ -30,6 +30,7 @@ pub(in crate::log) enum FileKind {
     Producers = 9,
     #[cfg(feature = "program")]
     KafkaSource = 10,
+    Outcomes = 11,
 }
 
 impl FileKind {
@@ -46,6 +47,7 @@ impl FileKind {
             FileKind::Producers => "producers",
             #[cfg(feature = "program")]
             FileKind::KafkaSource => "kafka-source",
+            FileKind::Outcomes => "outcomes",
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
-use crate::log::reading::time_search::offset_at_time;
+use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::types::{LogError, Offset};
 
@@ -43,15 +43,21 @@ impl CommittedLog {
     /// # Errors
     /// The errors of [`Log::read`](crate::log::Log::read).
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        self.view.read(offset)
+        self.view.read_stable(offset)
     }
 
-    /// Reads records in order, starting at `from`, which may be the next offset.
+    /// Reads records in order, starting at `from`, which may be the [append offset](CommittedLog::append_offset).
     ///
     /// # Errors
     /// `OutOfRange`.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
-        Scan::new(&self.view, from)
+        Scan::stable(&self.view, from)
+    }
+
+    /// What has become of the log's transactions.
+    #[cfg(feature = "program")]
+    pub(crate) fn outcomes(&self) -> Arc<crate::log::transactions::Outcomes> {
+        self.view.outcomes()
     }
 
     /// The log start offset: the first offset that is still kept.
@@ -60,9 +66,15 @@ impl CommittedLog {
         self.view.lowest()
     }
 
-    /// The offset after the last committed record.
+    /// The end of the committed records that can be read: the [stable offset](crate::log::Log::stable_offset).
     #[must_use]
     pub fn next_offset(&self) -> Offset {
+        self.view.stable()
+    }
+
+    /// The offset after the last committed record, even if an open transaction keeps readers from getting there.
+    #[must_use]
+    pub fn append_offset(&self) -> Offset {
         self.view.next()
     }
 
@@ -97,12 +109,12 @@ impl CommittedLog {
     /// # Errors
     /// A failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        offset_at_time(&self.view, timestamp_us)
+        stable_offset_at_time(&self.view, timestamp_us)
     }
 
-    /// Blocks until the record at `offset` is committed, and returns `true`. Returns `false` if the timeout ends or the
-    /// log is closed first.
+    /// Blocks until the record at `offset` is committed and below the stable offset, and returns `true`. Returns
+    /// `false` if the timeout ends or the log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.tailing_readers.wait(timeout, || self.view.next() > offset)
+        self.tailing_readers.wait(timeout, || self.view.stable() > offset)
     }
 }

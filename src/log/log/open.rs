@@ -4,17 +4,20 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::log::catalog::{OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::SegmentReport;
 use crate::log::raft::RaftDir;
+use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::view::View;
 use crate::log::segments::segment::Lookup;
 use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
+use crate::log::transactions::Numbers;
 use crate::log::types::{
     CommitPolicy, LogConfig, LogError, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
 };
@@ -29,7 +32,7 @@ impl Log {
     /// Opens the log in `dir` and recovers it. Creates the directory if it's missing.
     ///
     /// A damaged log opens for reading only: appends are rejected, and [`Log::refusal`] and [`Log::recovery`] describe
-    /// the damage.
+    /// the damage. For a named log, the directory's catalog is read, too: it says which transactions are open.
     ///
     /// # Errors
     /// `InUse` if another writer has the log open, `ClusterMember` if only a cluster node may write to it,
@@ -47,16 +50,29 @@ impl Log {
         dir: &Path,
         config: LogConfig,
     ) -> Result<Log, LogError> {
+        Log::open_listed(fs, dir, config, None)
+    }
+
+    /// Like [`Log::open_on`], for a caller that may have the catalog and the log's part of it already.
+    pub(in crate::log) fn open_listed(
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
+        config: LogConfig,
+        listed: Option<(&Arc<SharedCatalog>, &Numbers)>,
+    ) -> Result<Log, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
         RaftDir::reject_member(&dir)?;
         let lock = WriterLock::take(&dir)?;
         // Again, since a node may have been created while this waited for the lock.
         RaftDir::reject_member(&dir)?;
-        Log::recover(dir, lock, config, Role::Standalone)
+        let log = Log::recover(dir, lock, config, Role::Standalone)?;
+        let (catalog, numbers) = listed.unzip();
+        log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), numbers)?;
+        Ok(log)
     }
 
-    /// Opens a log that is locked already.
+    /// Opens a log that is locked already. It knows only its own file `outcomes`, until [`Log::follow_catalog`].
     pub(in crate::log) fn recover(
         dir: LogDir,
         mut lock: WriterLock,
@@ -64,7 +80,9 @@ impl Log {
         role: Role,
     ) -> Result<Log, LogError> {
         let mut stopwatch = Stopwatch::start(config.observer.as_ref());
-        let plan = recover_all(&dir, &config)?;
+        let listing = dir.list()?;
+        let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
+        let plan = recover_all(&dir, listing, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
         }
@@ -92,6 +110,9 @@ impl Log {
             // The rest of the batch was truncated. The next append must not look like its continuation.
             writer.roll()?;
         }
+        if let Some(outcomes) = outcomes {
+            view.visibility().update(|sources| *sources = outcomes);
+        }
         let group_commit = Arc::new(GroupCommit::new(writer, config.max_waiting_bytes));
         let background_sync = start_background_sync(&dir, &config, &group_commit)?;
         Ok(Log {
@@ -102,6 +123,7 @@ impl Log {
             committing: Mutex::default(),
             syncing: Mutex::default(),
             packing: Mutex::default(),
+            saving: Mutex::default(),
             view,
             group_commit,
             config,
@@ -115,8 +137,12 @@ impl Log {
 }
 
 /// Examines all segments and repairs what costs no records. Changes nothing if there is damage.
-fn recover_all(dir: &LogDir, config: &LogConfig) -> Result<RecoveryPlan, LogError> {
-    let Listing { segments, has_producers, .. } = dir.list()?;
+fn recover_all(
+    dir: &LogDir,
+    listing: Listing,
+    config: &LogConfig,
+) -> Result<RecoveryPlan, LogError> {
+    let Listing { segments, has_producers, .. } = listing;
     if has_producers && segments.is_empty() {
         // The table is that of an earlier log.
         dir.remove_producers()?;

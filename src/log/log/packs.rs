@@ -69,7 +69,7 @@ impl Log {
         let options = PackOptions {
             // A pack must not be marked as compressed if it isn't, or no later pass would compress it.
             compress: options.compress && CAN_COMPRESS,
-            before: options.before.min(self.committed_offset()),
+            before: options.before.min(self.committed.next()),
             merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
             ..options.clone()
         };

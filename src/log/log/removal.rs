@@ -24,7 +24,7 @@ impl Log {
     pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
         // This comes first, since a full disk has no space for the next segment.
         let lowest = self.truncate_before(offset)?;
-        if lowest == offset || offset < self.next_offset() {
+        if lowest == offset || offset.min(self.stable_offset()) < self.next_offset() {
             return Ok(lowest);
         }
         match self.seal() {
@@ -77,7 +77,7 @@ impl Log {
                 return Ok(Removal::Complete);
             };
             let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
-            lock.pass_on(&self.dir, self.view.lowest(), remove)?;
+            lock.pass_on(&self.dir, self.view.lowest_stored(), remove)?;
             *n_removed += 1;
         }
         Ok(Removal::Partial)

@@ -8,7 +8,7 @@ use super::{MemberLog, RaftFiles};
 use crate::log::raft::{Control, ControlEntry};
 use crate::log::types::{EntryId, LogError};
 use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::{Appended, Writer};
+use crate::log::writing::writer::{Appended, Origin, Writer};
 
 /// The results of appending the run of batches with which a call's entries begin.
 #[derive(Default)]
@@ -134,7 +134,7 @@ fn stage(writer: &mut Writer, entry: &Entry<'_>) -> Result<Option<Appended>, Log
         Payload::Batch { records, expected_offset } => {
             let size = writer.check(records.iter(), *expected_offset)?;
             writer.roll_if_full(size)?;
-            writer.stage(records.iter(), entry.id, size, None).map(Some)
+            writer.stage(records.iter(), entry.id, size, Origin::default()).map(Some)
         }
         Payload::Frames(frames) => {
             let batch = ReceivedBatch::new(frames, entry.id)?;

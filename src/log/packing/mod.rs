@@ -112,6 +112,12 @@
 //! which proves that no older value of `pear` is left, and starts the timer. Pass 3 is the first pass that runs at
 //! least `retain_deletes` after pass 2, and purges the marker. A server runs passes 2 and 3 even on an idle log.
 //!
+//! # Transactions
+//!
+//! The limit is at most the stable offset, so compaction never meets a record of an open transaction. An aborted record
+//! is no successor, and is removed unless it is the last record before the limit. Removing an aborted delete marker
+//! doesn't raise `purged_to`, because no reader was ever meant to see it. Compression ignores transactions.
+//!
 //! # Why a crash is safe
 //!
 //! - A record is removed only if its successor is committed and in a sealed segment, which is durable. So a crash can't

@@ -146,6 +146,7 @@ fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
         unsynced: 0,
         batch: BatchFields { raft_index: if is_standalone { 0 } else { own.raft_index }, ..own },
         producer: record.producer(),
+        transaction: record.transaction(),
     }
 }
 

@@ -5,6 +5,7 @@
 //! - A record is removed only if its successor is in a sealed segment, and is therefore durable.
 //! - A delete marker is purged only below `clean_to`, where earlier passes have removed the older values of its key. So
 //!   the groups don't depend on each other, and the pass may skip one.
+//! - Only a record whose transaction has committed is a successor.
 //! - Damage ends the pass. A record that can't be read has an unknown key, so it could be the successor of any other.
 //!   If step 2 skipped it, an old value could stay in a pack whose `compacted_to` says that it has no successor. If
 //!   step 4 skipped it, the record would vanish without an error. A tombstone that a repair has left isn't damage.
@@ -25,6 +26,7 @@ use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
+use crate::log::transactions::{Fate, Outcomes};
 use crate::log::types::{LogError, Offset};
 
 /// The pass reports its progress, and can be stopped, each time that it has read this many bytes.
@@ -72,6 +74,7 @@ impl From<LogError> for Interruption {
 struct Filter {
     keys: KeyMap,
     limits: Compaction,
+    outcomes: Arc<Outcomes>,
 }
 
 impl<'a> PackPass<'a> {
@@ -180,10 +183,13 @@ impl<'a> PackPass<'a> {
     }
 
     /// Step 2: notes the newest offset of each key from the log's `clean_to` to the limit. If the map fills up first,
-    /// the limit is lowered to the record that didn't fit. Returns `None` if there are no inputs.
+    /// the limit is lowered to the record that didn't fit. It is also lowered to a record whose transaction is
+    /// undecided, which a backup may have below its stable offset. Returns `None` if there are no inputs.
     fn map_keys(&mut self, inputs: &[Input]) -> Result<Option<Filter>, Interruption> {
         let Some(last) = inputs.last() else { return Ok(None) };
-        let mut limit = last.segment.next().min(self.options.keep_from);
+        let mut limit = last.segment.next().min(self.options.keep_from).min(self.view.stable());
+        // The outcomes are loaded after the stable offset, so they have decided all that lies below it.
+        let outcomes = self.view.outcomes();
         let clean_to = self.view.segments().clean_to().min(limit);
         let dirty = inputs.iter().map(|input| &input.segment).filter(|it| it.next() > clean_to);
         self.progress.total_bytes += 2 * dirty.map(|segment| segment.frame_bytes()).sum::<u64>();
@@ -195,7 +201,11 @@ impl<'a> PackPass<'a> {
                 if record.offset >= limit {
                     break;
                 }
-                if record.key.is_some_and(|key| !keys.insert(key, record.offset)) {
+                let fate = outcomes.fate(record.transaction());
+                let key = record.key.filter(|_| fate == Fate::Committed);
+                if fate == Fate::Undecided {
+                    limit = record.offset;
+                } else if key.is_some_and(|key| !keys.insert(key, record.offset)) {
                     limit = record.offset;
                     self.packed.has_more_keys = true;
                 }
@@ -204,7 +214,7 @@ impl<'a> PackPass<'a> {
         }
         let retain_deletes = self.options.retain_deletes;
         let limits = Compaction::new(inputs, (clean_to, limit), retain_deletes, self.now_us);
-        Ok(Some(Filter { keys, limits }))
+        Ok(Some(Filter { keys, limits, outcomes }))
     }
 
     /// Steps 4 and 5 for one group. Without a `filter`, the group isn't compacted.
@@ -372,9 +382,13 @@ impl<'a> PackPass<'a> {
 }
 
 impl Filter {
-    /// Whether the record has a successor in the map, or is a delete marker that is due to be purged. Purging a marker
-    /// raises `purged_to` in the new pack's `head`.
+    /// Whether the record is aborted, has a successor in the map, or is a delete marker that is due to be purged.
+    /// Purging a marker raises `purged_to` in the new pack's `head`.
     fn removes(&self, record: &RecordRef<'_>, head: &mut PackHead) -> bool {
+        if self.outcomes.fate(record.transaction()) == Fate::Aborted {
+            // The last record before the limit stays, because a backup compares it with its own.
+            return record.offset.next() < self.limits.limit;
+        }
         let Some(key) = record.key else { return false };
         if self.keys.is_superseded(key, record.offset) {
             return true;

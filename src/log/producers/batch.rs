@@ -20,11 +20,13 @@ pub(crate) struct Claim {
     pub(crate) not_before: Option<Offset>,
     /// Kafka's rule: a producer that the log has never seen needn't begin at sequence 0.
     pub(crate) may_start_anywhere: bool,
+    /// The number that the batch's transaction has in the log; 0 if it belongs to none.
+    pub(crate) transaction: u64,
 }
 
 impl Claim {
     pub(crate) const fn of(stamp: ProducerStamp) -> Claim {
-        Claim { stamp, not_before: None, may_start_anywhere: false }
+        Claim { stamp, not_before: None, may_start_anywhere: false, transaction: 0 }
     }
 }
 

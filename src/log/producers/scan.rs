@@ -78,7 +78,7 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
     if range.is_empty() {
         return Ok(true);
     }
-    let mut scan = log.scan(range.start)?;
+    let mut scan = log.scan_raw(range.start)?;
     let mut finder = BatchFinder::default();
     let mut expected = range.start;
     let mut is_whole = true;

@@ -4,14 +4,14 @@ use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{DirectoryState, LogReader, RecordTail};
+use super::{DirectoryState, LastRefresh, LogReader, RecordTail};
 use crate::log::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::opening::recover;
 use crate::log::opening::segment_state::{CleanSegment, SegmentReport};
 use crate::log::raft::{CommittedFile, RaftDir};
 use crate::log::segments::index::Index;
 use crate::log::segments::segment::{Lookup, Segment};
-use crate::log::system::dir::SegmentFiles;
+use crate::log::system::dir::{Listing, SegmentFiles};
 use crate::log::system::fs::{Access, StorageFile, read_full};
 use crate::log::types::{LogError, Offset, Recovery};
 
@@ -25,31 +25,39 @@ impl LogReader {
     /// An I/O error. The next call retries.
     pub fn refresh(&self) -> Result<bool, LogError> {
         let mut last = self.last.lock();
-        let before = self.view.offsets();
+        let offsets = || (self.view.offsets(), self.view.stable());
+        let before = offsets();
+        self.refresh_segments(&mut last)?;
+        self.refresh_outcomes(last.state.has_outcomes)?;
+        Ok(offsets() != before)
+    }
+
+    fn refresh_segments(&self, last: &mut LastRefresh) -> Result<(), LogError> {
+        let next_before = self.view.next();
         let mut state = self.directory_state()?;
         if state == last.state && !last.has_failed && !self.has_seen_truncation() {
             // The lengths needn't change while a process writes the log, since it preallocates space. Nor do they when
             // a cluster commits more of it.
             if !state.has_writer || self.extend_last(&mut last.tail)? {
-                return Ok(self.view.offsets() != before);
+                return Ok(());
             }
         }
         // If the directory changes from here on, the next call finds it different from `state`.
         last.has_failed = true;
         let recovery = self.examine_until_stable(&mut state.has_writer, &mut last.clean)?;
         self.has_writer.store(state.has_writer, Ordering::Release);
-        self.settle_end(before.end, state.newest_store == last.state.newest_store);
+        self.settle_end(next_before, state.newest_store == last.state.newest_store);
         last.tail = self.tail()?;
         last.recovery = recovery;
         last.state = state;
         last.has_failed = false;
-        Ok(self.view.offsets() != before)
+        Ok(())
     }
 
     /// Whether a read has found since the last refresh that the oldest segments were removed.
     fn has_seen_truncation(&self) -> bool {
         let segments = self.view.segments();
-        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest())
+        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest_stored())
     }
 
     /// Decides whether a log that has become shorter stays so. A writer that is just opening the
@@ -74,14 +82,14 @@ impl LogReader {
     /// files, and the lengths of the newest two.
     fn directory_state(&self) -> Result<DirectoryState, LogError> {
         let has_writer = self.dir.has_writer()?;
-        let segments = self.dir.list()?.segments;
+        let Listing { segments, has_outcomes, .. } = self.dir.list()?;
         let newest = segments.last().map_or(Offset(0), |files| files.base);
         let paths = [self.dir.store_path(newest), self.dir.index_path(newest)];
         let files = paths.map(|path| self.dir.fs.open(&path, Access::Read).ok());
         let len = |file: &Option<Arc<dyn StorageFile>>| file.as_ref()?.len().ok();
         let newest_lengths = [&files[0], &files[1]].map(|file| len(file).unwrap_or(0));
         let newest_store = files[0].as_ref().and_then(|store| store.id().ok().flatten());
-        Ok(DirectoryState { has_writer, newest_lengths, newest_store, segments })
+        Ok(DirectoryState { has_writer, has_outcomes, newest_lengths, newest_store, segments })
     }
 
     /// Extends the last segment by what its writer has committed since the last refresh. Returns `false` if all

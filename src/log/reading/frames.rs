@@ -33,6 +33,8 @@ pub struct Frames {
     /// If this is beyond `next`, the offsets from `next` up to it are lost, too, and have tombstones like the last
     /// frame. A lost block of a compacted log may span billions of offsets, and a copy needn't read them one by one.
     pub lost_to: Offset,
+    /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
+    pub(crate) highest_transaction: u64,
 }
 
 impl Frames {
@@ -82,6 +84,7 @@ impl Frames {
                 self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
             }
             self.next = record.offset.next();
+            self.highest_transaction = self.highest_transaction.max(record.transaction());
             self.bytes.extend_from_slice(scan.last_frame(n_bytes));
             if self.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
                 break;

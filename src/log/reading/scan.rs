@@ -1,9 +1,12 @@
 //! A scan: records in order, borrowed from a read buffer.
 
+mod ruling;
+
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::fingerprint::Fingerprint;
+use super::gate::{Gate, Step};
 use super::view::View;
 use crate::log::format::record::RecordRef;
 use crate::log::segments::frame_cursor::FrameCursor;
@@ -17,7 +20,8 @@ use crate::log::types::{LogError, Offset, Position};
 /// returned last stays valid while the log is truncated. It may outlive the log that it came from,
 /// as long as the log's files exist.
 ///
-/// At the end of the visible records it returns `None`, and continues once there are more.
+/// At the end of the visible records it returns `None`, and continues once there are more. The records of aborted
+/// transactions are skipped, and those from the stable offset on aren't visible yet.
 #[derive(Debug)]
 pub struct Scan {
     view: Arc<View>,
@@ -33,6 +37,7 @@ pub struct Scan {
     last: Option<Fingerprint>,
     /// Whether the scan ends with the file that it is reading.
     is_pinned: bool,
+    gate: Gate,
 }
 
 /// The file that a scan is pinned to.
@@ -57,7 +62,7 @@ struct ScanPosition {
 }
 
 impl Scan {
-    /// Starts at `from`, which may be at most the next offset.
+    /// A raw scan, which ignores transactions. Starts at `from`, which may be at most the next offset.
     pub(in crate::log) fn new(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
         if from > view.next() || from < view.lowest() {
             return Err(view.out_of_range(from));
@@ -72,6 +77,7 @@ impl Scan {
             returns_tombstones: false,
             last: None,
             is_pinned: false,
+            gate: Gate::RAW,
         })
     }
 
@@ -120,7 +126,7 @@ impl Scan {
     /// The next record; `None` at the end of the visible ones.
     ///
     /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`]. Offsets that
-    /// compaction has removed are skipped silently.
+    /// compaction has removed, and the records of aborted transactions, are skipped silently.
     ///
     /// # Errors
     /// - `Corrupt` at a damaged record, at every call until [`Scan::skip_corrupt`].
@@ -150,8 +156,17 @@ impl Scan {
                 }
             }
             let held = self.held_record_len();
-            if held.is_some() || (self.reads_before_any_truncation() && !self.skip_tombstone()) {
+            if held.is_none() && (!self.reads_before_any_truncation() || self.skip_tombstone()) {
+                continue;
+            }
+            if self.passes_at_a_glance(held) {
                 break held;
+            }
+            match self.apply_rule() {
+                Ok(Step::Lend) => break None,
+                Ok(Step::Repeat) => {}
+                Ok(Step::Pause) => return None,
+                Err(error) => return Some(Err(error)),
             }
         };
         self.lend(held)
@@ -221,7 +236,7 @@ impl Scan {
     /// Moves to the first record from `self.at` on. Returns `false` if it isn't visible yet.
     fn advance(&mut self) -> Result<bool, LogError> {
         loop {
-            let next = self.view.next();
+            let next = self.visible_end();
             if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
                 return Err(self.view.replaced(Offset(self.at.0 - 1)));
             }
@@ -244,6 +259,7 @@ impl Scan {
     /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
     fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
         self.current = None;
+        self.gate.reset();
         let segments = self.view.segments();
         self.check_log(&segments)?;
         let Some(segment) = segments.holding(self.at) else {
@@ -308,11 +324,14 @@ impl Scan {
     /// A failed read.
     pub fn skip_corrupt(&mut self) -> Result<Range<Offset>, LogError> {
         let from = self.at;
+        if self.skip_unknown() {
+            return Ok(from..self.at);
+        }
         let mut unseen = None;
         if let Some(mut current) = self.current.take() {
             if let Some(pack) = current.files.pack.as_ref().filter(|pack| from < pack.head.end) {
                 let span = pack.span_holding(from).map_err(|error| current.segment.io(error))?;
-                self.at = span.end().offset.min(self.view.next()).max(from);
+                self.at = span.end().offset.min(self.visible_end()).max(from);
                 return Ok(from..self.at);
             }
             if current.blocks.is_none() && current.resync()? {
@@ -322,7 +341,7 @@ impl Scan {
             }
             unseen = (current.blocks.is_none() && current.has_grown()).then_some(current.until);
         }
-        let next = self.view.next();
+        let next = self.visible_end();
         let segments = self.view.segments();
         let behind = || {
             segments

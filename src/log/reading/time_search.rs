@@ -11,10 +11,7 @@ use crate::log::types::{LogError, Offset};
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
 /// record without a timestamp counts as older than any time. In place of an unreadable record the next readable one is
 /// compared; the unreadable one then counts as new enough if that one is.
-pub(in crate::log) fn offset_at_time(
-    view: &Arc<View>,
-    timestamp_us: u64,
-) -> Result<Offset, LogError> {
+fn offset_at_time(view: &Arc<View>, timestamp_us: u64) -> Result<Offset, LogError> {
     let Range { start: Offset(mut low), end: Offset(mut high) } = view.offsets();
     while low < high {
         let middle = low + (high - low) / 2;
@@ -29,6 +26,14 @@ pub(in crate::log) fn offset_at_time(
         }
     }
     skip_removed(view, Offset(low))
+}
+
+/// The first offset of a time, or the stable offset if that is lower. The record there may be aborted.
+pub(in crate::log) fn stable_offset_at_time(
+    view: &Arc<View>,
+    timestamp_us: u64,
+) -> Result<Offset, LogError> {
+    Ok(offset_at_time(view, timestamp_us)?.min(view.stable()))
 }
 
 /// The first offset from `offset` on that compaction hasn't removed.

@@ -4,6 +4,8 @@
 //! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
 //! views: consensus sees all records, and users see those that are committed ([`View::committed`]).
 //!
+//! The methods in this file ignore transactions. Those in `rule.rs` keep the rule for reading.
+//!
 //! Invariant: `next` is raised only after the list holds the segments of the new records, and `lowest` is raised before
 //! a segment leaves the list. So a reader that loads `next` first and the list second finds every offset in between, or
 //! learns that it was truncated. A tail truncation lowers `next` and raises `n_truncations`: a reader that finds
@@ -17,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwap;
 
 use super::revision::CurrentRevision;
+use super::visibility::Visibility;
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::segments::record_summary::RecordSummary;
 use crate::log::segments::segment::Segment;
@@ -74,6 +77,7 @@ struct Shared {
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
     revision: CurrentRevision,
+    visibility: Visibility,
 }
 
 impl View {
@@ -88,6 +92,7 @@ impl View {
             lowest: AtomicU64::new(lowest.0),
             n_truncations: AtomicU64::new(0),
             revision: CurrentRevision::new(),
+            visibility: Visibility::new(),
         });
         View::of(dir, shared, next)
     }
@@ -110,7 +115,24 @@ impl View {
         View::of(&self.dir, Arc::clone(&self.shared), next)
     }
 
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    pub(in crate::log) fn visibility(&self) -> &Visibility {
+        &self.shared.visibility
+    }
+
+    /// The log start offset. Records whose aborts the file `outcomes` has dropped count as removed, even if a crash
+    /// has left their segment, or a reader still has it open.
     pub(in crate::log) fn lowest(&self) -> Offset {
+        let stored = self.lowest_stored();
+        let complete_from = self.shared.visibility.complete_from();
+        if complete_from > stored { complete_from.min(self.next()).max(stored) } else { stored }
+    }
+
+    /// The log start offset, whatever the file `outcomes` says.
+    pub(in crate::log) fn lowest_stored(&self) -> Offset {
         let log_start = self.log_start.load(Ordering::Acquire);
         Offset(self.shared.lowest.load(Ordering::Acquire).max(log_start))
     }

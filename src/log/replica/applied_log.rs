@@ -10,6 +10,7 @@ use crate::log::open_logs::{Files, LogFiles};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
+use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
 
 /// A log that the applier writes.
@@ -20,6 +21,8 @@ pub(crate) struct AppliedLog {
     pub(super) dir: LogDir,
     pub(super) producers: LogProducers,
     extent: Mutex<Extent>,
+    /// The end that the log had when it joined its oldest open transaction.
+    stable_limit: Mutex<Option<Offset>>,
     files: LogFiles,
     is_deleted: AtomicBool,
     pub(super) copy_hold: Mutex<CopyHold>,
@@ -39,6 +42,14 @@ pub(super) struct CopyHold {
     pub(super) start: Option<Offset>,
 }
 
+impl Extent {
+    /// The stable offset of a log whose oldest open transaction begins at `limit`. A node that catches up may have
+    /// trimmed beyond that.
+    pub(crate) fn stable_offset(self, limit: Option<Offset>) -> Offset {
+        limit.map_or(self.next, |limit| limit.min(self.next).max(self.lowest))
+    }
+}
+
 impl AppliedLog {
     pub(super) fn new(
         (name, id): (LogName, LogId),
@@ -47,12 +58,17 @@ impl AppliedLog {
         segments: Vec<SegmentInfo>,
         budget: &Arc<ProducerBudget>,
     ) -> Arc<AppliedLog> {
-        let producers = LogProducers::new(budget);
-        let extent = Mutex::new(extent);
-        let files = LogFiles::new(id, Files::Closed(segments));
-        let is_deleted = AtomicBool::new(false);
-        let copy_hold = Mutex::new(CopyHold::default());
-        Arc::new(AppliedLog { id, name, dir, producers, extent, files, is_deleted, copy_hold })
+        Arc::new(AppliedLog {
+            id,
+            name,
+            dir,
+            producers: LogProducers::new(budget),
+            extent: Mutex::new(extent),
+            stable_limit: Mutex::default(),
+            files: LogFiles::new(id, Files::Closed(segments)),
+            is_deleted: AtomicBool::new(false),
+            copy_hold: Mutex::default(),
+        })
     }
 
     /// Drops the producer table from memory, as a restart does.
@@ -78,6 +94,22 @@ impl AppliedLog {
     /// its readers.
     pub(super) fn set_extent(&self, extent: Extent) {
         *self.extent.lock() = extent;
+    }
+
+    /// The offset at which readers wait for an open transaction, or else the log's end. Never blocks.
+    pub(crate) fn stable_offset(&self) -> Offset {
+        // Read the end first. Otherwise the log could join a transaction and get its records between the two reads.
+        let extent = self.extent();
+        extent.stable_offset(*self.stable_limit.lock())
+    }
+
+    /// Publishes the log's numbers from the newest catalog: first to the readers of its files, if those are `open`, so
+    /// that all records below [`AppliedLog::stable_offset`] can be read. The caller has the files locked.
+    pub(super) fn follow(&self, open: Option<&Log>, numbers: &Numbers) {
+        if let Some(open) = open {
+            open.follow_catalog(numbers);
+        }
+        *self.stable_limit.lock() = numbers.stable_limit();
     }
 
     /// Hides the records below `lowest`.

@@ -17,8 +17,8 @@ use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
-    /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes. `entry` is
-    /// `None` for a blank entry or a change of membership.
+    /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes, or whose
+    /// stable offset it may move. `entry` is `None` for a blank entry or a change of membership.
     ///
     /// Returns `false` if the entry is a round that was skipped. That happens if the last executed round isn't the one
     /// that the leader had decided before this one, because the leader's decisions then rest on a different state.
@@ -46,8 +46,8 @@ impl Replica {
             state.catalog_before_round = Some(Arc::clone(&state.catalog));
         }
         while let Some((log, command)) = commands.get(applier.n_executed) {
-            if let n_set @ 1.. = self.set_cursors(&commands[applier.n_executed..]) {
-                applier.n_executed += n_set;
+            if let n_edits @ 1.. = self.edit_catalog(&commands[applier.n_executed..], changed) {
+                applier.n_executed += n_edits;
                 continue;
             }
             let executed = self.execute(id, *log, command, &mut applier.buffer);
@@ -77,24 +77,32 @@ impl Replica {
         }
     }
 
-    /// Executes the `SetCursor` commands at the start of `commands`, and returns their number. They change the catalog
-    /// in one step, so a reader sees all of these cursors or none.
-    fn set_cursors(&self, commands: &[(LogId, Command<'_>)]) -> usize {
-        let cursors = Vec::from_iter(commands.iter().map_while(|(id, command)| match command {
-            Command::SetCursor(cursor) => Some((self.log(*id)?, cursor)),
-            _ => None,
-        }));
-        if !cursors.is_empty() {
-            self.state().change(|catalog| {
-                cursors
-                    .iter()
-                    .for_each(|(log, cursor)| catalog.put_cursor(&log.name, (*cursor).clone()));
-            });
+    /// Executes the commands at the start of `commands` that only edit the catalog, and returns their number. They
+    /// take effect in one step, so a reader of the catalog sees all cursors and outcomes of a change, or none.
+    fn edit_catalog(
+        &self,
+        commands: &[(LogId, Command<'_>)],
+        changed: &mut dyn FnMut(LogId),
+    ) -> usize {
+        let mut state = self.state();
+        let to_edit =
+            |(id, command): &(LogId, Command<'_>)| command.to_edit(&state.logs.get(id)?.name);
+        let edits = Vec::from_iter(commands.iter().map_while(to_edit));
+        let n_edits = edits.len();
+        edits.into_iter().for_each(|edit| state.change(|catalog| catalog.put(edit)));
+        drop(state);
+        for (id, command) in &commands[..n_edits] {
+            if let Command::Number(_) = command
+                && let Some(log) = self.log(*id)
+            {
+                log.follow(log.files().log(), &self.numbers(&log.name));
+                changed(*id);
+            }
         }
-        cursors.len()
+        n_edits
     }
 
-    /// Executes one command other than `SetCursor`. If that fails, the command has no effect on the applied state.
+    /// Executes one command that isn't an edit. If that fails, the command has no effect on the applied state.
     fn execute(
         &self,
         entry: EntryId,
@@ -138,13 +146,12 @@ impl Replica {
                 state.deleted.push(Arc::clone(&log));
                 state.reshaped_before = entry.index + 1;
             }
-            Command::DeleteCursor(cursor) => {
-                self.state().change(|catalog| catalog.remove_cursor(name, cursor));
-            }
-            Command::SetGroup(group, state) => {
-                self.state().change(|catalog| catalog.put_group(group, state.clone()));
-            }
-            Command::Create(..) | Command::SetCursor(_) => {}
+            Command::Create(..)
+            | Command::SetCursor(_)
+            | Command::DeleteCursor(_)
+            | Command::SetGroup(..)
+            | Command::Number(_)
+            | Command::SetTransaction(..) => {}
         }
         Ok(())
     }
@@ -206,7 +213,7 @@ impl Replica {
 }
 
 impl State {
-    fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
+    pub(super) fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
         change(Arc::make_mut(&mut self.catalog));
     }
 }

@@ -1,11 +1,11 @@
 //! The ballast: files that hold no data, and only reserve some disk space and inodes. When the disk is completely full,
 //! they are removed one by one, so that the node can still vote, commit a deletion, and take the checkpoint that frees
-//! space.
+//! space. A standalone server has a ballast, too, so that it can still end transactions.
 
 use std::path::PathBuf;
 
 use crate::locks::Mutex;
-use crate::log::catalog::LogsFolder;
+use crate::log::catalog::{CatalogFile, LogsFolder};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::LogError;
@@ -15,7 +15,7 @@ const N_FILES: u64 = 16;
 /// This many files are removed only for a checkpoint, because the node can't free any space without taking one.
 const N_FOR_CHECKPOINTS: u64 = 4;
 
-/// The folder `raft/ballast`.
+/// The folder `raft/ballast` of a node, or `logs/ballast` of a standalone server.
 #[derive(Debug)]
 pub(crate) struct Ballast {
     folder: LogsFolder,
@@ -30,12 +30,19 @@ impl Ballast {
         Ballast { folder: LogsFolder::of(root), dir, is_whole: Mutex::new(false) }
     }
 
+    /// The ballast of a standalone server, which lets it end transactions.
+    pub(crate) fn of_catalog(file: &CatalogFile) -> Ballast {
+        let folder = file.folder.clone();
+        let dir = LogDir { path: folder.dir.path.join("ballast"), ..folder.dir.clone() };
+        Ballast { folder, dir, is_whole: Mutex::new(false) }
+    }
+
     fn path(&self, number: u64) -> PathBuf {
         self.dir.path.join(number.to_string())
     }
 
     /// Creates the files that are missing, so that all take `n_bytes` together.
-    pub(super) fn fill(&self, n_bytes: u64) -> Result<(), LogError> {
+    pub(crate) fn fill(&self, n_bytes: u64) -> Result<(), LogError> {
         let mut is_whole = self.is_whole.lock();
         if *is_whole {
             return Ok(());
@@ -72,7 +79,8 @@ impl Ballast {
         self.retry_keeping(0, write)
     }
 
-    fn retry_keeping<T>(
+    /// Like [`Ballast::retry`], but leaves `n_kept` files.
+    pub(crate) fn retry_keeping<T>(
         &self,
         n_kept: u64,
         mut write: impl FnMut() -> Result<T, LogError>,

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::config::ReplicaConfig;
-use crate::log::catalog::{CatalogFile, Checkpoint, Extent, LogsFolder, StoredLog};
-use crate::log::catalog_reader::existing_dir;
+use crate::log::catalog::{Checkpoint, Extent, LogsFolder, StoredLog};
+use crate::log::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::checking::losses;
 use crate::log::log::Log;
 use crate::log::member::{Boundary, Identity, MemberLog};
@@ -67,7 +67,9 @@ impl Replica {
         let folder = LogsFolder::of(root);
         let log_config = LogConfig { initial_offset: boundary.next_offset, ..LogConfig::default() };
         let default = Log::recover(root.clone(), lock, log_config, Role::Standalone)?;
-        let catalog = CatalogFile::new(folder.clone()).load()?;
+        let reader = CatalogReader::of(folder.clone());
+        reader.settle_backup()?;
+        let catalog = reader.load()?;
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
         for entry in catalog.logs().filter(|entry| !entry.name.is_default()) {
             let dir = existing_dir(&folder, entry)?;
@@ -108,7 +110,7 @@ fn lock_standalone(root: &LogDir) -> Result<WriterLock, LogError> {
 /// returns its end.
 fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     log.refusal().map_or(Ok(()), Err)?;
-    let mut scan = log.scan(log.lowest_offset())?;
+    let mut scan = log.scan_raw(log.lowest_offset())?;
     while let Some(record) = scan.next_record() {
         let bytes = record?.frame_bytes;
         if bytes > MAX_FRAME_BYTES {

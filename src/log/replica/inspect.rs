@@ -7,18 +7,18 @@ use std::sync::Arc;
 use super::Replica;
 use super::config::ReplicaConfig;
 use super::open::{check, lock_wal};
-use super::round::Command;
-use super::wal_entry::WalEntry;
-use crate::log::catalog::{Checkpoint, LogsFolder};
+use super::round::{Command, Round};
+use super::wal_entry::{EntryKind, WalEntry};
+use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
 use crate::log::format::message::DecodeError;
-use crate::log::member::{MemberLog, Seat, Summary};
+use crate::log::member::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::raft::RaftDir;
 use crate::log::reading::scan::Scan;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{LogError, LogId};
+use crate::log::types::{EntryId, LogError, LogId};
 use crate::log::writing::received::ReceivedBatch;
 
 impl MemberLog {
@@ -87,7 +87,7 @@ impl MemberLog {
 
 impl Replica {
     /// Makes the node in `dir` the only member of a new cluster, as [`MemberLog::start_afresh`] does, and applies all
-    /// of its entries.
+    /// of its entries. Then it aborts the open transactions, since the lost nodes may have had more of their records.
     pub(crate) fn force_new_cluster(
         fs: &Arc<dyn FileSystem>,
         dir: &Path,
@@ -97,10 +97,37 @@ impl Replica {
         let config = ReplicaConfig::default();
         let open = || Replica::open(Arc::clone(fs), dir, config.clone());
         // Opening migrates the directory, or finishes the installation of a snapshot.
-        let wal =
-            open().and_then(|replica| replica.close().map(|()| replica.wal.path().to_owned()))?;
+        let replica = open()?;
+        replica.rewind_outcomes()?;
+        replica.close()?;
+        let wal = replica.wal.path().to_owned();
+        drop(replica);
         MemberLog::start_afresh_on(Arc::clone(fs), &wal, config.of_wal(), ids, members)?.close()?;
-        open()?.close()
+        let replica = open()?;
+        replica.abort_open_transactions()?;
+        replica.close()
+    }
+
+    /// Appends and applies an entry that aborts all open transactions. Nodes that join later get it like any other.
+    fn abort_open_transactions(&self) -> Result<(), LogError> {
+        let applied = self.catalog();
+        let mut catalog = Catalog::clone(&applied);
+        let mut commands = Vec::new();
+        for (id, _) in applied.open_transactions() {
+            for edit in catalog.change_transaction(id, &TransactionChange::abort_any())? {
+                let (log, command) = Command::of_edit(edit);
+                commands.push((applied.get(&log)?.id, command));
+            }
+        }
+        let Some(last) = self.wal.last().filter(|_| !commands.is_empty()) else { return Ok(()) };
+        let bytes = Round { id: LogId::random().0, after: self.last_round(), commands }.encode();
+        let entry = WalEntry { kind: EntryKind::Round, bytes: &bytes };
+        let id = EntryId { index: last.index + 1, ..last };
+        let payload = Payload::Batch { records: &[entry.to_record()], expected_offset: None };
+        self.wal.append(&[Entry { id, payload }])?;
+        self.wal.sync()?;
+        self.wal.commit(id.index)?;
+        self.apply(id, Some(entry), &mut |_| {}).map(drop)
     }
 }
 

@@ -40,10 +40,12 @@ impl Replica {
         self.check_working()?;
         let extent = log.extent();
         let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.next))?;
+        // The log follows the catalog before the check for damage, since only the catalog reveals a missing `outcomes`.
+        log.follow(Some(&opened), &self.numbers(&log.name));
         let next = opened.next_offset();
         if let Some(refusal) = opened.refusal() {
             return Err(self.damaged(refusal.to_string()));
-        } else if next != extent.next || opened.lowest_offset() > extent.lowest {
+        } else if next != extent.next || opened.view().lowest_stored() > extent.lowest {
             let dir = log.dir.path.display();
             return Err(self.damaged(format!(
                 "the segments in {dir} were changed by something else while the node was running"

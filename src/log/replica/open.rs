@@ -229,7 +229,9 @@ impl Replica {
 }
 
 impl State {
+    /// The state of a checkpoint, whose `logs` have to be closed.
     pub(super) fn at(durable: Arc<Checkpoint>, logs: BTreeMap<LogId, Arc<AppliedLog>>) -> State {
+        durable.catalog.logs().for_each(|entry| logs[&entry.id].follow(None, &entry.numbers));
         let mut state = State {
             applied: durable.last,
             last_round: durable.last_round,

@@ -80,6 +80,30 @@ impl Replica {
         covered()
     }
 
+    /// Returns `wanted`, or less if a compacting pass up to that offset would have to stop at a transaction that is
+    /// open only in the checkpoint. May take a checkpoint first, as [`Replica::prepare_pass`] does.
+    pub(crate) fn prepare_compaction(
+        &self,
+        log: &AppliedLog,
+        wanted: Offset,
+        may_checkpoint: &mut bool,
+        now_us: u64,
+    ) -> Result<Offset, LogError> {
+        let needed = wanted.min(log.stable_offset());
+        let short_limit = || self.compaction_limit(log).filter(|limit| *limit < needed);
+        if short_limit().is_some() && !log.is_being_copied(now_us) && std::mem::take(may_checkpoint)
+        {
+            self.checkpoint()?;
+        }
+        Ok(short_limit().unwrap_or(wanted))
+    }
+
+    /// Where the log's oldest transaction begins that is open in the checkpoint. After a restart, and on a node that
+    /// gets the checkpoint as a snapshot, readers wait there. So no later record may supersede an earlier one.
+    fn compaction_limit(&self, log: &AppliedLog) -> Option<Offset> {
+        self.durable().catalog.find(&log.name, Some(log.id)).ok()?.numbers.stable_limit()
+    }
+
     /// The records below this offset stay truncated after a restart.
     fn trimmed_to(&self, log: &AppliedLog) -> Offset {
         self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.lowest)
@@ -107,7 +131,10 @@ impl Replica {
         }
         let must_stop = &|| is_being_copied() || self.failure.get().is_some();
         let before = options.before.min(self.pass_limit(log));
-        let options = PackOptions { before, trimmed_to: self.trimmed_to(log), ..options.clone() };
+        let keep_from =
+            options.keep_from.min(self.compaction_limit(log).unwrap_or(Offset(u64::MAX)));
+        let trimmed_to = self.trimmed_to(log);
+        let options = PackOptions { before, keep_from, trimmed_to, ..options.clone() };
         open.run_pass(&options, &mut Stoppable { control, must_stop })
     }
 }

@@ -4,14 +4,15 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::log::catalog::codec::{self, repeated};
-use crate::log::catalog::{Cursor, Definition, Extent, LogSettings};
+use crate::log::catalog::codec::{self, repeated, transactions};
+use crate::log::catalog::{Cursor, Definition, Edit, Extent, LogSettings, TransactionState};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
+use crate::log::transactions::NumberEdit;
 use crate::log::types::{LogId, LogName, Offset};
 
 /// The commands that the leader has decided together.
@@ -40,6 +41,10 @@ pub(crate) enum Command<'a> {
     /// Stores the state of a consumer group, or removes the group if the state is `None`. A group belongs to no single
     /// log, so the command carries the id of the default log.
     SetGroup(String, Option<Arc<[u8]>>),
+    /// Opens or closes a transaction's number in the log.
+    Number(NumberEdit),
+    /// Stores the state of a transactional id, or removes the id. Like `SetGroup`, it carries the default log's id.
+    SetTransaction(String, Option<Arc<TransactionState>>),
 }
 
 impl<'a> Round<'a> {
@@ -86,6 +91,36 @@ impl<'a> Command<'a> {
         )
     }
 
+    /// The log that an edit of the catalog is about, and its command.
+    pub(crate) fn of_edit(edit: Edit) -> (LogName, Command<'a>) {
+        match edit {
+            Edit::SetCursor(log, cursor) => (log, Command::SetCursor(cursor)),
+            Edit::DeleteCursor(log, cursor) => (log, Command::DeleteCursor(cursor)),
+            Edit::SetGroup(name, state) => (LogName::default(), Command::SetGroup(name, state)),
+            Edit::Number(log, edit) => (log, Command::Number(edit)),
+            Edit::SetTransaction(id, state) => {
+                (LogName::default(), Command::SetTransaction(id, state))
+            }
+        }
+    }
+
+    /// The reverse of [`Command::of_edit`]. `None` for a command that changes more than the catalog.
+    pub(super) fn to_edit(&self, log: &LogName) -> Option<Edit> {
+        Some(match self {
+            Command::SetCursor(cursor) => Edit::SetCursor(log.clone(), cursor.clone()),
+            Command::DeleteCursor(cursor) => Edit::DeleteCursor(log.clone(), cursor.clone()),
+            Command::SetGroup(name, state) => Edit::SetGroup(name.clone(), state.clone()),
+            Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
+            Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
+            Command::Append(_)
+            | Command::Trim(_)
+            | Command::Create(..)
+            | Command::Configure(_)
+            | Command::Define(_)
+            | Command::Delete => return None,
+        })
+    }
+
     /// The encoded size of an `Append`, including its log's id; `None` for other commands. Knowing the size in advance
     /// lets `encode` copy the frames only once.
     fn append_bytes(&self) -> Option<usize> {
@@ -115,6 +150,12 @@ impl<'a> Command<'a> {
             Command::Define(definition) => {
                 message.message(10, |message| codec::write_definition(message, definition));
             }
+            Command::Number(edit) => {
+                message.message(11, |message| transactions::write_number_edit(message, edit));
+            }
+            Command::SetTransaction(id, state) => {
+                message.message(12, |it| transactions::write_state(it, id, state.as_deref()));
+            }
         }
     }
 
@@ -135,6 +176,10 @@ impl<'a> Command<'a> {
                 .message(9, codec::read_group)?
                 .map(|(name, state)| Command::SetGroup(name, state)),
             message.message(10, codec::read_definition)?.map(Command::Define),
+            message.message(11, transactions::read_number_edit)?.map(Command::Number),
+            message
+                .message(12, transactions::read_state)?
+                .map(|(id, state)| Command::SetTransaction(id, state)),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {
@@ -147,11 +192,13 @@ impl<'a> Command<'a> {
 
 impl Extent {
     /// Encodes a batch onto the end of `frames`, gives its records the log's next offsets, and advances this extent.
+    /// `transaction` is the batch's number in the log, or 0.
     pub(crate) fn append<'a>(
         &mut self,
         frames: &mut Vec<u8>,
         records: impl ExactSizeIterator<Item = NewRecord<'a>>,
         mut producer: Option<ProducerStamp>,
+        transaction: u64,
         now_us: u64,
     ) {
         let end = self.next.plus(records.len() as u64);
@@ -168,6 +215,7 @@ impl Extent {
                 unsynced: u32::MAX,
                 batch: BatchFields { has_more: self.next.next() < end, raft_index: 0 },
                 producer: producer.take(),
+                transaction,
                 ..Stamp::default()
             };
             frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);

@@ -39,6 +39,8 @@ pub(crate) struct LogCopy {
     receiver: Receiver,
     /// The offsets of the log in the snapshot.
     offsets: Range<Offset>,
+    /// The log's stable offset in the snapshot.
+    stable: Offset,
     bytes_since_sync_request: usize,
 }
 
@@ -54,10 +56,10 @@ impl LogCopy {
         continues_own && frames.purged_to > Offset(0) || self.receiver.is_stale_for(frames)
     }
 
-    /// Whether the source has compacted beyond the end of the snapshot. It may then have removed records whose
-    /// successors aren't in this snapshot, so the node needs a later one.
+    /// Whether the source has compacted beyond the snapshot's stable offset. It may then have removed records whose
+    /// successors can't be read in this snapshot, so the node needs a later one.
     pub(crate) fn needs_later_snapshot(&self) -> bool {
-        self.receiver.whole_at() > self.offsets.end
+        self.receiver.whole_at() > self.stable
     }
 
     /// Whether the source had purged delete markers from the copied records.
@@ -93,7 +95,7 @@ impl LogCopy {
 }
 
 impl Replica {
-    fn incoming(&self) -> LogDir {
+    pub(super) fn incoming(&self) -> LogDir {
         let root = &self.folder.root;
         LogDir { path: root.path.join(RAFT_DIR).join("incoming"), ..root.clone() }
     }
@@ -202,7 +204,9 @@ impl Replica {
         let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
         let mut receiver = Receiver::new(Arc::new(log));
         receiver.compresses = compresses;
-        Ok(LogCopy { receiver, offsets: extent.lowest..extent.next, bytes_since_sync_request: 0 })
+        let offsets = extent.lowest..extent.next;
+        let stable = extent.stable_offset(entry.numbers.stable_limit());
+        Ok(LogCopy { receiver, offsets, stable, bytes_since_sync_request: 0 })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records have been copied. Any failure stops
@@ -294,6 +298,7 @@ impl Replica {
             }
             move_producers(&self.copy_dir(entry.id), &dir)?;
         }
+        self.install_outcomes(entry, &dir)?;
         // Closing the log has cut off the preallocated space, so the store's length is the position after its last
         // record.
         let segment = dir.list()?.segments.last().map_or(extent.next, |last| last.base);

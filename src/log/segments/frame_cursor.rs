@@ -87,6 +87,20 @@ impl FrameCursor {
         self.reader.held(self.position)
     }
 
+    /// The next frame, unchecked, if it is in memory. `n_bytes` is its length, if that is known.
+    #[inline(always)]
+    pub(in crate::log) fn held_frame(&self, n_bytes: Option<u64>) -> Option<&[u8]> {
+        let held = self.reader.held(self.position);
+        let n_bytes = n_bytes.or_else(|| frame::frame_len(*held.first_chunk()?).ok())?;
+        held.get(..n_bytes as usize)
+    }
+
+    /// Reads the next record, and stays before it.
+    pub(in crate::log) fn peek(&mut self, end: u64) -> Result<RecordRef<'_>, FrameError> {
+        let record = self.reader.record(self.position, end, self.expected)?;
+        Ok(RecordRef { segment: self.base, position: Position(self.position), ..record })
+    }
+
     /// Moves on by `n_bytes`, to the record `expected`.
     pub(in crate::log) fn skip(&mut self, n_bytes: u64, expected: Offset) {
         self.position += n_bytes;

@@ -39,6 +39,9 @@ pub(in crate::log) const KAFKA_SOURCE_FILE: &str = "kafka-source";
 /// The file with the log's saved producer table.
 const PRODUCERS_FILE: &str = "producers";
 
+/// The file with the outcomes of the log's transactions.
+const OUTCOMES_FILE: &str = "outcomes";
+
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";
 
@@ -79,6 +82,8 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) is_incomplete: bool,
     /// Whether there is a saved producer table.
     pub(in crate::log) has_producers: bool,
+    /// Whether there is a file with the outcomes of transactions.
+    pub(in crate::log) has_outcomes: bool,
 }
 
 impl LogDir {
@@ -119,6 +124,11 @@ impl LogDir {
         let id = LogId::parse(self.path.file_name()?.to_str()?.rsplit_once('@')?.1)?;
         let folder = self.path.parent().filter(|folder| folder.ends_with(LOGS_DIR))?;
         Some((LogDir { path: parent_of(folder).to_owned(), ..self.clone() }, id))
+    }
+
+    /// If this directory is called `NAME@ID`: the name, of which a very long one has only its beginning there.
+    pub(in crate::log) fn name(&self) -> Option<&str> {
+        Some(self.path.file_name()?.to_str()?.rsplit_once('@')?.0)
     }
 
     /// The directory of the default log, which may be this one.
@@ -308,6 +318,7 @@ impl LogDir {
                     || [BACKUP_ID_FILE, KAFKA_SOURCE_FILE].contains(&&*entry.name) => {}
                 _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
                 _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
+                _ if !entry.is_dir && entry.name == OUTCOMES_FILE => listing.has_outcomes = true,
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
                 }
@@ -347,7 +358,8 @@ fn parse_name(name: &str) -> Option<FileName> {
 /// Whether this is the name of a new file that has to take the place of one of the directory's own files.
 fn is_unfinished(name: &str) -> bool {
     name.strip_suffix(UNFINISHED).is_some_and(|old| {
-        [PRODUCERS_FILE, KAFKA_SOURCE_FILE].contains(&old) || parse_name(old).is_some()
+        [PRODUCERS_FILE, OUTCOMES_FILE, KAFKA_SOURCE_FILE].contains(&old)
+            || parse_name(old).is_some()
     })
 }
 

@@ -6,6 +6,7 @@ use thiserror::Error;
 
 use super::config_error::ConfigError;
 use super::offset::Offset;
+use super::transaction_error::TransactionError;
 
 /// How much of an invalid name a message quotes.
 const MAX_QUOTED_CHARS: usize = 64;
@@ -188,17 +189,25 @@ pub enum CatalogError {
         /// The partition, if only one was requested.
         partition: Option<u32>,
     },
-    /// The offsets of a consumer group can't be changed while it has members.
-    #[error(
-        "group {name:?} has {n_members} member{}, whose next commit would undo the change",
-        if *n_members == 1 { "" } else { "s" }
-    )]
+    /// The offsets of a consumer group can't be changed while it has members, or offsets in an open transaction.
+    #[error("group {name:?} has {} would undo the change", obstacle(*n_members))]
     GroupActive {
         /// The group's name.
         name: String,
-        /// The number of its members.
+        /// The number of its members; 0 if an open transaction is the obstacle.
         n_members: u64,
     },
+    /// A request about a transaction is rejected.
+    #[error(transparent)]
+    Transaction(#[from] TransactionError),
+}
+
+fn obstacle(n_members: u64) -> String {
+    match n_members {
+        0 => "offsets in an open transaction, whose commit".to_owned(),
+        1 => "1 member, whose next commit".to_owned(),
+        _ => format!("{n_members} members, whose next commit"),
+    }
 }
 
 fn is_at(offset: Option<Offset>) -> String {
@@ -250,6 +259,7 @@ impl CatalogError {
             CatalogError::NoSuchGroup { .. } => "no_such_group",
             CatalogError::NoSuchOffset { .. } => "no_such_offset",
             CatalogError::GroupActive { .. } => "group_active",
+            CatalogError::Transaction(error) => error.code(),
         }
     }
 

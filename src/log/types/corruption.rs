@@ -89,6 +89,13 @@ pub enum CorruptReason {
     /// The checksum is right, but the record has a field that this version doesn't know.
     #[error("the record was written by a newer version of proglog")]
     Newer,
+    /// The record is intact and belongs to a transaction, but the log's file `outcomes` can't say whether that was
+    /// aborted.
+    #[error(
+        "the record belongs to a transaction whose outcome is unknown, since the file with the log's outcomes is \
+         missing, damaged or doesn't fit the catalog"
+    )]
+    UnknownOutcome,
     /// The record needs more memory than the system has. That isn't damage: the log reports it as the
     /// cause of a failed read.
     #[error("a record of {bytes} bytes needs more memory than there is")]

@@ -16,6 +16,7 @@ use super::config_error::ConfigError;
 use super::corruption::{CorruptReason, Corruption};
 use super::offset::Offset;
 use super::producer_error::ProducerError;
+use super::transaction_error::TransactionError;
 
 /// Any failure of the log layer. Cheap to clone, because one failed write is reported to every thread that waits for
 /// it.
@@ -48,6 +49,23 @@ pub enum LogError {
     Compacted {
         /// The offset that was requested.
         offset: Offset,
+    },
+    /// The record belongs to a transaction that was aborted.
+    #[error("the record at offset {offset} belongs to a transaction that was aborted")]
+    Aborted {
+        /// The offset that was requested.
+        offset: Offset,
+    },
+    /// The file that lists a log's aborted transactions is unusable, so it is unknown which records may be read.
+    #[error(
+        "{}, which lists the log's aborted transactions, is damaged: {reason}",
+        path.display()
+    )]
+    OutcomesDamaged {
+        /// The path of the file.
+        path: PathBuf,
+        /// The reason, as a clause.
+        reason: &'static str,
     },
     /// Another writer has the directory open.
     #[error("{} is in use by another writer: stop it, or use another directory", dir.display())]
@@ -355,6 +373,12 @@ pub enum LogError {
         /// The error of the operating system.
         source: Arc<io::Error>,
     },
+}
+
+impl From<TransactionError> for LogError {
+    fn from(error: TransactionError) -> LogError {
+        LogError::Catalog(error.into())
+    }
 }
 
 impl LogError {

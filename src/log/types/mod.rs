@@ -13,6 +13,7 @@ mod offset;
 mod producer_error;
 mod recovery;
 mod stopwatch;
+mod transaction_error;
 
 pub use catalog_error::CatalogError;
 pub use config::{
@@ -29,3 +30,4 @@ pub use offset::{Offset, Position, RelativeOffset};
 pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
 pub(in crate::log) use stopwatch::{SPANS, Stopwatch};
+pub use transaction_error::TransactionError;

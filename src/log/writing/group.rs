@@ -5,7 +5,7 @@
 use std::borrow::Borrow;
 
 use super::batch::Append;
-use super::writer::{Appended, Writer};
+use super::writer::{Appended, Origin, Writer};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{EntryId, LogError, Offset};
@@ -18,7 +18,8 @@ pub(in crate::log) fn append_alone(
     let records = batch.records.iter();
     let size = writer.check(records.clone(), batch.expected_offset)?;
     writer.roll_if_full(size)?;
-    let appended = writer.stage(records, EntryId::standalone(batch.term), size, None)?;
+    let entry = EntryId::standalone(batch.term);
+    let appended = writer.stage(records, entry, size, Origin::default())?;
     writer.write_staged()?;
     Ok(appended)
 }
@@ -41,14 +42,18 @@ impl<'w> WriteGroup<'w> {
 
     /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it are written first.
     /// Returns the offsets that it has if its write succeeds; `None` if it is rejected.
+    ///
+    /// A batch with the number of a transaction is rejected unless that is open, and is synced whatever the policy.
     pub(crate) fn add<'a>(
         &mut self,
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
         producer: Option<ProducerStamp>,
+        transaction: u64,
     ) -> Option<Appended> {
-        let result = self.check_and_stage(records, expected_offset, term, producer);
+        let origin = Origin { producer, transaction };
+        let result = self.check_and_stage(records, expected_offset, term, origin);
         let staged = result.as_ref().ok().copied();
         self.results.push(result);
         staged
@@ -65,14 +70,15 @@ impl<'w> WriteGroup<'w> {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
-        producer: Option<ProducerStamp>,
+        origin: Origin,
     ) -> Result<Appended, LogError> {
         let size = self.writer.check(records.clone(), expected_offset)?;
+        self.writer.check_open(origin.transaction)?;
         if self.writer.is_full_for(size) {
             self.write_staged()?;
             self.writer.roll()?;
         }
-        self.writer.stage(records, EntryId::standalone(term), size, producer)
+        self.writer.stage(records, EntryId::standalone(term), size, origin)
     }
 
     fn write_staged(&mut self) -> Result<(), LogError> {

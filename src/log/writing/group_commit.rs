@@ -87,7 +87,7 @@ impl GroupCommit {
         let mut writer = self.writer();
         let mut group = WriteGroup::new(&mut writer);
         for batch in batches {
-            group.add(batch.records.iter(), batch.expected_offset, batch.term, None);
+            group.add(batch.records.iter(), batch.expected_offset, batch.term, None, 0);
         }
         group.finish()
     }
@@ -188,7 +188,7 @@ impl Combiner<'_> {
             let mut writer = self.of.writer();
             let mut group = WriteGroup::new(&mut writer);
             for batch in &batches {
-                group.add(batch.records(), batch.expected_offset, batch.term, None);
+                group.add(batch.records(), batch.expected_offset, batch.term, None, 0);
             }
             group.finish()
         };

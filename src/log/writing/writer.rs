@@ -59,6 +59,14 @@ pub struct Appended {
     pub durability: Durability,
 }
 
+/// Who appends a batch.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::log) struct Origin {
+    pub(in crate::log) producer: Option<ProducerStamp>,
+    /// The number that the batch's transaction has in this log; 0 if it belongs to none.
+    pub(in crate::log) transaction: u64,
+}
+
 /// The state of the active segment, and the batches that are staged for it.
 #[derive(Debug)]
 pub(in crate::log) struct Writer {
@@ -175,8 +183,13 @@ impl Writer {
             Some(LogError::Damaged { .. }) => self.failure.clone(),
             Some(cause) => Some(LogError::Failed { cause: Box::new(cause.clone()) }),
             None if self.closed => Some(LogError::Closed),
-            None => None,
+            None => self.view.outcomes_damage(),
         }
+    }
+
+    /// The end that the log may have when it is opened again. After a failed write, that is beyond the visible one.
+    pub(in crate::log) fn highest_end(&self) -> Offset {
+        self.next.max(self.view.next())
     }
 
     /// Rejects all further appends because of `failure`. Returns the failure that counts: the first one, unless that
@@ -204,7 +217,7 @@ impl Writer {
         records: impl Iterator<Item: Borrow<NewRecord<'a>>>,
         entry: EntryId,
         size: BatchSize,
-        producer: Option<ProducerStamp>,
+        origin: Origin,
     ) -> Result<Appended, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
@@ -218,7 +231,9 @@ impl Writer {
         let batch = BatchFields { has_more: false, raft_index: entry.index };
         let offset = self.next;
         let term = entry.term;
-        let mut stamp = Stamp { offset, term, timestamp_us: None, unsynced, batch, producer };
+        let Origin { producer, transaction } = origin;
+        let mut stamp =
+            Stamp { offset, term, timestamp_us: None, unsynced, batch, producer, transaction };
         for record in records {
             let record = record.borrow();
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
@@ -234,10 +249,13 @@ impl Writer {
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
         self.buffer.end_batch();
+        self.buffer.has_transaction |= transaction != 0;
         self.next = stamp.offset;
         self.last_timestamp_us = timestamp_us;
         let last_offset = Offset(self.next.0 - 1);
-        Ok(Appended { first_offset, last_offset, durability: self.config.sync.durability() })
+        let durability =
+            if transaction == 0 { self.config.sync.durability() } else { Durability::Fsync };
+        Ok(Appended { first_offset, last_offset, durability })
     }
 
     /// Encodes a received batch after those that are staged already. Its records keep their offsets and timestamps.
@@ -264,6 +282,7 @@ impl Writer {
                 unsynced: u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX),
                 batch: BatchFields { has_more, raft_index },
                 producer,
+                transaction: record.transaction(),
             };
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
             self.buffer.add(self.active.base, self.position, record.offset, |out| {

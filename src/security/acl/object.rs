@@ -6,8 +6,8 @@ const DEFAULT_LOG: &str = "@default";
 /// The object for the log of this name. All partitions of a topic share one, and the default log has `default_object`.
 pub(crate) fn object_of<'a>(log: &'a str, default_object: &'a str) -> &'a str {
     match log.split_once('~') {
-        // The name of a group may have any character.
-        Some((topic, _)) if !log.starts_with("group:") => topic,
+        // The name of a group and a transactional id may have any character.
+        Some((topic, _)) if !log.starts_with("group:") && !log.starts_with("transaction:") => topic,
         _ if log == DEFAULT_LOG => default_object,
         _ => log,
     }
@@ -23,7 +23,7 @@ pub(super) fn flaw_of(object: &str, is_built_in_model: bool) -> Option<String> {
     let flaw = match object {
         DEFAULT_LOG => "the object of the default log is the server's --log-name",
         _ if is_built_in_model && object != "*" && object.contains('*') => {
-            "the built-in model has no patterns: name each log or group, or use `*` alone"
+            "the built-in model has no patterns: name each log, group or transactional id, or use `*` alone"
         }
         _ => return None,
     };
@@ -51,6 +51,8 @@ mod tests {
             ("*", false, false),
             ("a", false, false),
             ("group:a~1", false, false),
+            ("transaction:a-*", true, false),
+            ("transaction:a~1", false, false),
         ] {
             assert_eq!(flaw_of(object, true).is_some(), in_built_in, "{object}");
             assert_eq!(flaw_of(object, false).is_some(), in_custom, "{object}");

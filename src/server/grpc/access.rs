@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 41] = [
+pub(super) const METHODS: [(&str, Access); 45] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -28,6 +28,8 @@ pub(super) const METHODS: [(&str, Access); 41] = [
     ("/log.v1.Logs/GetLog", Access::Needs(Action::Consume)),
     // These name their logs in their messages, so they check permissions themselves.
     ("/log.v1.Logs/ReadFrames", Access::PerLog),
+    ("/log.v1.Logs/GetCatalog", Access::PerLog),
+    ("/log.v1.Logs/GetOutcomes", Access::PerLog),
     ("/log.v1.Logs/CreateLog", Access::PerLog),
     ("/log.v1.Logs/ConfigureLog", Access::PerLog),
     ("/log.v1.Logs/DeleteLog", Access::PerLog),
@@ -47,6 +49,8 @@ pub(super) const METHODS: [(&str, Access); 41] = [
     ("/log.v1.Logs/DeleteGroup", Access::PerLog),
     ("/log.v1.Logs/ResetGroupOffsets", Access::PerLog),
     ("/log.v1.Logs/DeleteGroupOffsets", Access::PerLog),
+    ("/log.v1.Logs/ListTransactions", Access::PerLog),
+    ("/log.v1.Logs/AbortTransaction", Access::PerLog),
     ("/log.v1.Cluster/GetCluster", Access::Known),
     ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
     ("/grpc.health.v1.Health/Check", Access::Open),

@@ -1,8 +1,8 @@
 //! Streams records, one or many in each message.
 //!
 //! Records are read in chunks of a limited size, each one only when the client has received the one before it. With
-//! this backpressure, a stalled client costs the memory of one chunk, and slows nobody down. At the end of the log, a
-//! stream waits until records are appended.
+//! this backpressure, a stalled client costs the memory of one chunk, and slows nobody down. At the stable offset, a
+//! stream waits until records are appended or a transaction ends.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -105,7 +105,7 @@ pub(super) async fn in_batches(
     };
     let info = source.log.latest_info().await?;
     let at = Offset(request.offset);
-    if at < info.lowest || at > info.next {
+    if at < info.lowest || at > source.log.append_offset() {
         return Err(ServiceError::OutOfRange { offset: at, lowest: info.lowest, next: info.next });
     }
     let end_now = (!request.follow).then_some(info.next);
@@ -115,7 +115,6 @@ pub(super) async fn in_batches(
         max_bytes: or_default(request.max_bytes, DEFAULT_BATCH_BYTES, MAX_BATCH_BYTES),
         skips_corrupt: request.skip_corrupt,
     };
-    let is_search = request.filter.is_some();
     let reader = ChunkReader {
         source,
         next: at,
@@ -126,8 +125,8 @@ pub(super) async fn in_batches(
         buffer_memory: Reservation::default(),
         has_sent: false,
     };
-    let message = move |chunk: Chunk| extended::ConsumeBatchResponse {
-        next_offset: is_search.then_some(chunk.next.0),
+    let message = |chunk: Chunk| extended::ConsumeBatchResponse {
+        next_offset: Some(chunk.next.0),
         records: chunk.records.into_iter().map(extended::Record::from).collect(),
         missing: chunk.missing.into_iter().map(extended::Missing::from).collect(),
     };
@@ -253,9 +252,12 @@ impl ChunkReader {
                 Err(ServiceError::Busy { .. }) if self.has_sent => continue,
                 chunk => defer_large_record(chunk?),
             };
-            let has_searched = self.filter.is_some() && chunk.next > self.next;
+            // Without a message, a client's deadline could pass in a long run of aborted records, and its retry would
+            // begin that run again.
+            let goes_on = self.limits.end.is_none_or(|end| chunk.next < end);
+            let shows_progress = chunk.next > self.next && (goes_on || self.filter.is_some());
             self.next = chunk.next;
-            if has_searched || !chunk.records.is_empty() || !chunk.missing.is_empty() {
+            if shows_progress || !chunk.records.is_empty() || !chunk.missing.is_empty() {
                 self.has_sent = true;
                 self.count_buffer(&chunk);
                 return Ok(Some(chunk));

@@ -268,10 +268,11 @@ async fn describe(
     }
     let details = log.details().await?;
     // Read last, so that none of the offsets above is past the end that it reports.
-    let info = log.info();
+    let (info, end) = log.info_and_end();
     Ok(extended::GetLogResponse {
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
+        append_offset: Some(end.0),
         committed_offset: info.committed.0,
         first_timestamp_us: details.ends.first_timestamp_us,
         last_timestamp_us: details.ends.last_timestamp_us,

@@ -5,9 +5,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::response_memory::ResponseMemory;
 use super::status::{invalid, status};
-use super::{access, groups, target};
+use super::{access, backups, groups, target, transactions};
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
     TopicAction, TopicChange,
@@ -16,7 +15,6 @@ use crate::server::admission::Action;
 use crate::service::{self, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self, cursor_update};
-use crate::wire::status::with_code;
 
 type Responded<T> = Result<Response<T>, Status>;
 
@@ -45,6 +43,7 @@ impl extended::logs_server::Logs for LogService {
     type ProduceStreamStream = Acknowledgements;
     type ConsumeStreamStream = Records<extended::ConsumeResponse>;
     type ConsumeBatchStream = Records<extended::ConsumeBatchResponse>;
+    type GetCatalogStream = Records<extended::CatalogPart>;
 
     async fn produce(
         &self,
@@ -99,33 +98,21 @@ impl extended::logs_server::Logs for LogService {
         &self,
         request: Request<extended::ReadFramesRequest>,
     ) -> Responded<extended::ReadFramesResponse> {
-        let message = request.get_ref();
-        let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Consume)?;
-        let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
-        let read = || async {
-            let frames = log.frames(Offset(message.offset)..Offset(message.end_offset)).await?;
-            let table =
-                if message.with_producers { log.saved_producers().await? } else { Vec::new() };
-            Ok((frames, table))
-        };
-        let memory = ResponseMemory::of(&request)?;
-        let read = memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await;
-        let is_compacted = read.as_ref().is_ok_and(|(frames, _)| frames.compacted_to > Offset(0));
-        if is_compacted && !message.accepts_compacted {
-            let message = format!("log {name} is compacted, and this client is too old to copy it");
-            let hint = "upgrade the client; other programs set `accepts_compacted`";
-            return Err(with_code(tonic::Code::FailedPrecondition, "compacted", &message, hint));
-        }
-        respond(read, |(frames, table)| extended::ReadFramesResponse {
-            frames: frames.bytes.into(),
-            next_offset: frames.next.0,
-            starts_segment: frames.starts_segment,
-            previous_tag: frames.previous_tag,
-            compacted_to: frames.compacted_to.0,
-            purged_to: frames.purged_to.0,
-            lost_to: frames.lost_to.0,
-            producers: table.into(),
-        })
+        backups::frames(self, request).await.map(Response::new)
+    }
+
+    async fn get_catalog(
+        &self,
+        request: Request<extended::GetCatalogRequest>,
+    ) -> Responded<Records<extended::CatalogPart>> {
+        backups::catalog(self, request).await.map(Response::new)
+    }
+
+    async fn get_outcomes(
+        &self,
+        request: Request<extended::GetOutcomesRequest>,
+    ) -> Responded<extended::GetOutcomesResponse> {
+        backups::outcomes(self, request).await.map(Response::new)
     }
 
     async fn create_log(
@@ -358,6 +345,20 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::DeleteGroupOffsetsRequest>,
     ) -> Responded<extended::DeleteGroupResponse> {
         groups::delete_offsets(&self.logs, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn list_transactions(
+        &self,
+        request: Request<extended::ListTransactionsRequest>,
+    ) -> Responded<extended::ListTransactionsResponse> {
+        respond(transactions::list(self.set()?, request).await, |page| page)
+    }
+
+    async fn abort_transaction(
+        &self,
+        request: Request<extended::AbortTransactionRequest>,
+    ) -> Responded<extended::AbortTransactionResponse> {
+        transactions::abort(&self.logs, request).await.map(Response::new)
     }
 }
 

@@ -10,8 +10,10 @@
 //! - `log_service`, `logs_service`, `cluster_service`, `health`, `reflection`: the methods
 //! - `batch`, `batch_stream`, `produce`: appends
 //! - `consume`: streaming reads
+//! - `backups`: the catalog, outcomes and frames
 
 mod access;
+mod backups;
 mod batch;
 mod batch_stream;
 mod call;
@@ -33,6 +35,7 @@ mod response_memory;
 mod services;
 mod status;
 mod target;
+mod transactions;
 
 pub(super) use self::call::{Calls, Client};
 pub(super) use self::long_calls::{LongCalls, N_SHORT_CALLS};

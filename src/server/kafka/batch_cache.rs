@@ -1,13 +1,16 @@
-//! Keeps the newest committed batches as their producers have compressed them. A consumer that keeps up gets those
+//! Keeps the newest stored batches as their producers have compressed them. A consumer that keeps up gets those
 //! again, so its fetches neither read the log nor compress.
 //!
 //! Nothing is ever invalidated. A batch is filed under the [`Revision`] that its log had before the append, and a fetch
 //! looks under the revision that the log has now. After anything that may have changed records, the older batches are
 //! thus out of reach, until newer ones push them out.
 //!
-//! A commit wakes waiting fetches before the outcome of the append is known here. So a batch is *expected* from before
-//! its append until that outcome has arrived, and a fetch can wait for it. A task of its own receives the outcome,
-//! because the producer's connection may be stuck or gone.
+//! A batch of a transaction enters the cache before its outcome is known. It keeps the transaction's number, by which a
+//! fetch asks the log whether it has committed.
+//!
+//! An append wakes waiting fetches before its outcome is known here. So a batch is *expected* from before its append
+//! until that outcome has arrived, and a fetch can wait for it. A task of its own receives the outcome, because the
+//! producer's connection may be stuck or gone.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -45,10 +48,18 @@ impl Series {
 /// A place in a series.
 pub(super) type Key = (Series, Offset);
 
+/// A batch in the cache.
+#[derive(Clone, Debug)]
+pub(super) struct Cached {
+    pub(super) batch: Arc<Batches>,
+    /// The number of its transaction in its log, or 0 if it belongs to none.
+    pub(super) transaction: u64,
+}
+
 /// What the cache has at an offset.
 pub(super) enum Lookup {
     /// The batch that begins there.
-    Hit(Arc<Batches>),
+    Hit(Cached),
     /// The outcome of an append is still to come, and its batch may begin there.
     Expected,
     /// No batch begins there. The next one that is cached begins at this offset, if there is one.
@@ -64,7 +75,7 @@ pub(super) struct BatchCache {
 
 #[derive(Debug, Default)]
 struct State {
-    batches: BTreeMap<Key, Arc<Batches>>,
+    batches: BTreeMap<Key, Cached>,
     /// The key and the memory of each batch, the oldest first.
     order: VecDeque<(Key, usize)>,
     n_bytes: usize,
@@ -98,11 +109,12 @@ impl BatchCache {
         self: &Arc<Self>,
         log: &LogHandle,
         batch: Option<Resendable>,
+        transaction: u64,
         submit: impl Future<Output = Result<PendingAppend, ServiceError>>,
     ) -> Result<PendingAppend, ServiceError> {
         let expected = batch.and_then(|batch| {
             let series = Series::of(log, batch.codec)?;
-            Some((self.expect((series, log.info().next), batch.memory_bytes())?, series, batch))
+            Some((self.expect((series, log.append_offset()), batch.memory_bytes())?, series, batch))
         });
         let Some((expectation, series, batch)) = expected else { return submit.await };
         let pending = submit.await?;
@@ -116,7 +128,8 @@ impl BatchCache {
                 && !log.time_rules().is_append_time
             {
                 let key = (series, appended.first_offset);
-                expectation.cache.state.lock().insert(key, batch.at(appended.first_offset));
+                let batch = batch.at(appended.first_offset);
+                expectation.cache.state.lock().insert(key, batch, transaction);
             }
             drop(expectation);
             answer.give_receipt(receipt);
@@ -143,7 +156,7 @@ impl BatchCache {
         let state = self.state.lock();
         let mut expected = state.expected.range(((series, Offset(0)), 0)..=(key, u64::MAX));
         match state.batches.range(key..=(series, Offset(u64::MAX))).next() {
-            Some(((_, first), batch)) if *first == offset => Lookup::Hit(Arc::clone(batch)),
+            Some(((_, first), batch)) if *first == offset => Lookup::Hit(batch.clone()),
             _ if expected.next().is_some() => Lookup::Expected,
             later => Lookup::Miss(later.map(|((_, first), _)| *first)),
         }
@@ -171,10 +184,10 @@ impl State {
         }
     }
 
-    fn insert(&mut self, key: Key, batch: Batches) {
+    fn insert(&mut self, key: Key, batch: Batches, transaction: u64) {
         let n_bytes = batch.bytes.capacity() + BYTES_PER_ENTRY;
         self.make_room(n_bytes);
-        self.batches.insert(key, Arc::new(batch));
+        self.batches.insert(key, Cached { batch: Arc::new(batch), transaction });
         self.order.push_back((key, n_bytes));
         self.n_bytes += n_bytes;
     }

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
@@ -64,6 +65,17 @@ pub(crate) struct TopicDefaults {
     pub(crate) max_timestamp_ahead: Option<Duration>,
 }
 
+/// When a connection was opened, relative to other connections and to changes of the leader.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Opened {
+    /// A newer connection has a higher number. A client waits for the response to ApiVersions on each connection, so
+    /// this is also the order in which it has opened them.
+    pub(super) number: u64,
+    /// The term in which this server coordinated transactions then. It is also `None` while they weren't offered, so
+    /// that the client has to connect again, and learns of their APIs.
+    pub(super) term: Option<u64>,
+}
+
 #[derive(Debug)]
 pub(in crate::server) struct Broker {
     pub(in crate::server) config: Arc<ServerConfig>,
@@ -93,6 +105,7 @@ pub(in crate::server) struct Broker {
     pub(super) fetched: FetchMetrics,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
+    n_connections: AtomicU64,
     /// The metrics of each API, in the order of [`ApiKey::ALL`]. One more entry counts all APIs that aren't offered.
     metrics: Vec<MethodMetrics>,
 }
@@ -127,6 +140,7 @@ impl Broker {
             fetched: metrics.requests.fetched.clone(),
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),
+            n_connections: AtomicU64::new(0),
             metrics: apis.map(of_api).collect(),
             config,
             logs,
@@ -144,6 +158,20 @@ impl Broker {
     pub(super) fn offered_protocol(&self) -> u32 {
         let state = self.logs.set().map(|set| set.backend.watch_state().current());
         state.unwrap_or_default().older_protocol.unwrap_or(u32::MAX)
+    }
+
+    /// Whether all nodes of the cluster have transactions.
+    pub(super) fn offers_transactions(&self) -> bool {
+        ApiKey::EndTxn.versions_in(self.offered_protocol()).is_some()
+    }
+
+    /// Notes that a client has connected.
+    pub(super) fn open_connection(&self) -> Opened {
+        let term = self.logs.set().ok().and_then(|set| set.backend.leading_term());
+        Opened {
+            number: self.n_connections.fetch_add(1, Ordering::Relaxed),
+            term: term.filter(|_| self.offers_transactions()),
+        }
     }
 
     /// Whether another node of the cluster runs a version with an older protocol.

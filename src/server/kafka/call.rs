@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use tokio::sync::OnceCell;
 
-use super::broker::{Broker, Endpoint};
+use super::broker::{Broker, Endpoint, Opened};
 use super::client_codecs::ClientCodecs;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
@@ -32,6 +32,7 @@ pub(super) struct Call<'a> {
     pub(super) broker: &'a Broker,
     pub(super) set: &'a Logs,
     pub(super) client: &'a Client,
+    pub(super) connection: Opened,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
     pub(super) codecs: ClientCodecs,
@@ -140,6 +141,17 @@ impl Call<'_> {
         GroupChange::check_name(group)
             .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
         self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED.into())
+    }
+
+    /// Checks that the caller may use a transactional id.
+    pub(super) fn check_transactional_id(&self, id: &str) -> Result<(), Failure> {
+        self.caller.require_transaction(id, Action::Produce).map_err(|_| {
+            // A response may repeat the message for each partition, so an invalid id is cut short.
+            let id = &id[..id.floor_char_boundary(u8::MAX.into())];
+            code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.because(format!(
+                "this request needs the permission `produce` on `transaction:{id}`"
+            ))
+        })
     }
 }
 

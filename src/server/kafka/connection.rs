@@ -31,12 +31,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::api;
 use super::api::produce::{self, Accepted};
-use super::broker::{Broker, method_name};
+use super::broker::{Broker, Opened, method_name};
 use super::call::{Call, Client};
 use super::client_codecs::ClientCodecs;
 use super::decoded::DecodedRequest;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader};
-use super::login::{Busy, Login, Reply};
+use super::login::{Busy, Login, Reply, write_reply};
 use super::unacknowledged::Unacknowledged;
 use super::watched::Watched;
 use crate::security::LoginError;
@@ -47,7 +47,7 @@ use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
 use crate::wire::kafka::api_key::ApiKey;
-use crate::wire::kafka::error_code::{BROKER_NOT_AVAILABLE, Failure, KAFKA_STORAGE_ERROR, NONE};
+use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{Header, Other, Request};
 use crate::wire::kafka::writer::Writer;
 
@@ -109,6 +109,7 @@ struct Connection<'a, S> {
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
+    opened: Opened,
     slots: &'a SlotHolder,
     shutdown: Shutdown,
     /// The header of the last request.
@@ -145,6 +146,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         is_ending: false,
         offered_protocol: None,
         codecs: ClientCodecs::default(),
+        opened: broker.open_connection(),
         broker,
         client,
         slots,
@@ -210,7 +212,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             // With `acks=0`, a failure closes the connection. Storage errors are exempt, because closing it for one
             // damaged log would lose the batches for healthy logs. A transient storage error still ends the connection,
             // through `causes_retry`.
-            let has_failed = ![NONE, KAFKA_STORAGE_ERROR].contains(&response.main_error);
+            let has_failed = !matches!(response.main_error, code::NONE | code::KAFKA_STORAGE_ERROR);
             self.is_ending |= response.causes_retry;
             self.finish(open, response, wants_response).await?;
             if has_failed && !wants_response {
@@ -230,14 +232,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         Ok(())
     }
 
-    /// Records a request's metrics and rejections, and sends its response if `is_sent` is true. The response counts
-    /// towards a memory budget while it is being written.
+    /// Records a request's metrics and rejections, and sends its response if `is_sent` is true and no newer connection
+    /// has overtaken this one. The response counts towards a memory budget while it is being written.
     async fn finish(
         &mut self,
         mut open: Open,
         mut response: Writer,
         is_sent: bool,
     ) -> io::Result<()> {
+        let is_overtaken = response.main_error == code::NETWORK_EXCEPTION;
+        self.is_ending |= is_overtaken;
+        let is_sent = is_sent && !is_overtaken;
         if is_sent && open.response_memory.is_empty() {
             let n_bytes = response.bytes.len().saturating_sub(open.element_memory.n_bytes());
             let Ok(memory) = self.broker.response_budget.try_reserve(None, n_bytes) else {
@@ -315,7 +320,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
             Request::Produce(request) => {
                 let wants_response = request.acks != 0;
-                let call = call(self.broker, self.client, &self.login, &self.header)?;
+                let call =
+                    call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
                 let request = produce::submit(&call, request, &self.unacknowledged, out).await;
                 self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
@@ -387,7 +393,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         // Closing the connection makes the client ask another node.
         let needs_leader =
             matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
-        let call = call(self.broker, self.client, &self.login, &self.header)?;
+        let call = call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
         let call = Call { codecs: self.codecs, ..call };
         let mut node = call.set.backend.watch_state();
         // Whatever error FindCoordinator returns, the client would keep asking this node, so the connection is closed.
@@ -428,18 +434,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 }
 
-/// Writes the response to SaslAuthenticate.
-fn write_reply(reply: Result<Reply, Failure>, out: &mut Writer) {
-    out.outcome("login", &reply).message(&reply);
-    let Reply { message, lifetime_ms } = reply.unwrap_or_default();
-    out.bytes(message.as_bytes()).since(1, |out| out.i64(lifetime_ms));
-}
-
 /// Builds the context of a request. This fails while the server is still opening its logs, which closes the connection
 /// and makes the client connect again, perhaps to another node.
 fn call<'a>(
     broker: &'a Broker,
-    client: &'a Client,
+    (client, connection): (&'a Client, Opened),
     login: &'a Login<'_>,
     header: &'a Header,
 ) -> Result<Call<'a>, End> {
@@ -449,6 +448,7 @@ fn call<'a>(
         broker,
         set,
         client,
+        connection,
         caller,
         client_id: &header.client_id,
         codecs: ClientCodecs::default(),
@@ -465,7 +465,7 @@ fn no_login() -> End {
 
 /// Counts a request that the server can't serve at present. Its connection is closed without a response.
 fn unavailable(broker: &Broker, header: &Header) -> End {
-    broker.metrics(header.api()).answered(BROKER_NOT_AVAILABLE.name);
+    broker.metrics(header.api()).answered(code::BROKER_NOT_AVAILABLE.name);
     End::Quiet
 }
 

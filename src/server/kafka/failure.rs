@@ -1,6 +1,6 @@
 //! Maps the errors of a log to Kafka's error codes.
 
-use crate::log::{CatalogError, LogError, ProducerError};
+use crate::log::{CatalogError, LogError, ProducerError, TransactionError};
 use crate::service::{NO_LEADER, ServiceError, TAKES_NO_PART, UPGRADE_NEEDED};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 
@@ -52,6 +52,7 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             CatalogError::TooManyLogs { .. }
             | CatalogError::TooManyPartitions { .. }
             | CatalogError::Full { .. } => code::POLICY_VIOLATION,
+            CatalogError::Transaction(error) => code_of_rule(error),
             _ => code::KAFKA_STORAGE_ERROR,
         },
         // These errors mean that the request had no effect, and that another node may be able to serve it.
@@ -61,6 +62,47 @@ fn code_of(error: &ServiceError) -> ErrorCode {
             }
             _ => code::KAFKA_STORAGE_ERROR,
         },
+    }
+}
+
+const fn code_of_rule(error: &TransactionError) -> ErrorCode {
+    match error {
+        TransactionError::BadId => code::INVALID_REQUEST,
+        TransactionError::BadTimeout { .. } => code::INVALID_TRANSACTION_TIMEOUT,
+        TransactionError::UnknownProducer | TransactionError::NoSuchId { .. } => {
+            code::INVALID_PRODUCER_ID_MAPPING
+        }
+        TransactionError::Fenced => code::PRODUCER_FENCED,
+        TransactionError::NotOpen | TransactionError::NothingOpen { .. } => code::INVALID_TXN_STATE,
+        // Clients retry this code, and an idle id makes room in time.
+        TransactionError::TooManyIds => code::COORDINATOR_NOT_AVAILABLE,
+        TransactionError::TooManyAborts { .. } | TransactionError::Open { .. } => {
+            code::POLICY_VIOLATION
+        }
+        TransactionError::DefaultLog => code::INVALID_TOPIC_EXCEPTION,
+    }
+}
+
+/// Maps an error to the codes of the requests that start, extend and end transactions. Only a rule's rejection is
+/// final. After any other error the client has to retry, because the change may have been made.
+pub(super) fn of_transaction(error: ServiceError) -> Failure {
+    if error.transaction_error().is_some() {
+        return error.into();
+    }
+    let failure = of_coordinator(error);
+    match failure.code {
+        code::INVALID_COMMIT_OFFSET_SIZE => {
+            Failure { code: code::COORDINATOR_NOT_AVAILABLE, ..failure }
+        }
+        _ => failure,
+    }
+}
+
+/// Adapts a failure to an API, or to an old version of one, that tells a zombie `INVALID_PRODUCER_EPOCH`.
+pub(super) fn without_producer_fenced(failure: Failure) -> Failure {
+    match failure.code {
+        code::PRODUCER_FENCED => Failure { code: code::INVALID_PRODUCER_EPOCH, ..failure },
+        _ => failure,
     }
 }
 
@@ -103,5 +145,19 @@ mod tests {
     #[test]
     fn a_commit_is_retried_if_the_server_stops_during_its_sync() {
         assert_eq!(of_committed_log(ServiceError::Closed).code, code::NOT_COORDINATOR);
+    }
+
+    #[test]
+    fn a_transaction_whose_outcome_is_unknown_is_ended_again() {
+        let lost_disk = ServiceError::Internal { message: "the disk has failed".to_owned() };
+        for (error, code) in [
+            (ServiceError::AnswerLost, code::COORDINATOR_NOT_AVAILABLE),
+            (lost_disk, code::COORDINATOR_NOT_AVAILABLE),
+            (ServiceError::Closed, code::NOT_COORDINATOR),
+            (LogError::NoLeader.into(), code::NOT_COORDINATOR),
+            (LogError::UpgradeNeeded.into(), code::NOT_COORDINATOR),
+        ] {
+            assert_eq!(of_transaction(error).code, code);
+        }
     }
 }

@@ -214,3 +214,10 @@ fn oauth_token(message: &[u8]) -> Option<&str> {
     let mut pairs = str::from_utf8(message).ok()?.split('\x01');
     bearer_token(pairs.find_map(|pair| pair.strip_prefix("auth="))?.as_bytes())
 }
+
+/// Writes the response to SaslAuthenticate.
+pub(super) fn write_reply(reply: Result<Reply, Failure>, out: &mut Writer) {
+    out.outcome("login", &reply).message(&reply);
+    let Reply { message, lifetime_ms } = reply.unwrap_or_default();
+    out.bytes(message.as_bytes()).since(1, |out| out.i64(lifetime_ms));
+}

@@ -13,6 +13,7 @@
 //! compressions    compresses the batches that a fetch has built, on all cores
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
+//! fencing         rejects the requests of zombies, and those that a newer connection has overtaken
 //! watched         remembers the partitions that a connection fetches, between its requests
 //! decompressor    decompresses produced batches on all cores
 //! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
@@ -29,7 +30,8 @@
 //!   offset is past the end of a log, comes from a linearizable read. A deposed leader could otherwise make a consumer
 //!   move to a wrong position.
 //! - An append whose outcome is unknown is never reported as "not leader", because clients take that error to mean that
-//!   the batch wasn't stored.
+//!   the batch wasn't stored. Nor is the unknown outcome of a commit reported as `INVALID_TXN_STATE`, which they take
+//!   for an abort.
 
 mod api;
 mod batch_cache;
@@ -41,6 +43,7 @@ mod connection;
 mod decoded;
 mod decompressor;
 mod failure;
+mod fencing;
 mod frames;
 mod groups;
 mod login;

@@ -3,10 +3,9 @@
 //! All limits count bytes before compression. So compression never gives a consumer more records than its limits have
 //! room for, and a batch never exceeds what the client is willing to decompress.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use super::batch_cache::{BatchCache, Key, Lookup, Series};
+use super::batch_cache::{BatchCache, Cached, Key, Lookup, Series};
 use crate::log::{BatchCodec, LogError, Offset, Scan};
 use crate::service::{LogHandle, LogInfo, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches};
@@ -34,6 +33,8 @@ pub(super) struct Fetched {
     pub(super) built: Batches,
     /// The length of all batches before compression.
     pub(super) plain_bytes: usize,
+    /// The bytes of the aborted records that were read and left out.
+    pub(super) skipped_bytes: usize,
     /// The offset at which the consumer continues.
     pub(super) next: Offset,
     /// The size of the record or cached batch at `next`, if there was no room for it. Otherwise 0.
@@ -42,8 +43,23 @@ pub(super) struct Fetched {
     pub(super) deferred: Option<Key>,
 }
 
+/// The offsets of a log that a response reports.
+#[derive(Clone, Copy)]
+pub(super) struct Bounds {
+    pub(super) lowest: Offset,
+    pub(super) stable: Offset,
+    /// The offset of the next append, which Kafka calls the high watermark.
+    pub(super) end: Offset,
+}
+
+impl Bounds {
+    pub(super) const fn of(info: &LogInfo, end: Offset) -> Bounds {
+        Bounds { lowest: info.lowest, stable: info.next, end }
+    }
+}
+
 /// The bounds of a partition's log, and its records in a response.
-pub(super) type Found = (Range<Offset>, Fetched);
+pub(super) type Found = (Bounds, Fetched);
 
 impl Fetched {
     pub(super) fn nothing(next: Offset) -> Fetched {
@@ -58,12 +74,6 @@ impl Fetched {
     pub(super) fn n_bytes(&self) -> usize {
         self.batches().map(|it| it.bytes.len()).sum()
     }
-}
-
-/// Decides whether a consumer may get the records of a cached batch, all of which the log has stored. This is the only
-/// place that does: a rule that hides records from consumers has to reject their batches here.
-fn may_serve_from_cache(offsets: &Range<Offset>, info: &LogInfo) -> bool {
-    info.lowest <= offsets.start && offsets.end <= info.next
 }
 
 /// A bound that no log reaches.
@@ -94,7 +104,7 @@ impl PartitionRead<'_> {
         while fetched.cached.is_empty() || fetched.next < self.info.next {
             let key = (series, fetched.next);
             let batch = match self.cache.look_up(key) {
-                Lookup::Hit(batch) => batch,
+                Lookup::Hit(cached) if self.may_serve(fetched.next, &cached) => cached.batch,
                 Lookup::Expected if self.may_defer && fetched.next < self.info.next => {
                     fetched.deferred = Some(key);
                     return None;
@@ -104,12 +114,10 @@ impl PartitionRead<'_> {
                 Lookup::Miss(Some(next_cached)) if fetched.cached.is_empty() => {
                     return Some(next_cached);
                 }
-                Lookup::Expected | Lookup::Miss(_) => return Some(NO_END),
+                Lookup::Hit(_) | Lookup::Expected | Lookup::Miss(_) => return Some(NO_END),
             };
             let offsets = fetched.next..Offset(fetched.next.0 + batch.n_records);
-            if !may_serve_from_cache(&offsets, self.info)
-                || batch.plain_bytes > self.max_cached_bytes
-            {
+            if batch.plain_bytes > self.max_cached_bytes {
                 return Some(offsets.end);
             }
             if fetched.plain_bytes + batch.plain_bytes > self.options.max_bytes {
@@ -125,8 +133,19 @@ impl PartitionRead<'_> {
         None
     }
 
-    /// Encodes the records before `end` from their frames, on a thread that may block. Returns `false` if the first of them
-    /// can't be read from this server's files.
+    /// Decides whether a consumer may get the records of a cached batch, all of which the log has stored. This is the
+    /// only place that does: a rule that hides records from consumers has to reject their batches here.
+    fn may_serve(&self, first: Offset, cached: &Cached) -> bool {
+        // A log forgets the aborts of removed records, so its start is read again after the outcome.
+        let is_committed =
+            || self.log.has_committed(cached.transaction) && self.log.info().lowest <= first;
+        self.info.lowest <= first
+            && first.0 + cached.batch.n_records <= self.info.next.0
+            && (cached.transaction == 0 || is_committed())
+    }
+
+    /// Encodes the records before `end` from their frames, on a thread that may block. Returns `false` if the first of
+    /// them can't be read from this server's files.
     async fn add_from_frames(&self, end: Offset, fetched: &mut Fetched) -> bool {
         let options = BatchOptions {
             max_bytes: self.options.max_bytes - fetched.plain_bytes,
@@ -135,15 +154,19 @@ impl PartitionRead<'_> {
         };
         let n_expected = end.min(self.info.next).0.saturating_sub(fetched.next.0) as usize;
         let mut writer = BatchWriter::new(options, n_expected);
-        let encode = move |mut scan| {
+        let encode = move |mut scan: Scan| {
+            // A consumer with the smallest limit still gets past one aborted record.
+            scan.limit_skipping(options.max_bytes.max(1) as u64);
             let ended = write_frames(&mut scan, end, &mut writer)?;
-            Ok((writer.finish(), ended))
+            Ok((writer.finish(), ended, scan.skipped_bytes()))
         };
-        let Some((built, ended)) = self.log.with_scan(fetched.next, encode).await else {
+        let Some((built, ended, skipped_bytes)) = self.log.with_scan(fetched.next, encode).await
+        else {
             return false;
         };
         (fetched.next, fetched.left_out_bytes) = ended;
         fetched.plain_bytes += built.plain_bytes;
+        fetched.skipped_bytes = skipped_bytes as usize;
         fetched.built = built;
         true
     }

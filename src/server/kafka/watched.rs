@@ -1,8 +1,8 @@
 //! Remembers the partitions that a connection fetches, between its requests.
 //!
 //! A consumer names the same partitions in every fetch, and most of them usually have no new records. So each partition
-//! has an entry that keeps its log and its waiter, which is a future that completes when the log grows. An unchanged
-//! partition then needs neither a lookup nor a new waiter.
+//! has an entry that keeps its log and its waiter, which is a future that completes when the log's stable offset grows.
+//! An unchanged partition then needs neither a lookup nor a new waiter.
 //!
 //! Invariants
 //! - Permissions and leadership are checked for each request. When the catalog has changed, all entries are checked
@@ -124,7 +124,7 @@ impl Watched {
     }
 
     /// Waits until the log of one of these entries has a record at the given offset. No offset may be greater than its
-    /// log's next offset.
+    /// log's stable offset.
     pub(super) async fn wait_for_any(
         &mut self,
         awaited: &[(usize, Offset)],

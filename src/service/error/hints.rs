@@ -1,6 +1,6 @@
 //! Hints for the errors of a log that `ServiceError` has no variant for.
 
-use crate::log::{CatalogError, LogError, ProducerError};
+use crate::log::{CatalogError, LogError, ProducerError, TransactionError};
 
 pub(super) const fn failure_hint(error: &LogError) -> &'static str {
     match error {
@@ -19,7 +19,7 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
         }
         LogError::Catalog(error) => catalog_hint(error),
         LogError::Producer(error) => producer_hint(error),
-        LogError::Compacted { .. } => {
+        LogError::Compacted { .. } | LogError::Aborted { .. } => {
             "read a range from this offset on, which begins with the next record"
         }
         LogError::KeyRequired { .. } => "give each record a key, or use a log that isn't compacted",
@@ -89,8 +89,38 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "list the groups: one exists while it has members or offsets"
         }
         CatalogError::NoSuchOffset { .. } => "describe the group to see its offsets",
+        CatalogError::Transaction(error) => transaction_hint(error),
+        CatalogError::GroupActive { n_members: 0, .. } => {
+            "wait until that transaction has ended, or abort it: `proglog transactions list` shows the open ones"
+        }
         CatalogError::GroupActive { .. } => {
             "stop its consumers, and retry; if they are gone for good, reset or delete the group with `force`"
+        }
+    }
+}
+
+const fn transaction_hint(error: &TransactionError) -> &'static str {
+    match error {
+        TransactionError::BadId => "choose another id",
+        TransactionError::BadTimeout { .. } => {
+            "lower the producer's transaction.timeout.ms, or raise the server's --transaction-max-timeout"
+        }
+        TransactionError::UnknownProducer | TransactionError::Fenced => {
+            "stop this instance of the producer; a new one can use the same transactional id"
+        }
+        TransactionError::NotOpen => "abort the transaction, and begin a new one",
+        TransactionError::NoSuchId { .. } | TransactionError::NothingOpen { .. } => {
+            "`proglog transactions list` shows the open transactions"
+        }
+        TransactionError::TooManyIds => {
+            "reuse ids, or lower --transaction-max-timeout, after which an idle id can be removed"
+        }
+        TransactionError::TooManyAborts { .. } => {
+            "give the log a retention, or truncate it: it forgets the aborts of the records that are removed"
+        }
+        TransactionError::DefaultLog => "use a named log or a topic",
+        TransactionError::Open { .. } => {
+            "wait until it has ended, or abort it: `proglog transactions list` shows the open ones"
         }
     }
 }

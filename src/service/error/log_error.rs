@@ -1,7 +1,7 @@
 //! Converts between the log's errors and the service's. The log's error has the message and the numbers.
 
 use super::ServiceError;
-use crate::log::LogError;
+use crate::log::{CatalogError, LogError, TransactionError};
 
 impl From<LogError> for ServiceError {
     fn from(error: LogError) -> ServiceError {
@@ -40,6 +40,7 @@ impl From<LogError> for ServiceError {
             | LogError::Producer(_)
             | LogError::KeyRequired { .. }
             | LogError::Compacted { .. }
+            | LogError::Aborted { .. }
             | LogError::UpgradeNeeded
             // These are transient.
             | LogError::WaitsForCluster { .. }
@@ -47,7 +48,9 @@ impl From<LogError> for ServiceError {
             | LogError::DiskHangs { .. }
             | LogError::CatchingUp => ServiceError::Failed(error),
             LogError::Closed => ServiceError::Closed,
-            LogError::Damaged { .. } => ServiceError::Damaged(error),
+            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => {
+                ServiceError::Damaged(error)
+            }
             LogError::DiskFull { .. } => ServiceError::DiskFull(error),
             LogError::Io { .. } => ServiceError::Io(error),
             // No call of the service returns these. They come from opening a log, reading it while another process
@@ -68,6 +71,12 @@ impl From<LogError> for ServiceError {
             // A panic of the storage thread ends the process, so no caller ever gets this one.
             | LogError::Panicked => ServiceError::Internal { message: error.to_string() },
         }
+    }
+}
+
+impl From<TransactionError> for ServiceError {
+    fn from(error: TransactionError) -> ServiceError {
+        LogError::from(error).into()
     }
 }
 
@@ -93,13 +102,24 @@ impl ServiceError {
                 ref error @ (LogError::Catalog(_)
                 | LogError::Producer(_)
                 | LogError::KeyRequired { .. }
-                | LogError::Compacted { .. }),
+                | LogError::Compacted { .. }
+                | LogError::Aborted { .. }),
             ) => error.clone(),
             _ => return None,
         })
     }
 
-    /// The message of that error.
+    /// Why a request about a transaction was rejected, if that is this error.
+    pub(crate) const fn transaction_error(&self) -> Option<&TransactionError> {
+        match self {
+            ServiceError::Failed(LogError::Catalog(CatalogError::Transaction(error))) => {
+                Some(error)
+            }
+            _ => None,
+        }
+    }
+
+    /// The message of the log's error that has the same fields.
     pub(super) fn message_of_log(&self) -> String {
         self.to_log_error().map_or_else(String::new, |error| error.to_string())
     }

@@ -11,7 +11,9 @@ use tokio::sync::mpsc;
 use super::slot::Slot;
 use super::sync_load::SyncLoad;
 use crate::log::producers::{Decision, LoadedTable, LogProducers};
-use crate::log::{Appended, Log, LogError, Offset, SyncPolicy, WriteBuffer};
+use crate::log::{
+    Appended, Log, LogError, Offset, ProducerError, SyncPolicy, TransactionError, WriteBuffer,
+};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::appends::queue::Job;
 use crate::service::meter::{AppendStats, Meter};
@@ -71,7 +73,8 @@ impl GroupWriter {
         let opened = slot.with_log(|log| {
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
             let mut write = || commit.in_scope(|| append(log, &slot.producers, &jobs, buffer));
-            let syncs = log.config().sync == SyncPolicy::Always;
+            let syncs = log.config().sync == SyncPolicy::Always
+                || jobs.iter().any(|job| transaction_of(job) != 0);
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
             tracing::debug!(batches = jobs.len(), "appended a group");
@@ -142,7 +145,8 @@ fn decide_and_write(
                     records.clear();
                     records.extend(job.batch.records.iter().map(NewRecord::borrowed));
                     let stamp = job.producer.map(|(claim, _)| claim.stamp);
-                    let added = group.add(records.iter(), job.batch.expected_offset, 0, stamp);
+                    let expected = job.batch.expected_offset;
+                    let added = group.add(records.iter(), expected, 0, stamp, transaction_of(job));
                     if let (Some(added), Some((claim, content))) = (added, job.producer) {
                         producers.table.note(claim.stamp, content, added.first_offset);
                     }
@@ -170,12 +174,25 @@ fn decide(
     next: Offset,
 ) -> Result<Decision, LogError> {
     let Some((claim, content)) = &job.producer else { return Ok(Decision::Append) };
+    let joined_at = match claim.transaction {
+        0 => Offset(0),
+        number => log.outcomes().numbers().joined_at(number).ok_or(TransactionError::NotOpen)?,
+    };
     loop {
         match producers.table.decide(claim, *content, next)? {
+            // That batch belongs to an earlier transaction, which may have been aborted.
+            Some(Decision::Duplicate(first)) if first < joined_at => {
+                return Err(ProducerError::SequenceReused { first_offset: first }.into());
+            }
             Some(decision) => return Ok(decision),
             None => producers.rebuild(log)?,
         }
     }
+}
+
+/// The number of the batch's transaction; 0 if it has none.
+fn transaction_of(job: &Job) -> u64 {
+    job.producer.map_or(0, |(claim, _)| claim.transaction)
 }
 
 /// The plan for a batch whose first attempt begins at `first_offset`.

@@ -4,6 +4,8 @@
 //! changed the state publishes it here.
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
+mod transactions;
+
 use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,18 +13,20 @@ use std::sync::atomic::AtomicBool;
 
 use tokio::sync::watch;
 
+pub(in crate::service) use self::transactions::Joining;
+use self::transactions::StableLimits;
 use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
-    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Offset, PackOptions,
+    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers, Offset, PackOptions,
     PackStatus, SegmentInfo, TimeRules,
 };
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::{LogInfo, ServedLog, ServiceError};
 
-/// The set that a log belongs to, as the log sees it. All methods block.
+/// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.
 pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     fn open(&self, slot: &Slot) -> Result<Log, LogError>;
 
@@ -32,9 +36,18 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     /// Lowers an offset before which segments are to be removed, as far as cursors hold them.
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError>;
 
+    /// Whether the catalog in memory is known to be the durable one. Never blocks.
+    fn is_catalog_durable(&self) -> bool;
+
+    /// Asks the catalog to drop aborts that the log's own file has. Never blocks.
+    fn forget_aborts(&self, slot: &Slot, numbers: Vec<u64>);
+
     fn open_logs(&self) -> &OpenLogs<Slot>;
 
-    /// The rules of the log's topic. Unlike the other methods, this one never blocks.
+    /// The log's transactions in the catalog in memory, if that has the log. Never blocks.
+    fn numbers(&self, slot: &Slot) -> Option<Numbers>;
+
+    /// The rules of the log's topic. Never blocks.
     fn time_rules(&self, slot: &Slot) -> TimeRules;
 }
 
@@ -52,12 +65,19 @@ pub(in crate::service) struct Slot {
     state: watch::Sender<LogState>,
     /// Makes reading the log and publishing the result one step, so that an old state never replaces a newer one.
     publishing: Mutex<()>,
+    /// Whether the aborts that wait in the catalog are being saved.
+    is_saving: AtomicBool,
+    has_failed_to_save: AtomicBool,
 }
 
 /// The state of a log when it was last published.
 #[derive(Debug)]
 pub(super) struct LogState {
-    pub(super) next: Offset,
+    /// The end of the log.
+    next: Offset,
+    /// The offset up to which readers may read.
+    pub(super) stable: Offset,
+    limits: StableLimits,
     /// Why the log itself rejects appends, if it does.
     pub(super) refusal: Option<ServiceError>,
     /// Why no record will follow: the server stops, or the log is deleted.
@@ -86,6 +106,8 @@ impl Slot {
         let next = segments.last().map_or(Offset(0), |segment| segment.next_offset);
         let state = LogState {
             next,
+            stable: next,
+            limits: StableLimits::default(),
             refusal: None,
             end: None,
             files: Files::Closed(segments.clone()),
@@ -102,6 +124,8 @@ impl Slot {
             producers: LogProducers::new(producer_budget),
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
+            is_saving: AtomicBool::new(false),
+            has_failed_to_save: AtomicBool::new(false),
         }
     }
 
@@ -167,6 +191,7 @@ impl Slot {
             now.next = log.next_offset();
             now.refusal = refusal;
             now.files = Files::Open(Arc::clone(&log));
+            now.follow(self.numbers().as_ref());
         });
         log
     }
@@ -184,6 +209,7 @@ impl Slot {
         }
         self.state.send_modify(|now| {
             now.next = next;
+            now.stable = log.stable_offset();
             now.refusal = refusal;
         });
     }
@@ -228,23 +254,27 @@ impl Slot {
     fn close_files(&self, files: &mut Files) -> Result<(), LogError> {
         let Some(log) = files.log() else { return Ok(()) };
         self.producers.save_before_close(log);
+        self.save_outcomes_before_close(log);
         let closed = files.close();
         self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
         self.state.send_modify(|now| {
             now.files = files.clone();
             now.refusal = None;
+            now.follow(None);
         });
         closed.inspect_err(
             |error| tracing::error!(log = self.label(), %error, "closing the log failed"),
         )
     }
 
-    /// Removes the segments that lie wholly below `offset`, unless a cursor holds them. The next offset empties the
-    /// log. Returns the new lowest offset.
+    /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
+    /// offset empties the log. Returns the new lowest offset.
     pub(super) fn trim(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
-        let LogInfo { lowest, next, .. } = self.info();
+        let LogInfo { lowest, next: stable, .. } = self.info();
         let before = match &self.owner {
-            Some(owner) if offset <= next => owner.held_before(self, offset)?,
+            Some(owner) if offset <= self.append_offset() => {
+                owner.held_before(self, offset.min(stable))?
+            }
             _ => offset,
         };
         if before < offset && before <= lowest {
@@ -277,16 +307,25 @@ impl Slot {
         let (lowest, next, committed) = match &now.files {
             Files::Open(log) => {
                 let committed = log.committed_offset().min(log.durable_offset());
-                (log.lowest_offset(), log.next_offset(), committed)
+                let lowest = log.lowest_offset();
+                let stable = log.stable_offset();
+                (lowest, stable, committed.min(stable))
             }
             Files::Closed(segments) => {
-                (segments.first().map_or(now.next, |first| first.base_offset), now.next, now.next)
+                let lowest = segments.first().map_or(now.next, |first| first.base_offset);
+                (lowest, now.stable, now.stable)
             }
         };
         let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
         let durability = now.durability;
         let max_record_bytes = now.max_record_bytes;
         LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
+    }
+
+    /// The end of the log, which may be beyond its stable offset.
+    pub(in crate::service) fn append_offset(&self) -> Offset {
+        let now = self.state.borrow();
+        now.files.log().map_or(now.next, Log::next_offset)
     }
 
     pub(in crate::service) fn segments(&self) -> Vec<SegmentInfo> {
@@ -296,8 +335,11 @@ impl Slot {
 
 impl ServedLog for Arc<Slot> {
     fn offsets(&self) -> Range<Offset> {
-        let info = self.info();
-        info.lowest..info.next
+        self.info().lowest..self.append_offset()
+    }
+
+    fn stable_offset(&self) -> Offset {
+        self.info().next
     }
 
     fn meter(&self) -> Meter {
@@ -359,7 +401,7 @@ impl RetainedLog for Arc<Slot> {
         let of_open = |log: &Log| timestamps_of_open(log, offsets);
         self.if_open(of_open).unwrap_or_else(|| {
             let log = self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?;
-            match timestamps(offsets, |offset| log.read(offset)) {
+            match timestamps(offsets, |offset| log.read_raw(offset)) {
                 Err(LogError::Compacted { .. }) => self.with_log(of_open),
                 times => times,
             }

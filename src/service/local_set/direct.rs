@@ -1,5 +1,8 @@
 //! The backend of a standalone server, which commits directly to the files of its directory.
 
+mod transactions;
+
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::{RwLock, Semaphore};
@@ -7,12 +10,13 @@ use tokio::sync::{RwLock, Semaphore};
 use super::slots::Slots;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
-    TopicChange,
+    ProducerEpoch, TopicChange, TransactionChange,
 };
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogInfo, LogTable, Reply, Retention, ServiceError,
+    Backend, Limits, LocalLog, LogHandle, LogTable, Reply, Retention, ServedLog, ServiceError,
+    TransactionCoordinator,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
@@ -26,12 +30,13 @@ pub(super) struct Direct {
     /// Held from the change of a log's entry until its slot and its directory agree. Creations of single logs share
     /// it, and so share writes of the catalog.
     altering: Arc<RwLock<()>>,
+    coordinator: Arc<TransactionCoordinator>,
 }
 
 impl Direct {
     pub(super) fn new(slots: Arc<Slots>, storage: Arc<Storage>) -> Direct {
         let blocking = Arc::new(Semaphore::new(MAX_BLOCKING));
-        Direct { slots, storage, blocking, altering: Arc::default() }
+        Direct { slots, storage, blocking, altering: Arc::default(), coordinator: Arc::default() }
     }
 
     pub(super) fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
@@ -79,7 +84,7 @@ impl Direct {
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let mut ends = Vec::with_capacity(updates.len());
         for (name, id, update) in &updates {
-            let LogInfo { lowest, next, .. } = self.slot(name, *id).await?.info();
+            let Range { start: lowest, end: next } = self.slot(name, *id).await?.offsets();
             if update.offset > next {
                 return Err(ServiceError::OutOfRange { offset: update.offset, lowest, next });
             }
@@ -111,6 +116,10 @@ impl Backend for Direct {
         Arc::clone(&self.slots) as _
     }
 
+    fn coordinator(&self) -> &Arc<TransactionCoordinator> {
+        &self.coordinator
+    }
+
     fn limits(&self) -> Limits {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
@@ -130,7 +139,7 @@ impl Backend for Direct {
     }
 
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
-        Box::pin(self.with_slots(|slots| slots.directory.refresh()))
+        Box::pin(self.with_slots(Slots::refresh_catalog))
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
@@ -169,6 +178,15 @@ impl Backend for Direct {
 
     fn commit_as_leader(&self, _term: u64, change: Change) -> Reply<'_, ()> {
         Box::pin(async move { self.write(change).await.map(drop) })
+    }
+
+    fn change_transaction(
+        &self,
+        _term: Option<u64>,
+        id: String,
+        change: TransactionChange,
+    ) -> Reply<'_, Option<ProducerEpoch>> {
+        Box::pin(self.apply_to_transaction(id, change))
     }
 
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()> {

@@ -9,7 +9,7 @@ use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet, LogSettings,
-    Offset, SyncPolicy, TimeRules,
+    Numbers, Offset, SyncPolicy, TimeRules,
 };
 use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
@@ -106,6 +106,19 @@ impl SlotOwner for Directory {
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError> {
         let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
         Ok(kept_for_hold(&slot.name, &slot.segments(), before, hold, self.config.hold_bytes))
+    }
+
+    fn is_catalog_durable(&self) -> bool {
+        self.served.is_durable()
+    }
+
+    fn forget_aborts(&self, slot: &Slot, numbers: Vec<u64>) {
+        // If this change fails, the next save repeats it.
+        drop(self.served.submit(vec![Change::ForgetAborts(slot.name.clone(), slot.id, numbers)]));
+    }
+
+    fn numbers(&self, slot: &Slot) -> Option<Numbers> {
+        Some(self.cached()?.find(&slot.name, Some(slot.id)).ok()?.numbers.clone())
     }
 
     fn open_logs(&self) -> &OpenLogs<Slot> {

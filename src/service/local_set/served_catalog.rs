@@ -9,6 +9,7 @@ use std::{io, iter, thread};
 
 use tokio::sync::oneshot;
 
+use super::catalog_ballast::CatalogBallast;
 use crate::log::{Catalog, CatalogFile, Change, Changed, LogError};
 
 /// The catalog of a directory, for its server.
@@ -69,8 +70,8 @@ impl ServedCatalog {
         results.unwrap_or_else(|_| vec![Err(LogError::Closed); n_changes])
     }
 
-    /// Once the catalog is closed, the channel closes without a result.
-    fn submit(&self, changes: Vec<Change>) -> oneshot::Receiver<Vec<Changed>> {
+    /// Queues changes, and never blocks. Once the catalog is closed, the channel closes without a result.
+    pub(super) fn submit(&self, changes: Vec<Change>) -> oneshot::Receiver<Vec<Changed>> {
         let (sender, results) = oneshot::channel();
         let _ = self.requests.send(Request::Commit(changes, sender));
         results
@@ -85,10 +86,11 @@ impl ServedCatalog {
 }
 
 fn write_until_closed(
-    file: &CatalogFile,
+    file: &Arc<CatalogFile>,
     is_durable: &AtomicBool,
     waiting: mpsc::Receiver<Request>,
 ) {
+    let mut ballast = CatalogBallast::of(Arc::clone(file));
     while let Ok(first) = waiting.recv() {
         let mut changes = Vec::new();
         let mut callers = Vec::new();
@@ -102,7 +104,9 @@ fn write_until_closed(
                 Request::Close(sender) => closers.push(sender),
             }
         }
-        let mut results = write(file, is_durable, &changes).into_iter();
+        let mut results = write(file, &ballast, is_durable, &changes).into_iter();
+        // This comes before the results, so that no transaction is open without the ballast.
+        ballast.fill();
         for (n_changes, sender) in callers {
             // The caller may have gone.
             let _ = sender.send(results.by_ref().take(n_changes).collect());
@@ -114,11 +118,16 @@ fn write_until_closed(
     }
 }
 
-fn write(file: &CatalogFile, is_durable: &AtomicBool, changes: &[Change]) -> Vec<Changed> {
+fn write(
+    file: &CatalogFile,
+    ballast: &CatalogBallast,
+    is_durable: &AtomicBool,
+    changes: &[Change],
+) -> Vec<Changed> {
     if changes.is_empty() {
         return Vec::new();
     }
-    let written = file.append_all(changes);
+    let written = ballast.append_all(changes);
     // Rejected changes write nothing.
     if written.as_ref().is_ok_and(|results| results.iter().any(Result::is_ok)) {
         is_durable.store(true, Ordering::Release);

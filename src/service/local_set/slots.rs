@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::watch;
 
@@ -24,6 +24,8 @@ pub(super) struct Slots {
     disk: watch::Receiver<DiskLevel>,
     /// `None` once the server has closed its logs.
     named: Mutex<Option<HashMap<LogId, Arc<Slot>>>>,
+    /// Set if a transaction was changed while the catalog couldn't be read, so that its logs couldn't follow.
+    may_lag: AtomicBool,
 }
 
 impl Slots {
@@ -32,7 +34,8 @@ impl Slots {
         default: Arc<Slot>,
         disk: watch::Receiver<DiskLevel>,
     ) -> Slots {
-        Slots { directory, default, disk, named: Mutex::new(Some(HashMap::new())) }
+        let named = Mutex::new(Some(HashMap::new()));
+        Slots { directory, default, disk, named, may_lag: AtomicBool::new(false) }
     }
 
     /// The slot of a log, if it has one. Never blocks.
@@ -51,7 +54,7 @@ impl Slots {
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
         let mut named = self.named.lock();
-        // Under this lock, so that a later deletion or new setting finds the slot.
+        // Under this lock, so that a later deletion, new setting or outcome finds the slot.
         let catalog = directory.catalog()?;
         let entry = catalog.find(&entry.name, Some(entry.id))?;
         let log = peeked?;
@@ -68,6 +71,7 @@ impl Slots {
                 &directory.producer_budget,
             );
             slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
+            slot.follow_catalog();
             Arc::new(slot)
         });
         let slot = Arc::clone(slot);
@@ -77,6 +81,18 @@ impl Slots {
             slot.with_log(|_| Ok(()))?;
         }
         Ok(slot)
+    }
+
+    /// Lets logs follow the catalog after a change of their transaction, and returns those that have a slot. The others
+    /// follow when they get one. Never waits for the disk.
+    pub(super) fn follow_transactions(&self, ids: &[LogId]) -> Vec<Arc<Slot>> {
+        let slots = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
+        for slot in &slots {
+            if !slot.follow_catalog() {
+                self.may_lag.store(true, Ordering::Release);
+            }
+        }
+        slots
     }
 
     /// Configures or deletes one log durably.
@@ -191,7 +207,11 @@ impl LogTable for Slots {
     }
 
     fn refresh_catalog(&self) -> Result<Arc<Catalog>, LogError> {
-        self.directory.refresh()
+        let catalog = self.directory.refresh()?;
+        if self.may_lag.swap(false, Ordering::Acquire) {
+            self.follow_transactions(&Vec::from_iter(catalog.logs().map(|entry| entry.id)));
+        }
+        Ok(catalog)
     }
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {

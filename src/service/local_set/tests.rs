@@ -12,6 +12,11 @@ mod memory_disk;
 #[allow(dead_code, reason = "shared with other tests")]
 mod random;
 
+mod producers;
+mod transaction_disks;
+mod transaction_upkeep;
+mod transactions;
+
 use std::path::Path;
 use std::sync::Arc;
 

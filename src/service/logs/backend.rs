@@ -9,9 +9,11 @@ use super::broker_state::BrokerWatch;
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, TopicChange,
+    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, TopicChange, TransactionChange,
 };
-use crate::service::{BrokerInfo, Meter, RetainedLog, Retention, ServiceError};
+use crate::service::{
+    BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
+};
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -21,6 +23,8 @@ pub(crate) type LogRef = (LogName, LogId);
 /// A way to commit: directly to a directory, or through Raft. The defaults are those of a standalone server.
 pub(crate) trait Backend: Send + Sync {
     fn table(&self) -> Arc<dyn LogTable>;
+
+    fn coordinator(&self) -> &Arc<TransactionCoordinator>;
 
     fn limits(&self) -> Limits;
 
@@ -55,6 +59,16 @@ pub(crate) trait Backend: Send + Sync {
     /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still
     /// leads in `term`, so a deposed coordinator never overwrites what its successor has stored.
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()>;
+
+    /// Applies a change of a transactional id durably, shows it to this server's readers, and returns the id's producer
+    /// after it. With a `term`, it fails with `no_leader` unless this server still leads in that term. Without one, it
+    /// is routed to the leader.
+    fn change_transaction(
+        &self,
+        term: Option<u64>,
+        id: String,
+        change: TransactionChange,
+    ) -> Reply<'_, Option<ProducerEpoch>>;
 
     /// Makes the records before `offset` durable, so that no power cut leaves a cursor there beyond the end of its log.
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
@@ -125,7 +139,11 @@ pub(crate) trait LogTable: Send + Sync {
 
 /// This server's copy of one log, open or not.
 pub(crate) trait ServedLog: RetainedLog + Sync {
+    /// The offsets from the log start to the end, those behind an open transaction included.
     fn offsets(&self) -> Range<Offset>;
+
+    /// Where the oldest open transaction begins, or else the end.
+    fn stable_offset(&self) -> Offset;
 
     fn meter(&self) -> Meter;
 

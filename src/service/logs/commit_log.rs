@@ -61,10 +61,11 @@ pub trait CommitLog: Send + Sync + 'static {
     ///
     /// # Errors
     /// [`ServiceError::OutOfRange`] if there is no such record, [`ServiceError::Corrupt`] if its bytes are not those
-    /// that were written.
+    /// that were written, and `aborted` if its transaction was aborted.
     fn read(&self, offset: Offset) -> impl Future<Output = Result<Record, ServiceError>> + Send;
 
-    /// Reads the records from `from` on, as many as the limits allow; none if `from` is the next offset.
+    /// Reads the records from `from` on, as many as the limits allow; none if `from` is the next offset. Aborted
+    /// records are skipped, and count against the limits, so a chunk may be empty although more records follow.
     ///
     /// # Errors
     /// [`ServiceError::OutOfRange`]; and [`ServiceError::Corrupt`] if the first record is damaged, unless the limits
@@ -95,7 +96,15 @@ pub trait CommitLog: Send + Sync + 'static {
         async { Ok(Vec::new()) }
     }
 
-    /// Waits until the log has a record at `offset`.
+    /// Reads the outcomes of the log's transactions, for a backup. They are empty if it has never been in one.
+    ///
+    /// # Errors
+    /// A failed read, or damage.
+    fn outcomes(&self) -> impl Future<Output = Result<Vec<u8>, ServiceError>> + Send {
+        async { Ok(Vec::new()) }
+    }
+
+    /// Waits until [`LogInfo::next`] is beyond `offset`: the log has that offset, and no open transaction holds it up.
     ///
     /// # Errors
     /// [`ServiceError::Closed`] if the log is closed first. In a cluster, why this node gets no more records: another
@@ -113,7 +122,7 @@ pub trait CommitLog: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Offset, ServiceError>> + Send;
 
     /// Removes the segments that lie wholly below `offset`, and returns the new lowest offset. The next offset
-    /// empties the log, and holding cursors keep their records.
+    /// empties the log. Holding cursors keep their records, and so do open transactions.
     ///
     /// # Errors
     /// [`ServiceError::OutOfRange`] if `offset` is past the end; otherwise the error of the log.
@@ -148,6 +157,12 @@ pub trait CommitLog: Send + Sync + 'static {
     /// The extent of the log now, and whether it accepts appends. Never waits, so the offsets of a replicated log may
     /// be stale; see [`latest_info`](CommitLog::latest_info).
     fn info(&self) -> LogInfo;
+
+    /// The end of the log, which is the offset that the next append gets. It is beyond [`LogInfo::next`] while an open
+    /// transaction holds up readers. Never waits, like [`info`](CommitLog::info).
+    fn append_offset(&self) -> Offset {
+        self.info().next
+    }
 
     /// The cluster that holds the log; `None` if the server is standalone. Never waits.
     fn cluster(&self) -> Option<ClusterInfo> {

@@ -58,15 +58,17 @@ impl ExpiryCheck {
 /// The time of the newest record in this server's copy of a log. Unlike a lookup by time, this waits for no quorum.
 async fn newest_time(log: &LogHandle) -> Option<u64> {
     let LogInfo { lowest, next, .. } = log.info();
-    let newest = Offset(next.0.checked_sub(1)?);
+    let newest = Offset(log.append_offset().0.checked_sub(1)?);
     if newest < lowest {
         return None;
     }
-    match log.read(newest).await {
-        Ok(record) => record.timestamp_us,
-        // The log may end with a gap, as the copy of a transactional Kafka topic does.
-        Err(_) => log.details().await.ok()?.ends.last_timestamp_us,
+    if newest < next
+        && let Ok(record) = log.read(newest).await
+    {
+        return record.timestamp_us;
     }
+    // The newest record may be undecided or aborted, or the log may end with a gap, as a Kafka topic's copy does.
+    log.details().await.ok()?.ends.last_timestamp_us
 }
 
 /// The age at which this server removes the records of a log.

@@ -4,7 +4,7 @@ use super::backend::LogRef;
 use super::service::Logs;
 use crate::log::{
     Change, Destination, GroupChange, GroupReader, GroupReset, GroupStatus, GroupSummary, LogEntry,
-    LogError, LogName, ResetOptions, ResetPlan,
+    LogError, LogName, ResetOptions, ResetPlan, ResetTo,
 };
 use crate::service::ServiceError;
 
@@ -68,14 +68,16 @@ impl Logs {
         for entry in logs {
             let log = self.handle(&entry.name, Some(entry.id)).await?;
             let info = log.info();
-            let offset = match plan.destination(entry, info.lowest..info.next) {
+            // A group that moves to the end must still get the records of transactions that commit later.
+            let end = if options.to == ResetTo::End { info.next } else { log.append_offset() };
+            let offset = match plan.destination(entry, info.lowest..end) {
                 Destination::Offset(offset) => offset,
                 Destination::Time(timestamp_us) => log.offset_at_time(timestamp_us).await?,
             };
             if !options.dry_run {
                 self.backend.sync_before(&entry.name, entry.id, offset).await?;
             }
-            plan.add(entry, offset, log.info().next);
+            plan.add(entry, offset, log.append_offset());
         }
         let (change, reset) = plan.finish();
         if !options.dry_run {

@@ -48,9 +48,23 @@ impl LogHandle {
         self.time_rules.as_ref().map(|look_up| look_up()).unwrap_or_default()
     }
 
+    /// [`CommitLog::info`], and the append offset. That is beyond `next` only if a transaction holds back records, and
+    /// never because of a concurrent append.
+    pub(crate) fn info_and_end(&self) -> (LogInfo, Offset) {
+        let end = self.append_offset();
+        let info = self.info();
+        let end = end.max(info.next);
+        (info, end)
+    }
+
     /// See [`LocalCopy::revision`].
     pub(crate) fn revision(&self) -> Option<Revision> {
         self.copy.as_ref()?.revision()
+    }
+
+    /// See [`LocalCopy::has_committed`].
+    pub(crate) fn has_committed(&self, number: u64) -> bool {
+        self.copy.as_ref().is_some_and(|copy| copy.has_committed(number))
     }
 
     /// The meter for reads that bypass [`CommitLog::scan`].
@@ -107,6 +121,8 @@ trait AnyCopy: Send + Sync {
 
     fn revision(&self) -> Option<Revision>;
 
+    fn has_committed(&self, number: u64) -> bool;
+
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>>;
 }
 
@@ -117,6 +133,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn revision(&self) -> Option<Revision> {
         LocalCopy::revision(self)
+    }
+
+    fn has_committed(&self, number: u64) -> bool {
+        LocalCopy::has_committed(self, number)
     }
 
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>> {
@@ -150,6 +170,7 @@ macro_rules! any_log {
 
 any_log! {
     fn info() -> LogInfo;
+    fn append_offset() -> Offset;
     fn unready() -> Option<ServiceError>;
     fn starting() -> Option<ServiceError>;
     fn cluster() -> Option<ClusterInfo>;
@@ -160,6 +181,7 @@ any_log! {
     async fn scan(from: Offset, limits: ScanLimits) -> Result<Chunk, ServiceError>;
     async fn frames(range: Range<Offset>) -> Result<Frames, ServiceError>;
     async fn saved_producers() -> Result<Vec<u8>, ServiceError>;
+    async fn outcomes() -> Result<Vec<u8>, ServiceError>;
     async fn wait_for(offset: Offset) -> Result<(), ServiceError>;
     async fn offset_at_time(timestamp_us: u64) -> Result<Offset, ServiceError>;
     async fn truncate_before(offset: Offset) -> Result<Offset, ServiceError>;

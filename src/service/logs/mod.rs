@@ -4,8 +4,10 @@
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `expiry`: warns of records that arrive older than the retention
 //! - `packer`: compression and compaction
+//! - `cut`: one version of the catalog, for backups
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
+//! - `transactions`: the transaction coordinator, with its timeouts
 //! - `backend`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
@@ -15,6 +17,7 @@ pub(super) mod backend;
 pub(super) mod broker_state;
 mod catalog_space;
 pub(super) mod commit_log;
+mod cut;
 mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;
@@ -28,3 +31,4 @@ pub(super) mod service;
 pub(super) mod starting;
 pub(super) mod stats;
 mod topics;
+pub(super) mod transactions;

@@ -24,6 +24,10 @@
 //! - A pass starts again if a hold is added or moved back while it runs, or if the log's settings change.
 //! - If a hold or the minimum lag has protected records from a pass, another pass compacts them once they are released.
 //!
+//! The packer and open transactions:
+//! - Compaction stays below the stable offset. The records from there on count as held, so another pass compacts them
+//!   once their transactions have ended. Compression doesn't wait.
+//!
 //! The other pairs:
 //! - Retention continues on a full disk, but a full disk never makes it remove more.
 //! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
@@ -43,6 +47,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use self::keep_from::KeepFrom;
+pub(in crate::service) use self::keep_from::compactable_to;
 use self::run::PassRun;
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
 use super::backend::{LogTable, ServedLog};
@@ -210,7 +215,9 @@ impl Packer {
         let next = log.offsets().end;
         let situation = Situation { next, lacks_space, now: Instant::now() };
         schedule.note_active_size(situation.now);
-        let mut lower_limit = |limit| keep_from.estimate(log, entry, limit, self.hold_bytes);
+        let mut lower_limit = |limit: Offset| {
+            keep_from.estimate(log, entry, limit.min(compactable_to(log)), self.hold_bytes)
+        };
         match schedule.next_step(policy, situation, &mut lower_limit)? {
             Step::Wait => {}
             Step::Seal => log.seal_to_pack()?,
@@ -236,7 +243,8 @@ impl Packer {
         let mut options = self.options(&entry.settings, policy.compress);
         options.compact = compact_before.is_some();
         let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
-        let wanted = compact_before.unwrap_or_else(active);
+        let stable_before = compact_before.map(|limit| limit.min(compactable_to(log)));
+        let wanted = stable_before.unwrap_or_else(active);
         options.before = wanted;
         let started = Instant::now();
         let is_allowed = started >= self.next_checkpoint;
@@ -260,7 +268,7 @@ impl Packer {
             return Ok(());
         }
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
-        let mut packed = run.run(&mut options, compact_before, self.hold_bytes)?;
+        let mut packed = run.run(&mut options, stable_before, self.hold_bytes)?;
         // If the checkpoint covered only some of the wanted segments, the pass counts as stopped, so that it stays due
         // and packs the others later. That happens to a pass that only compresses, since it doesn't wait for a new
         // checkpoint. It also happens to any pass if even the new checkpoint doesn't cover all segments.

@@ -19,6 +19,9 @@ pub(crate) trait LocalCopy: Sync {
     /// The revision of this copy. `None` unless it is open and may be read. Never waits.
     fn revision(&self) -> Option<Revision>;
 
+    /// Whether this copy is open, and knows that the transaction with this number has committed. Never waits.
+    fn has_committed(&self, number: u64) -> bool;
+
     /// Reads the records that clients may see, on a thread that may block.
     fn with_records<T: Send + 'static>(
         &self,
@@ -42,6 +45,11 @@ pub(crate) trait LocalCopy: Sync {
     ) -> impl Future<Output = Option<Chunk>> + Send {
         async { None }
     }
+
+    /// Why a peer's copy has no record at `offset`.
+    fn explain_gap(&self, offset: Offset) -> LogError {
+        LogError::Compacted { offset }
+    }
 }
 
 pub(crate) async fn read(log: &impl LocalCopy, offset: Offset) -> Result<Record, ServiceError> {
@@ -53,7 +61,7 @@ pub(crate) async fn read(log: &impl LocalCopy, offset: Offset) -> Result<Record,
     if let Err(error) = &read
         && let Some(mut copy) = log.peer_copy(offset, limits, error).await
     {
-        read = copy.records.pop().ok_or_else(|| LogError::Compacted { offset }.into());
+        read = copy.records.pop().ok_or_else(|| log.explain_gap(offset).into());
     }
     log.meter().read(started, &read);
     read

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::backend::{LogTable, ServedLog};
 use super::catalog_space::SpaceWarning;
 use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, held_before};
-use crate::service::retention::enforcer::{RetentionEnforcer, TICK};
+use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use crate::service::{Background, Retention};
 
 /// Starts the thread that removes old segments. `default` is for logs without settings of their own.
@@ -36,9 +36,9 @@ pub(crate) fn start_retention(
             {
                 let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
-                let keep_from =
+                let for_size =
                     floor.keep_from(&*table, (&catalog, entry), &*log, retention.max_bytes);
-                enforcer.tick(&*log, retention, keep_from);
+                enforcer.tick(&*log, retention, KeepFrom { for_size, stable: log.stable_offset() });
             }
             enforcers.insert(entry.id, (enforcer, floor));
         }

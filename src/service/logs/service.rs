@@ -158,7 +158,7 @@ impl Logs {
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         let entry = find(&catalog, name, id)?;
-        let next = Arc::clone(&self.backend).log(name, entry.id).await?.info().next;
+        let next = Arc::clone(&self.backend).log(name, entry.id).await?.append_offset();
         Ok(CursorStatus::list(entry, only.as_deref(), next).map_err(LogError::from)?)
     }
 
@@ -261,7 +261,10 @@ pub(super) fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSumma
             let problem = log.problem().map(|problem| problem.to_string());
             let summary = LogSummary::of(entry, &log.segments(), problem);
             let offsets = log.offsets();
-            Some(LogSummary { lowest: offsets.start, next: offsets.end, ..summary })
+            let summary =
+                LogSummary { lowest: offsets.start, append_offset: offsets.end, ..summary };
+            // The stable offset is read last, so that a concurrent append doesn't look like an open transaction.
+            Some(summary.with_stable_offset(log.stable_offset()))
         }
         Err(LogError::Catalog(CatalogError::NoSuchLog { .. })) => None,
         Err(error) => Some(LogSummary::of(entry, &[], Some(error.to_string()))),

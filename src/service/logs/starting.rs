@@ -76,6 +76,7 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
         scan(from: Offset, limits: ScanLimits) -> Chunk;
         frames(range: Range<Offset>) -> Frames;
         saved_producers() -> Vec<u8>;
+        outcomes() -> Vec<u8>;
         wait_for(offset: Offset) -> ();
         offset_at_time(timestamp_us: u64) -> Offset;
         truncate_before(offset: Offset) -> Offset;
@@ -117,6 +118,10 @@ impl<L: CommitLog> CommitLog for StartingLog<L> {
 
     async fn change_cluster(&self, change: ClusterChange) -> Result<(), String> {
         self.log().map_err(|refusal| refusal.to_string())?.change_cluster(change).await
+    }
+
+    fn append_offset(&self) -> Offset {
+        self.log.get().map_or(Offset(0), CommitLog::append_offset)
     }
 
     fn info(&self) -> LogInfo {

@@ -1,17 +1,25 @@
-//! Exports the offsets and sizes of a server's logs, and the lag of their cursors, as metrics.
+//! Exports the offsets and sizes of a server's logs, the lag of their cursors, and its transactions, as metrics.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
+use super::transactions::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
-use crate::telemetry::{CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats};
+use crate::telemetry::{
+    CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats, TransactionStats,
+};
+use crate::text::time::now_us;
 
 /// The most logs, the most cursors, and the most pairs of a group and a topic, that get series of their own.
 const MAX_LABELLED: usize = 1000;
 
 /// Exports all logs of a table, until it is dropped.
-pub(crate) fn export(table: &Arc<impl LogTable + 'static>, metrics: &Metrics) {
+pub(crate) fn export(
+    table: &Arc<impl LogTable + 'static>,
+    coordinator: &Arc<TransactionCoordinator>,
+    metrics: &Metrics,
+) {
     let weak = Arc::downgrade(table);
     metrics.watch_log(move || {
         let table = weak.upgrade()?;
@@ -19,7 +27,8 @@ pub(crate) fn export(table: &Arc<impl LogTable + 'static>, metrics: &Metrics) {
         Some(figures(&*default, table.accepts_appends()))
     });
     let weak = Arc::downgrade(table);
-    metrics.watch_log_set(move || Some(stats(&*weak.upgrade()?)));
+    let coordinator = Arc::clone(coordinator);
+    metrics.watch_log_set(move || Some(stats(&*weak.upgrade()?, &coordinator)));
 }
 
 pub(in crate::service) fn figures(log: &dyn ServedLog, accepts_appends: bool) -> LogFigures {
@@ -35,7 +44,7 @@ pub(in crate::service) fn figures(log: &dyn ServedLog, accepts_appends: bool) ->
 }
 
 /// The metrics of the first logs by name, and of the cursors with the most lag.
-fn stats(table: &dyn LogTable) -> LogSetStats {
+fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetStats {
     let n_open = table.n_open() as u64;
     let Ok(catalog) = table.refresh_catalog() else {
         return LogSetStats { n_open, is_catalog_damaged: true, ..LogSetStats::default() };
@@ -60,6 +69,7 @@ fn stats(table: &dyn LogTable) -> LogSetStats {
         NamedLogStats {
             name: entry.name.to_string(),
             figures: log.as_deref().map(|log| figures(log, accepts_appends)),
+            n_unstable: log.as_deref().filter(|_| !entry.numbers.is_unused()).map(n_unstable),
             metrics: log.and_then(|log| log.meter().metrics().cloned()),
         }
     };
@@ -73,6 +83,25 @@ fn stats(table: &dyn LogTable) -> LogSetStats {
         logs,
         cursors,
         groups: group_stats(table, &catalog),
+        transactions: Some(transaction_stats(&catalog, coordinator)),
+    }
+}
+
+/// The distance from a log's stable offset to its end.
+fn n_unstable(log: &dyn ServedLog) -> u64 {
+    let end = log.offsets().end;
+    end.0.saturating_sub(log.stable_offset().0)
+}
+
+fn transaction_stats(catalog: &Catalog, coordinator: &TransactionCoordinator) -> TransactionStats {
+    let open = || catalog.open_transactions().filter_map(|(_, state)| state.open.as_ref());
+    let oldest_us = open().map(|open| open.started_us).min();
+    let age_us = oldest_us.map_or(0, |started_us| now_us().saturating_sub(started_us));
+    TransactionStats {
+        n_ids: catalog.n_transactional_ids(),
+        n_open: open().count() as u64,
+        oldest_seconds: age_us as f64 / 1e6,
+        n_ended: coordinator.n_ended(),
     }
 }
 

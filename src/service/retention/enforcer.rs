@@ -26,7 +26,17 @@ pub(crate) trait RetainedLog {
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError>;
 }
 
-/// Reads the times of records. One that has none, or can't be read, gives `None`.
+/// The offsets from which a log keeps its records despite its limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeepFrom {
+    /// A limit of size leaves the records from here on.
+    pub(crate) for_size: Offset,
+    /// The stable offset. No limit removes the records from here on.
+    pub(crate) stable: Offset,
+}
+
+/// Reads the times of records. One that has none, or can't be read, gives `None`. `read` has to be a raw read, or a
+/// segment that ends in an aborted record would never expire.
 pub(crate) fn timestamps(
     offsets: &[Offset],
     read: impl Fn(Offset) -> Result<Record, LogError>,
@@ -43,7 +53,7 @@ pub(crate) fn timestamps_of_open(
     log: &Log,
     offsets: &[Offset],
 ) -> Result<Vec<Option<u64>>, LogError> {
-    let time = |offset: &Offset| match timestamps(&[*offset], |offset| log.read(offset)) {
+    let time = |offset: &Offset| match timestamps(&[*offset], |offset| log.read_raw(offset)) {
         Err(LogError::Compacted { .. }) => {
             let pack = log.segments().into_iter().rfind(|segment| segment.base_offset <= *offset);
             Ok(pack.and_then(|pack| log.pack_timestamp_us(pack.base_offset)))
@@ -74,9 +84,13 @@ impl Default for RetentionEnforcer {
 }
 
 impl RetentionEnforcer {
-    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check. A limit
-    /// of size leaves the records from `keep_from` on.
-    pub(crate) fn tick(&mut self, log: &dyn RetainedLog, retention: Retention, keep_from: Offset) {
+    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check.
+    pub(crate) fn tick(
+        &mut self,
+        log: &dyn RetainedLog,
+        retention: Retention,
+        keep_from: KeepFrom,
+    ) {
         let active = || log.segments().last().map(|segment| segment.base_offset);
         let is_recent = |(at, limits, base): (Instant, _, _)| {
             at.elapsed() < retention.pause() && limits == retention && base == active()
@@ -108,7 +122,7 @@ impl RetentionEnforcer {
         &mut self,
         log: &dyn RetainedLog,
         retention: Retention,
-        keep_from: Offset,
+        keep_from: KeepFrom,
         reading: ClockReading,
     ) -> Result<bool, LogError> {
         let mut segments = log.segments();
@@ -135,7 +149,8 @@ impl RetentionEnforcer {
             last_timestamp_us: self.last_time(segment),
         };
         let kept: Vec<SegmentFacts> = segments.iter().map(facts).collect();
-        if let Some(cut) = retention.cut(&kept, now_us, keep_from) {
+        let stable = kept.iter().map(|kept| kept.next).take_while(|next| *next <= keep_from.stable);
+        if let Some(cut) = retention.cut(&kept, now_us, keep_from.for_size).min(stable.last()) {
             let lowest = log.truncate_before(cut)?;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
             let segments = gone.len();

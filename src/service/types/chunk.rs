@@ -24,7 +24,7 @@ pub struct ScanLimits {
 /// Records in the order of their offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chunk {
-    /// The records. There may be none although more follow, if all records of a range are missing.
+    /// The records. There may be none although more follow, if all records of a range are missing or aborted.
     pub records: Vec<Record>,
     /// Records in this range that can't be read any more.
     pub missing: Vec<Missing>,
@@ -49,10 +49,15 @@ pub struct Missing {
 /// read meets the damage.
 pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogError> {
     let mut builder = ChunkBuilder::new(limits);
+    scan.limit_skipping((limits.max_bytes as u64).clamp(MIN_SKIPPED_BYTES, MAX_SKIPPED_BYTES));
     while builder.has_capacity() && limits.end.is_none_or(|end| scan.position() < end) {
         let is_in_range = |record: &RecordRef<'_>| limits.end.is_none_or(|end| record.offset < end);
         match scan.next_record() {
-            None => break,
+            None => {
+                // The scan may have skipped aborted records beyond the range.
+                builder.next = limits.end.filter(|end| *end < scan.position());
+                break;
+            }
             Some(Ok(record)) if !is_in_range(&record) => {
                 builder.next = limits.end;
                 break;
@@ -174,6 +179,11 @@ fn memory_bytes(record: &RecordRef<'_>) -> usize {
 
 /// The most memory that is reserved for a chunk before its records are known. The limits may allow any size.
 const MAX_RESERVED_BYTES: usize = 8 << 20;
+
+/// A chunk ends once it has skipped as many bytes of aborted records as it may hold, within these bounds. The lower one
+/// lets a reader of small chunks get over a long aborted run.
+const MIN_SKIPPED_BYTES: u64 = 256 << 10;
+const MAX_SKIPPED_BYTES: u64 = 8 << 20;
 
 /// The most ranges of missing records in one chunk.
 const MAX_MISSING: usize = 1000;

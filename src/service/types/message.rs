@@ -2,6 +2,7 @@
 
 mod catalog;
 mod groups;
+mod transactions;
 
 use std::time::Duration;
 

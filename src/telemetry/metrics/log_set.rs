@@ -10,6 +10,7 @@ use prometheus_client::metrics::MetricType;
 
 use super::collectors::{LogFigures, Probe, gauge};
 use super::log::{LogMetrics, PackFigures};
+use super::transactions::TransactionStats;
 use crate::locks::Mutex;
 
 /// The named logs and the cursors of a server at one moment.
@@ -23,6 +24,8 @@ pub(crate) struct LogSetStats {
     pub(crate) logs: Vec<NamedLogStats>,
     pub(crate) cursors: Vec<CursorStats>,
     pub(crate) groups: Vec<GroupStats>,
+    /// `None` if the catalog is damaged.
+    pub(crate) transactions: Option<TransactionStats>,
 }
 
 #[derive(Debug)]
@@ -30,6 +33,8 @@ pub(crate) struct NamedLogStats {
     pub(crate) name: String,
     /// `None` if the log can't be read.
     pub(crate) figures: Option<LogFigures>,
+    /// The offsets from the stable one to the end. `None` if the log has never been in a transaction.
+    pub(crate) n_unstable: Option<u64>,
     pub(crate) metrics: Option<Arc<LogMetrics>>,
 }
 
@@ -204,6 +209,7 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
         let help = "The limit on the size of the catalog";
         gauge(encoder, "proglog_catalog_limit_bytes", help, max_bytes as f64)?;
     }
+    encode_transactions(encoder, set)?;
     encode_groups(encoder, &set.groups)?;
     let labels = set.cursors.iter().map(|cursor| {
         let log = cursor.log.as_deref().map(|log| ("log", log));
@@ -218,6 +224,15 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
             MetricType::Gauge,
         )
     })
+}
+
+fn encode_transactions(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
+    set.transactions.iter().try_for_each(|transactions| transactions.encode(encoder))?;
+    let logs = set.logs.iter().filter_map(|log| Some((vec![("log", &*log.name)], log.n_unstable?)));
+    let logs = Vec::from_iter(logs);
+    let series = logs.iter().map(|(labels, n_records)| (labels, *n_records));
+    let help = "Records from the stable offset to the end, which an open transaction holds up";
+    family(encoder, ("proglog_unstable_records", help), series, MetricType::Gauge)
 }
 
 fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> fmt::Result {
@@ -235,7 +250,7 @@ fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> 
 }
 
 /// Writes a family, unless it has no series.
-fn family<'a>(
+pub(super) fn family<'a>(
     encoder: &mut DescriptorEncoder<'_>,
     (name, help): (&str, &str),
     series: impl Iterator<Item = (&'a Labels<'a>, u64)>,

@@ -10,6 +10,7 @@ mod process;
 mod raft;
 mod registry;
 mod requests;
+mod transactions;
 
 pub use collectors::LogFigures;
 pub use disk::DiskFigures;
@@ -21,3 +22,4 @@ pub use raft::{LagFigures, PeerFigures, RaftFigures};
 pub use registry::Metrics;
 pub use requests::{Connection, MethodMetrics, Protocol, RequestMetrics};
 pub(crate) use requests::{ConnectionMetrics, FetchMetrics};
+pub(crate) use transactions::{TransactionEnd, TransactionStats};

@@ -67,9 +67,10 @@ impl ApiKey {
 const NEVER: i16 = 1000;
 
 // Each line has the API's key, its first flexible version, and its versions for each cluster protocol. proglog 0.1.1
-// has protocol 2, 0.1.2 has protocol 3, and 0.1.3 has protocol 4. A version is offered only once all nodes serve it, so
+// has protocol 2, 0.1.2 has protocol 3, and 0.1.3 has protocol 6. A version is offered only once all nodes serve it, so
 // a new version needs a new protocol and a new item in its list. The highest versions are those of Kafka 3.9, except
-// that Fetch stops before the version in which topic ids replace names.
+// that Fetch stops before the version in which topic ids replace names, and AddPartitionsToTxn before those that only
+// brokers send.
 apis! {
     // Versions 0 to 2 can only carry records in the old formats, which are rejected. They are offered all the same,
     // because librdkafka otherwise turns compression off without saying so.
@@ -92,6 +93,10 @@ apis! {
     DeleteTopics = 20, 4, [2: 1..=3, 3: 1..=6];
     DeleteRecords = 21, 2, [2: 0..=1, 3: 0..=2];
     InitProducerId = 22, 2, [2: 0..=1, 3: 0..=5];
+    AddPartitionsToTxn = 24, 3, [6: 0..=3];
+    AddOffsetsToTxn = 25, 3, [6: 0..=4];
+    EndTxn = 26, 3, [6: 0..=4];
+    TxnOffsetCommit = 28, 3, [6: 0..=4];
     DescribeAcls = 29, 2, [4: 0..=3];
     CreateAcls = 30, 2, [4: 0..=3];
     DeleteAcls = 31, 2, [4: 0..=3];
@@ -106,6 +111,9 @@ apis! {
     ListPartitionReassignments = 46, 0, [4: 0..=0];
     OffsetDelete = 47, NEVER, [3: 0..=0];
     DescribeCluster = 60, 0, [3: 0..=1];
+    DescribeProducers = 61, 0, [6: 0..=0];
+    DescribeTransactions = 65, 0, [6: 0..=0];
+    ListTransactions = 66, 0, [6: 0..=1];
 }
 
 #[cfg(test)]

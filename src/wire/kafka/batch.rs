@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes};
 
-use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT, TRANSACTION_BITS};
+use super::batch_header::{CHECKSUMMED_AT, CONTROL_BIT, HEADER_BYTES, MAGIC_AT, TRANSACTIONAL_BIT};
 use super::compression::{decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
@@ -29,6 +29,7 @@ const BYTES_PER_HEADER: usize = 112;
 pub(crate) struct RecordBatch {
     /// The producer's id and epoch, and the first sequence, if the producer is idempotent.
     pub(crate) producer: Option<(i64, i16, i32)>,
+    pub(crate) is_transactional: bool,
     codec: i16,
     base_timestamp: i64,
     n_records: usize,
@@ -87,8 +88,8 @@ impl RecordBatch {
         let _max_timestamp = header.get_i64();
         let producer = (header.get_i64(), header.get_i16(), header.get_i32());
         let count = header.get_i32();
-        if attributes & TRANSACTION_BITS != 0 {
-            return Err(invalid("transactions aren't supported"));
+        if attributes & CONTROL_BIT != 0 {
+            return Err(invalid("a producer must not send a control batch"));
         }
         if count < 1 || last_offset_delta != count - 1 {
             return Err(invalid(
@@ -100,6 +101,7 @@ impl RecordBatch {
         }
         Ok(RecordBatch {
             producer: (producer.0 >= 0).then_some(producer),
+            is_transactional: attributes & TRANSACTIONAL_BIT != 0,
             codec: attributes & CODEC_BITS,
             base_timestamp,
             n_records: count as usize,

@@ -17,7 +17,10 @@ pub(super) const CHECKSUMMED_AT: usize = 21;
 
 /// The attribute of a batch whose records all have its greatest timestamp, as the time of their append.
 pub(super) const APPEND_TIME_BIT: i16 = 0x08;
-pub(super) const TRANSACTION_BITS: i16 = 0x30;
+
+/// The attributes of a batch that belongs to a transaction, and of one that has a marker in place of records.
+pub(super) const TRANSACTIONAL_BIT: i16 = 0x10;
+pub(super) const CONTROL_BIT: i16 = 0x20;
 
 /// The header of a fetched batch.
 pub(super) struct BatchHeader {

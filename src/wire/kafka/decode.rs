@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::api_key::ApiKey;
-use super::reader::{Decoded, Malformed, Reader, Topics};
+use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
     Commit, ConfigChange, ConfigResource, Fetch, FetchPartition, GroupFilter, Header, Join,
-    MemberId, Membership, NewTopic, Other, Produce, Request, TopicRef,
+    ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce, Request, TopicRef,
 };
+use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
 use super::writer::Writer;
 
@@ -57,9 +58,14 @@ impl Request {
             ApiKey::SaslAuthenticate => return Ok(Request::SaslAuthenticate(r.bytes()?)),
             ApiKey::Produce => return produce(r).map(Request::Produce),
             ApiKey::Metadata => metadata(r)?,
-            ApiKey::InitProducerId => {
-                Other::InitProducerId { transactional_id: r.nullable_string()? }
-            }
+            ApiKey::InitProducerId => Other::InitProducerId(InitProducerId::decode(r)?),
+            ApiKey::AddPartitionsToTxn => add_partitions_to_txn(r)?,
+            ApiKey::AddOffsetsToTxn => add_offsets_to_txn(r)?,
+            ApiKey::TxnOffsetCommit => txn_offset_commit(r)?,
+            ApiKey::EndTxn => end_txn(r)?,
+            ApiKey::ListTransactions => Other::ListTransactions(TransactionFilter::decode(r)?),
+            ApiKey::DescribeTransactions => Other::DescribeTransactions(names(r)?),
+            ApiKey::DescribeProducers => Other::DescribeProducers(partitions(r)?),
             ApiKey::Fetch => Other::Fetch(fetch(r)?),
             ApiKey::ListOffsets => list_offsets(r)?,
             ApiKey::FindCoordinator => find_coordinator(r)?,
@@ -68,14 +74,14 @@ impl Request {
             ApiKey::Heartbeat => Other::Heartbeat(membership(r, 3)?),
             ApiKey::LeaveGroup => Other::LeaveGroup(r.string()?, leaving_members(r)?),
             ApiKey::OffsetCommit => offset_commit(r)?,
-            ApiKey::OffsetFetch => Other::OffsetFetch(offset_fetch(r)?),
+            ApiKey::OffsetFetch => offset_fetch(r)?,
             ApiKey::OffsetDelete => Other::OffsetDelete(r.string()?, r.topics(Reader::i32)?),
-            ApiKey::DescribeGroups => Other::DescribeGroups(BTreeSet::from_iter(strings(r)?)),
+            ApiKey::DescribeGroups => Other::DescribeGroups(names(r)?),
             ApiKey::ListGroups => Other::ListGroups(GroupFilter {
                 states: r.since(4, strings)?,
                 types: r.since(5, strings)?,
             }),
-            ApiKey::DeleteGroups => Other::DeleteGroups(BTreeSet::from_iter(strings(r)?)),
+            ApiKey::DeleteGroups => Other::DeleteGroups(names(r)?),
             ApiKey::CreateTopics => Other::CreateTopics {
                 topics: r.array(new_topic)?,
                 validate_only: validate_only(r)?,
@@ -113,11 +119,15 @@ fn strings(r: &mut Reader) -> Decoded<Vec<String>> {
     r.values(Reader::string)
 }
 
+fn names(r: &mut Reader) -> Decoded<BTreeSet<String>> {
+    strings(r).map(BTreeSet::from_iter)
+}
+
 fn produce(r: &mut Reader) -> Decoded<Produce> {
-    let is_transactional = r.since(3, Reader::nullable_string)?.is_some();
+    let transactional_id = r.since(3, Reader::nullable_string)?;
     let acks = r.i16()?;
     let _timeout_ms = r.i32()?;
-    Ok(Produce { is_transactional, acks, topics: r.topics(|r| Ok((r.i32()?, r.bytes()?)))? })
+    Ok(Produce { transactional_id, acks, topics: r.topics(|r| Ok((r.i32()?, r.bytes()?)))? })
 }
 
 fn metadata(r: &mut Reader) -> Decoded<Other> {
@@ -150,13 +160,13 @@ fn fetch(r: &mut Reader) -> Decoded<Fetch> {
 
 fn list_offsets(r: &mut Reader) -> Decoded<Other> {
     let _replica = r.i32()?;
-    let _isolation = r.since(2, Reader::i8)?;
+    let is_read_committed = r.since(2, Reader::bool)?;
     let topics = r.topics(|r| {
         let index = r.i32()?;
         let _leader_epoch = r.since(4, Reader::i32)?;
         Ok((index, r.i64()?))
-    });
-    topics.map(Other::ListOffsets)
+    })?;
+    Ok(Other::ListOffsets(ListOffsets { is_read_committed, topics }))
 }
 
 /// Skips a rule of an ACL, or a filter for rules, which has the same fields.
@@ -168,9 +178,9 @@ fn skip_acl(r: &mut Reader) -> Decoded<()> {
 
 fn find_coordinator(r: &mut Reader) -> Decoded<Other> {
     let only_key = if r.version < 4 { Some(r.string()?) } else { None };
-    let is_for_group = r.since(1, Reader::i8)? == 0;
+    let key_type = r.since(1, Reader::i8)?;
     let keys = only_key.map_or_else(|| strings(r), |key| Ok(vec![key]))?;
-    Ok(Other::FindCoordinator { keys, is_for_group })
+    Ok(Other::FindCoordinator { keys, key_type })
 }
 
 /// Reads a name and its bytes. The bytes are copied, because a group keeps them, and would otherwise keep the whole
@@ -217,7 +227,7 @@ fn leaving_members(r: &mut Reader) -> Decoded<Vec<MemberId>> {
     })
 }
 
-fn offset_fetch(r: &mut Reader) -> Decoded<BTreeMap<String, Option<Topics<i32>>>> {
+fn offset_fetch(r: &mut Reader) -> Decoded<Other> {
     let group = |r: &mut Reader| {
         let name = r.string()?;
         let _member = r.since(9, Reader::string)?;
@@ -232,7 +242,7 @@ fn offset_fetch(r: &mut Reader) -> Decoded<BTreeMap<String, Option<Topics<i32>>>
             (merged, _) => *merged = None,
         }
     }
-    Ok(groups)
+    Ok(Other::OffsetFetch(OffsetFetch { groups, requires_stable: r.since(7, Reader::bool)? }))
 }
 
 fn offset_commit(r: &mut Reader) -> Decoded<Other> {
@@ -250,6 +260,33 @@ fn offset_commit(r: &mut Reader) -> Decoded<Other> {
         Ok(Commit { index, offset, note: r.string()? })
     })?;
     Ok(Other::OffsetCommit(membership, topics))
+}
+
+fn add_partitions_to_txn(r: &mut Reader) -> Decoded<Other> {
+    Ok(Other::AddPartitionsToTxn(ProducerClaim::decode(r)?, partitions(r)?))
+}
+
+fn add_offsets_to_txn(r: &mut Reader) -> Decoded<Other> {
+    Ok(Other::AddOffsetsToTxn(ProducerClaim::decode(r)?, r.string()?))
+}
+
+fn txn_offset_commit(r: &mut Reader) -> Decoded<Other> {
+    let id = r.string()?;
+    let group = r.string()?;
+    let claim = ProducerClaim { id, producer_id: r.i64()?, epoch: r.i16()? };
+    let generation = if r.version < 3 { -1 } else { r.i32()? };
+    let member = r.since(3, |r| member_id(r, 3))?;
+    let topics = r.topics(|r| {
+        let index = r.i32()?;
+        let offset = r.i64()?;
+        let _leader_epoch = r.since(2, Reader::i32)?;
+        Ok(Commit { index, offset, note: r.string()? })
+    })?;
+    Ok(Other::TxnOffsetCommit(claim, Membership { group, generation, member }, topics))
+}
+
+fn end_txn(r: &mut Reader) -> Decoded<Other> {
+    Ok(Other::EndTxn { claim: ProducerClaim::decode(r)?, is_commit: r.bool()? })
 }
 
 fn new_topic(r: &mut Reader) -> Decoded<NewTopic> {

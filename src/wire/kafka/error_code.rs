@@ -27,7 +27,8 @@ impl ErrorCode {
     }
 
     pub(crate) fn unlogged(self) -> Failure {
-        let is_transient = [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT].contains(&self);
+        let is_transient =
+            [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT, NETWORK_EXCEPTION].contains(&self);
         Failure { code: self, message: None, records: Vec::new(), is_transient }
     }
 
@@ -74,6 +75,8 @@ codes! {
     BROKER_NOT_AVAILABLE = 8,
     MESSAGE_TOO_LARGE = 10,
     OFFSET_METADATA_TOO_LARGE = 12,
+    // A response with this code isn't sent. The connection is closed instead, which clients report with this code.
+    NETWORK_EXCEPTION = 13,
     COORDINATOR_NOT_AVAILABLE = 15,
     NOT_COORDINATOR = 16,
     INVALID_TOPIC_EXCEPTION = 17,
@@ -104,8 +107,12 @@ codes! {
     POLICY_VIOLATION = 44,
     OUT_OF_ORDER_SEQUENCE_NUMBER = 45,
     INVALID_PRODUCER_EPOCH = 47,
+    INVALID_TXN_STATE = 48,
+    INVALID_PRODUCER_ID_MAPPING = 49,
+    INVALID_TRANSACTION_TIMEOUT = 50,
     TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53,
     SECURITY_DISABLED = 54,
+    OPERATION_NOT_ATTEMPTED = 55,
     KAFKA_STORAGE_ERROR = 56,
     SASL_AUTHENTICATION_FAILED = 58,
     UNKNOWN_PRODUCER_ID = 59,
@@ -119,8 +126,12 @@ codes! {
     NO_REASSIGNMENT_IN_PROGRESS = 85: "there is nothing to cancel, because a reassignment is complete at once",
     GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group still subscribe to the topic: stop them first",
     INVALID_RECORD = 87,
+    UNSTABLE_OFFSET_COMMIT = 88,
+    PRODUCER_FENCED = 90,
     UNKNOWN_TOPIC_ID = 100: "no topic has this id",
+    TRANSACTIONAL_ID_NOT_FOUND = 105: "no producer has used this transactional id, or it has expired",
     MISMATCHED_ENDPOINT_TYPE = 114: "proglog has no separate controllers: ask for the brokers instead",
+    TRANSACTION_ABORTABLE = 120,
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! Writes the record batches of a fetch response. The log doesn't keep the producers' batches, so new ones are built
 //! from the stored records, which are borrowed from their frames.
 
-use super::batch_header::{APPEND_TIME_BIT, BatchHeader, HEADER_BYTES, TRANSACTION_BITS};
+use super::batch_header::{
+    APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
+};
 use crate::log::{RecordRef, Reserved};
 
 /// A stored record as Kafka's clients see it.
@@ -241,7 +243,8 @@ pub(crate) fn abort_marker(offset: u64) -> Vec<u8> {
     batch.bytes(Some(&[0; 6]));
     // No headers.
     batch.varint(0);
-    let mut header = BatchHeader { producer: 0, ..BatchHeader::new(offset, -1, TRANSACTION_BITS) };
+    let attributes = TRANSACTIONAL_BIT | CONTROL_BIT;
+    let mut header = BatchHeader { producer: 0, ..BatchHeader::new(offset, -1, attributes) };
     header.add(offset, -1);
     header.write_to(&mut batch);
     batch

@@ -17,5 +17,6 @@ pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;
 pub(crate) mod resendable;
+pub(crate) mod transactions;
 mod unsupported;
 pub(crate) mod writer;

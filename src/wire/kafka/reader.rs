@@ -1,6 +1,6 @@
 //! Reads the fields of a request or a response, in either encoding.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Buf, Bytes};
 
@@ -26,6 +26,15 @@ pub(crate) type Topics<T> = Vec<(String, Vec<T>)>;
 pub(crate) fn repeated<K: Copy + Ord>(keys: impl Iterator<Item = K>) -> BTreeSet<K> {
     let mut seen = BTreeSet::new();
     keys.filter(|key| !seen.insert(*key)).collect()
+}
+
+/// Sorts topics and their partitions, and lists each only once.
+pub(crate) fn merged(topics: Topics<i32>) -> BTreeMap<String, BTreeSet<i32>> {
+    let mut merged: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+    for (name, indexes) in topics {
+        merged.entry(name).or_default().extend(indexes);
+    }
+    merged
 }
 
 const TRUNCATED: Malformed = Malformed("it ends in the middle of a field");

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::reader::Topics;
+use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter};
 use super::writer::Writer;
 
 /// The header of a request.
@@ -42,15 +43,23 @@ pub(crate) enum Other {
         topics: Option<BTreeSet<TopicRef>>,
         may_create: bool,
     },
-    InitProducerId {
-        transactional_id: Option<String>,
+    InitProducerId(InitProducerId),
+    AddPartitionsToTxn(ProducerClaim, Topics<i32>),
+    /// The string is the name of a group.
+    AddOffsetsToTxn(ProducerClaim, String),
+    TxnOffsetCommit(ProducerClaim, Membership, Topics<Commit>),
+    EndTxn {
+        claim: ProducerClaim,
+        is_commit: bool,
     },
+    ListTransactions(TransactionFilter),
+    DescribeTransactions(BTreeSet<String>),
+    DescribeProducers(Topics<i32>),
     Fetch(Fetch),
-    /// Partitions, each with a timestamp.
-    ListOffsets(Topics<(i32, i64)>),
+    ListOffsets(ListOffsets),
     FindCoordinator {
         keys: Vec<String>,
-        is_for_group: bool,
+        key_type: i8,
     },
     JoinGroup(String, Join),
     /// The list has the assignment of each member, by member id.
@@ -58,8 +67,7 @@ pub(crate) enum Other {
     Heartbeat(Membership),
     LeaveGroup(String, Vec<MemberId>),
     OffsetCommit(Membership, Topics<Commit>),
-    /// The wanted partitions of each group. `None` asks for all partitions in which the group has offsets.
-    OffsetFetch(BTreeMap<String, Option<Topics<i32>>>),
+    OffsetFetch(OffsetFetch),
     OffsetDelete(String, Topics<i32>),
     DescribeGroups(BTreeSet<String>),
     ListGroups(GroupFilter),
@@ -104,7 +112,7 @@ pub(crate) enum Other {
 
 #[derive(Debug)]
 pub(crate) struct Produce {
-    pub(crate) is_transactional: bool,
+    pub(crate) transactional_id: Option<String>,
     pub(crate) acks: i16,
     /// Partitions, each with a record batch.
     pub(crate) topics: Topics<(i32, Bytes)>,
@@ -126,6 +134,21 @@ pub(crate) struct FetchPartition {
     pub(crate) index: i32,
     pub(crate) offset: i64,
     pub(crate) max_bytes: i32,
+}
+
+#[derive(Debug)]
+pub(crate) struct ListOffsets {
+    pub(crate) is_read_committed: bool,
+    /// Partitions, each with a timestamp.
+    pub(crate) topics: Topics<(i32, i64)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct OffsetFetch {
+    /// The wanted partitions of each group. `None` asks for all partitions in which the group has offsets.
+    pub(crate) groups: BTreeMap<String, Option<Topics<i32>>>,
+    /// Whether an offset that an open transaction may still change is an error.
+    pub(crate) requires_stable: bool,
 }
 
 /// The id that the coordinator gave a member, and the one that a static member gives itself.

@@ -15,11 +15,7 @@ type Respond = fn(&mut Reader, &mut Rejection) -> Decoded<()>;
 /// writes its response.
 const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (23, "OffsetForLeaderEpoch", 4, 4, offset_for_leader_epoch),
-    (24, "AddPartitionsToTxn", 5, 3, add_partitions_to_txn),
-    (25, "AddOffsetsToTxn", 4, 3, |_, to| done(to.after_throttle())),
-    (26, "EndTxn", 5, 3, |_, to| done(to.after_throttle().since(5, |out| out.i64(-1).i16(-1)))),
     (27, "WriteTxnMarkers", 1, 1, write_txn_markers),
-    (28, "TxnOffsetCommit", 5, 3, txn_offset_commit),
     (34, "AlterReplicaLogDirs", 2, 2, alter_replica_log_dirs),
     (38, "CreateDelegationToken", 3, 2, create_delegation_token),
     (39, "RenewDelegationToken", 2, 2, |_, to| done(to.code().i64(-1).throttle(0))),
@@ -32,10 +28,7 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (51, "AlterUserScramCredentials", 0, 0, alter_user_scram_credentials),
     (55, "DescribeQuorum", 2, 0, describe_quorum),
     (57, "UpdateFeatures", 2, 0, update_features),
-    (61, "DescribeProducers", 0, 0, describe_producers),
     (64, "UnregisterBroker", 0, 0, |_, to| done(to.explained())),
-    (65, "DescribeTransactions", 0, 0, describe_transactions),
-    (66, "ListTransactions", 2, 0, |_, to| done(to.after_throttle().count(0).count(0))),
     (68, "ConsumerGroupHeartbeat", 1, 0, group_heartbeat),
     (69, "ConsumerGroupDescribe", 1, 0, describe_groups),
     (71, "GetTelemetrySubscriptions", 0, 0, get_telemetry_subscriptions),
@@ -178,14 +171,6 @@ fn offset_for_leader_epoch(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     Ok(())
 }
 
-fn add_partitions_to_txn(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    if r.version >= 4 {
-        return done(to.after_throttle().count(0));
-    }
-    skip(r, &[Text, I64, I16])?;
-    to.of_partitions(r.partition_numbers()?, Rejection::code)
-}
-
 fn write_txn_markers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let markers = r.array(|r| {
         let producer = key(r.i64()?, r, &[I16, I8])?;
@@ -196,14 +181,6 @@ fn write_txn_markers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
         to.out.i64(producer);
         to.partitions(topics, Rejection::code)
     }))
-}
-
-fn txn_offset_commit(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    skip(r, &[Text, Text, I64, I16])?;
-    r.since(3, |member| skip(member, &[I32, Text, Text]))?;
-    let commit: &[Skipped] = if r.version < 2 { &[I64, Text] } else { &[I64, I32, Text] };
-    let topics = r.topics(|r| key(r.i32()?, r, commit))?;
-    to.of_partitions(Some(topics), Rejection::code)
 }
 
 fn alter_replica_log_dirs(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
@@ -260,18 +237,6 @@ fn describe_quorum(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
 fn update_features(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let out = to.explained();
     done(if r.version < 2 { out.count(0) } else { out })
-}
-
-fn describe_producers(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    to.of_partitions(r.partition_numbers()?, |to| to.code_and_message().count(0))
-}
-
-fn describe_transactions(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    to.out.throttle(0);
-    to.each(r.values(Reader::string)?, |to, id| {
-        to.code().string(&id).string("").i32(0).i64(-1).i64(-1).i16(-1).count(0)
-    });
-    Ok(())
 }
 
 /// The final -1 encodes the assignment as a null structure.

@@ -46,11 +46,8 @@ pub(super) fn find_coordinator(&Case { broker, name, wire }: &Case, _: &mut Conn
     };
     assert_eq!(found(&request), (0, 1, broker.address().to_owned()));
     if wire.version >= 1 {
-        let for_transaction = found(&request.with_key_type(1));
-        assert_eq!(
-            for_transaction,
-            (code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1, ":-1".to_owned())
-        );
+        assert_eq!(found(&request.clone().with_key_type(1)), found(&request));
+        assert_eq!(found(&request.with_key_type(2)), (code::INVALID_REQUEST, -1, ":-1".to_owned()));
     }
 }
 

@@ -10,6 +10,7 @@ mod offsets;
 mod records;
 pub(crate) mod settings;
 mod topics;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -90,6 +91,10 @@ checks! {
     DeleteTopics: topics::delete_topics,
     DeleteRecords: records::delete_records,
     InitProducerId: records::init_producer_id,
+    AddPartitionsToTxn: transactions::add_partitions_to_txn,
+    AddOffsetsToTxn: transactions::add_offsets_to_txn,
+    EndTxn: transactions::end_txn,
+    TxnOffsetCommit: transactions::txn_offset_commit,
     DescribeAcls: acls::describe_acls,
     CreateAcls: acls::create_acls,
     DeleteAcls: acls::delete_acls,
@@ -104,6 +109,9 @@ checks! {
     ListPartitionReassignments: topics::list_partition_reassignments,
     OffsetDelete: offsets::offset_delete,
     DescribeCluster: cluster::cluster_description,
+    DescribeProducers: transactions::describe_producers,
+    DescribeTransactions: transactions::describe_transactions,
+    ListTransactions: transactions::list_transactions,
 }
 
 #[test]

@@ -14,6 +14,7 @@ use kafka_protocol::records::RecordBatchDecoder;
 use super::Case;
 use super::settings::Change::Set;
 use super::settings::{TOPIC_RESOURCE, change};
+use super::transactions::{produce_in_transaction, start_producer};
 use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Connection, EARLIEST, LATEST, Record, code};
 
@@ -36,7 +37,7 @@ fn store_samples(client: &mut Connection, topic: &str) {
     client.produce(topic, &Batch::of(&samples()).encode()).expect("stored");
 }
 
-pub(super) fn produce(&Case { name, wire, .. }: &Case, client: &mut Connection) {
+pub(super) fn produce(case @ &Case { name, wire, .. }: &Case, client: &mut Connection) {
     store_samples(client, name);
     let topic = |name, indexes: &[i32]| {
         let partition = |&index: &i32| {
@@ -66,6 +67,9 @@ pub(super) fn produce(&Case { name, wire, .. }: &Case, client: &mut Connection) 
     assert_eq!(last.log_append_time_ms, -1);
     assert_eq!(last.log_start_offset, if wire.version >= 5 { 0 } else { -1 });
     assert_eq!(client.fetch(name, 3), Ok(Vec::from_iter((3..).zip(samples()))));
+    if wire.version >= 3 {
+        produce_in_transaction(case);
+    }
 }
 
 /// The index of a partition, an offset, and the most bytes.
@@ -222,7 +226,7 @@ pub(super) fn delete_records(&Case { broker, name, wire }: &Case, client: &mut C
     assert_eq!(client.offset_at(name, EARLIEST), Ok(3));
 }
 
-pub(super) fn init_producer_id(&Case { name, wire, .. }: &Case, client: &mut Connection) {
+pub(super) fn init_producer_id(case @ &Case { name, wire, .. }: &Case, client: &mut Connection) {
     let request = message!(
         wire,
         InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 60_000 }
@@ -238,7 +242,5 @@ pub(super) fn init_producer_id(&Case { name, wire, .. }: &Case, client: &mut Con
         assert_eq!((second.error_code, second.producer_epoch), (0, 0));
         assert_ne!(second.producer_id, first.producer_id);
     }
-    let rejected = wire.call(&request.with_transactional_id(Some(text(name))));
-    assert_eq!(rejected.error_code, code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    assert_eq!((rejected.producer_id.0, rejected.producer_epoch), (-1, -1));
+    start_producer(case);
 }

@@ -32,6 +32,11 @@ impl Fields {
         self.i16(text.len() as i16).raw(text.as_bytes())
     }
 
+    /// A string of fewer than 127 bytes in the flexible encoding.
+    pub(crate) fn compact(self, text: &str) -> Fields {
+        self.i8(i8::try_from(text.len() + 1).expect("a short string")).raw(text.as_bytes())
+    }
+
     pub(crate) fn nullable_string(self, text: Option<&str>) -> Fields {
         match text {
             Some(text) => self.string(text),

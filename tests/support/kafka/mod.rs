@@ -3,11 +3,13 @@
 //! - `fields`: the fields of requests and responses
 //! - `records`: record batches
 //! - `topics` and `groups`: the calls, in the last versions before the flexible encoding
+//! - `transactions`: a transactional producer
 
 mod fields;
 mod groups;
 mod records;
 mod topics;
+mod transactions;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -15,8 +17,9 @@ use std::time::Duration;
 
 pub(crate) use self::fields::{Fields, Response};
 pub(crate) use self::groups::{Commit, Join, Joined, Member};
-pub(crate) use self::records::{Batch, HEADER_BYTES, Record, decode, put_varint};
+pub(crate) use self::records::{Batch, CONTROL, HEADER_BYTES, Record, decode, put_varint};
 pub(crate) use self::topics::{EARLIEST, LATEST};
+pub(crate) use self::transactions::{LONG_TIMEOUT_MS, TRANSACTIONAL, Transactional};
 
 /// A result, or Kafka's error code.
 pub(crate) type Outcome<T> = Result<T, i16>;
@@ -41,6 +44,11 @@ pub(crate) mod api {
     pub(crate) const CREATE_TOPICS: i16 = 19;
     pub(crate) const DELETE_TOPICS: i16 = 20;
     pub(crate) const DELETE_RECORDS: i16 = 21;
+    pub(crate) const INIT_PRODUCER_ID: i16 = 22;
+    pub(crate) const ADD_PARTITIONS_TO_TXN: i16 = 24;
+    pub(crate) const ADD_OFFSETS_TO_TXN: i16 = 25;
+    pub(crate) const END_TXN: i16 = 26;
+    pub(crate) const TXN_OFFSET_COMMIT: i16 = 28;
     pub(crate) const DESCRIBE_CONFIGS: i16 = 32;
     pub(crate) const SASL_AUTHENTICATE: i16 = 36;
     pub(crate) const CREATE_PARTITIONS: i16 = 37;
@@ -79,8 +87,12 @@ pub(crate) mod code {
     pub(crate) const POLICY_VIOLATION: i16 = 44;
     pub(crate) const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
     pub(crate) const INVALID_PRODUCER_EPOCH: i16 = 47;
+    pub(crate) const INVALID_TXN_STATE: i16 = 48;
+    pub(crate) const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
+    pub(crate) const INVALID_TRANSACTION_TIMEOUT: i16 = 50;
     pub(crate) const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
     pub(crate) const SECURITY_DISABLED: i16 = 54;
+    pub(crate) const OPERATION_NOT_ATTEMPTED: i16 = 55;
     pub(crate) const SASL_AUTHENTICATION_FAILED: i16 = 58;
     pub(crate) const UNKNOWN_PRODUCER_ID: i16 = 59;
     pub(crate) const NON_EMPTY_GROUP: i16 = 68;
@@ -91,8 +103,12 @@ pub(crate) mod code {
     pub(crate) const NO_REASSIGNMENT_IN_PROGRESS: i16 = 85;
     pub(crate) const GROUP_SUBSCRIBED_TO_TOPIC: i16 = 86;
     pub(crate) const INVALID_RECORD: i16 = 87;
+    pub(crate) const UNSTABLE_OFFSET_COMMIT: i16 = 88;
+    pub(crate) const PRODUCER_FENCED: i16 = 90;
     pub(crate) const UNKNOWN_TOPIC_ID: i16 = 100;
+    pub(crate) const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
     pub(crate) const MISMATCHED_ENDPOINT_TYPE: i16 = 114;
+    pub(crate) const TRANSACTION_ABORTABLE: i16 = 120;
 }
 
 pub(crate) const CORRELATION_ID: i32 = 7;

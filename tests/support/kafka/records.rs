@@ -8,6 +8,9 @@ use super::Fields;
 const CHECKSUMMED_AT: usize = 21;
 pub(crate) const HEADER_BYTES: usize = 61;
 
+/// The attribute of a batch that has a marker in place of records.
+pub(crate) const CONTROL: i16 = 0x20;
+
 /// A record. `None` is null.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Record {
@@ -77,7 +80,8 @@ fn put_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     out.extend_from_slice(bytes.unwrap_or_default());
 }
 
-/// Decodes fetched batches, which have no compression, into records with their offsets.
+/// Decodes fetched batches, which have no compression, into records with their offsets. Like a client, it drops
+/// control batches.
 pub(crate) fn decode(mut batches: &[u8]) -> Vec<(i64, Record)> {
     let mut records = Vec::new();
     while !batches.is_empty() {
@@ -85,6 +89,9 @@ pub(crate) fn decode(mut batches: &[u8]) -> Vec<(i64, Record)> {
         let batch = batches.split_off(..length).expect("a whole batch");
         let checksum = (&batch[CHECKSUMMED_AT - 4..]).get_u32();
         assert_eq!(checksum, crc32c::crc32c(&batch[CHECKSUMMED_AT..]), "the checksum");
+        if (&batch[CHECKSUMMED_AT..]).get_i16() & CONTROL != 0 {
+            continue;
+        }
         let base_offset = (&batch[..]).get_i64();
         let base_timestamp = (&batch[CHECKSUMMED_AT + 6..]).get_i64();
         let mut rest = &batch[HEADER_BYTES - 4..];

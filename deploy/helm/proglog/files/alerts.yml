@@ -56,6 +56,12 @@ groups:
         annotations:
           summary: "The catalog of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+      - alert: ProglogTransactionOpenLong
+        expr: proglog_oldest_transaction_age_seconds > 15 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}"
+          description: "It holds up the readers and the retention of its logs. `proglog transactions list` names it, and `proglog transactions abort` discards its records."
       - alert: ProglogPackerFails
         expr: increase(proglog_pack_failures_total[1h]) > 1
         labels: {severity: warning}

@@ -108,7 +108,8 @@ impl OpenLog {
     ) -> Result<(OpenLog, Option<LogSet>), Failure> {
         let initial_offset = Offset(args.first_offset.unwrap_or_default());
         let config = LogConfig { initial_offset, ..args.log.to_config() };
-        let (log, logs) = open_soon(|| named_log::open(&context.root, &context.log, &config))?;
+        let (log, logs) =
+            open_soon(|| named_log::open(&context.root, &context.log, &config, LogSet::get))?;
         recovery_notes::print(context, log.recovery());
         check_ready(&log, args.first_offset.or(args.expect_offset)).map_err(
             |error| match error {
@@ -226,7 +227,7 @@ impl Sink for TopicLogs<'_> {
     fn newest_time(&self, partition: u32) -> Option<u64> {
         let log = &self.partitions[partition as usize];
         let newest = || self.with_log(partition, |open| Ok(open.log.last_timestamp_us())).ok()?;
-        (log.lowest < log.next).then(newest).flatten()
+        (log.lowest < log.append_offset).then(newest).flatten()
     }
 
     fn time_rules(&self) -> TimeRules {

@@ -12,7 +12,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
+use crate::client::{FullStatus, TopicProducer, TopicProducerConfig};
 use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset, TimeRules};
 use crate::service::Batch;
 use crate::text::partitioner::KeyCheck;
@@ -47,14 +47,14 @@ pub(super) fn append(
         Err(error) if error.code() == PERMISSION_DENIED => None,
         Err(error) => return Err(Failure::from(&error).into()),
     };
-    let newest_us = status.as_ref().and_then(|status| status.ends.last_timestamp_us);
+    let newest_us = status.as_ref().and_then(|status| status.log.ends.last_timestamp_us);
     let mut target = Target {
         sink: &ServerLog { server: &server, name: &name, newest_us },
         placement: None,
         next_offset: None,
         max_record_bytes: status
             .as_ref()
-            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes),
+            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.log.max_record_bytes),
         max_batch_bytes: MAX_BATCH_BYTES,
         raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
     };
@@ -64,18 +64,18 @@ pub(super) fn append(
         target.placement = Some(Placement::new(&name, topic, requires_keys, &args, context)?);
     } else if let Some(status) = &status {
         check_ready(status, args.expect_offset)?;
-        target.next_offset = Some(status.next);
+        target.next_offset = Some(status.append_offset);
     }
     append_all(args, inputs, target, context, out)
 }
 
 /// Fails before any input is read if the server would reject every record.
-fn check_ready(status: &LogStatus, expected: Option<u64>) -> Result<(), Failure> {
-    if let Some((code, message)) = &status.refusal {
+fn check_ready(status: &FullStatus, expected: Option<u64>) -> Result<(), Failure> {
+    if let Some((code, message)) = &status.log.refusal {
         let failure = Failure::new(log_failure::exit_by_code(code), code.clone(), message.clone());
         return Err(failure.hint("records can still be read; look at the server's log"));
     }
-    let next = status.next;
+    let next = status.append_offset;
     match expected.map(Offset) {
         Some(expected) if expected != next => {
             Err(Failure::from(&LogError::OffsetMismatch { expected, next }))
@@ -140,7 +140,7 @@ impl Sink for ServerTopic<'_> {
         let producer = self.producer.borrow();
         let (client, log) = producer.partition(partition);
         let newest = || self.server.call(client.info(&[])).ok()?.ends.last_timestamp_us;
-        (log.lowest < log.next).then(newest).flatten()
+        (log.lowest < log.append_offset).then(newest).flatten()
     }
 
     fn time_rules(&self) -> TimeRules {
@@ -161,14 +161,15 @@ impl TopicSink for ServerTopic<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::LogStatus;
     use crate::log::{Durability, Ends};
 
     #[test]
     fn a_rejection_or_another_end_fails_before_any_input_is_read() {
-        let status = |refusal: Option<&str>| LogStatus {
+        let log = |refusal: Option<&str>| LogStatus {
             lowest: Offset(0),
-            next: Offset(99),
-            committed: Offset(99),
+            next: Offset(90),
+            committed: Offset(90),
             ends: Ends::default(),
             n_segments: 1,
             size_bytes: 0,
@@ -179,7 +180,8 @@ mod tests {
             n_damaged: 0,
         };
         let rejected = |refusal, expected| {
-            check_ready(&status(refusal), Some(expected)).err().map(|failure| failure.code)
+            let status = FullStatus { log: log(refusal), append_offset: Offset(99) };
+            check_ready(&status, Some(expected)).err().map(|failure| failure.code)
         };
         assert_eq!(rejected(None, 99), None);
         assert_eq!(rejected(None, 100).as_deref(), Some("offset_mismatch"));

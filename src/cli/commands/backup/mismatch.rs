@@ -7,6 +7,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::backup::MAX_GAP_RECORDS;
+use crate::log::backup::outcomes::Conflict;
 use crate::log::{Catalog, LogError, LogName, Offset};
 
 /// The error code for a backup that doesn't match the start of the source's log.
@@ -63,6 +64,44 @@ pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
         describe(beyond)
     );
     mismatch(log, beyond, &reason)
+}
+
+/// The source and the backup disagree about a transaction.
+pub(super) fn other_transactions(
+    log: &LogName,
+    copied: &Range<Offset>,
+    conflict: Conflict,
+) -> Failure {
+    let reason = match conflict {
+        Conflict::SourceIsOlder(number) => format!(
+            "the backup is ahead of the source in the log's transaction {number}. The source is the directory of a \
+             node that lags, or was restored from an older backup"
+        ),
+        Conflict::OtherOutcome(number) => format!(
+            "one of the two has committed the log's transaction {number}, and the other has aborted it. The source \
+             was restored from an older backup, or a server has used this backup"
+        ),
+    };
+    mismatch(log, copied, &reason)
+}
+
+/// In each attempt of a pass, the source has compacted this log beyond the transactions that the attempt has copied.
+pub(super) fn overtaken(log: &LogName) -> Failure {
+    let message = format!(
+        "the source compacts {log} as fast as it is copied, so the backup has kept its earlier cursors and transactions"
+    );
+    Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .field("log", log.as_str())
+        .hint("run the command again, or raise the log's --compact-min-lag")
+}
+
+/// A server has sent records of transactions, but not its catalog.
+pub(super) fn no_catalog(log: &LogName) -> Failure {
+    let message = format!(
+        "{log} has transactions, but the call GetCatalog has failed: a proxy doesn't pass it, or the server was \
+         upgraded during this run"
+    );
+    Failure::new(Exit::Precondition, "upgrade_needed", message)
 }
 
 /// The backup has rejected the source's frames, because they are invalid or don't continue its last record.
@@ -162,6 +201,13 @@ pub(super) fn of_kafka(backup: &Path) -> Failure {
     let message = format!("{} is a backup of a Kafka cluster", quoted(backup.as_os_str()));
     Failure::new(Exit::Precondition, CODE, message)
         .hint("continue it with --kafka, or name another directory as DEST")
+}
+
+/// The destination has transactional ids, which only a server's own directory has.
+pub(super) fn of_server(backup: &Path) -> Failure {
+    let backup = quoted(backup.as_os_str());
+    let message = format!("{backup} has transactional ids, so it is a server's directory");
+    Failure::new(Exit::Precondition, CODE, message).hint("name another directory as DEST")
 }
 
 /// If `failure` is a mismatch with a copy that was set aside in `dir`, gives it a hint for that case.

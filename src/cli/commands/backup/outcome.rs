@@ -1,5 +1,6 @@
 //! The result of a pass, and how it is reported.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::ops::Range;
 use std::path::PathBuf;
@@ -53,6 +54,23 @@ impl Outcome {
     /// Whether `--follow` has a reason to run another pass.
     pub(super) const fn may_continue(&self) -> bool {
         self.may_recover || self.failures.len() < self.n_logs
+    }
+
+    /// Adds what an `earlier` attempt of the same pass has changed.
+    pub(super) fn add_earlier(&mut self, earlier: Vec<Copied>) {
+        let positions =
+            self.logs.iter().enumerate().map(|(position, log)| (log.name.clone(), position));
+        let positions = BTreeMap::from_iter(positions);
+        for earlier in earlier {
+            let Some(log) = positions.get(&earlier.name).map(|at| &mut self.logs[*at]) else {
+                self.logs.push(earlier);
+                continue;
+            };
+            log.n_copied += earlier.n_copied;
+            log.n_lost += earlier.n_lost;
+            log.n_pruned += earlier.n_pruned;
+            log.set_aside = log.set_aside.take().or(earlier.set_aside);
+        }
     }
 
     /// The position in `failures` of the first log whose backup doesn't match its source.

@@ -1,5 +1,5 @@
-//! One pass of a backup. It checks all logs, prunes what the source has removed, copies the new records, and finally
-//! copies the settings and cursors.
+//! One pass of a backup. It reads the source's catalog, checks all logs, prunes what the source has removed, copies the
+//! new records, and finally writes the settings, cursors and transactions of that catalog.
 //!
 //! Invariants
 //! - The backup of a log is changed only after a check has shown that it matches the start of the source's log. A log
@@ -9,14 +9,17 @@
 
 mod check;
 mod copy;
+mod cut;
 mod history;
 
 use std::collections::BTreeSet;
+use std::mem;
 use std::ops::Range;
 use std::path::Path;
 
 use indicatif::ProgressBar;
 
+use self::copy::Finished;
 use super::outcome::{Copied, Outcome, is_of_one_log};
 use super::session::{Options, Session};
 use super::{mismatch, source};
@@ -24,9 +27,12 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::stop::Stop;
-use crate::cli::target::{Bounds, Target};
+use crate::cli::target::{Bounds, Cut, Target};
 use crate::log::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
+
+/// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
+const MAX_ATTEMPTS: usize = 20;
 
 pub(super) struct BackupPass<'a> {
     pub(super) source: &'a Target,
@@ -46,6 +52,8 @@ pub(super) struct Checked {
     /// The log's offsets in the backup before this pass. `None` if the backup doesn't have the log yet.
     copied: Option<Range<Offset>>,
     has_common_record: bool,
+    /// Whether the backup has the outcomes of all transactions that `entry` has decided.
+    has_outcomes: bool,
 }
 
 impl Checked {
@@ -55,7 +63,8 @@ impl Checked {
     }
 
     fn is_current(&self) -> bool {
-        self.copied.as_ref().is_some_and(|copied| copied.end == self.bounds.offsets.end)
+        self.has_outcomes
+            && self.copied.as_ref().is_some_and(|copied| copied.end == self.bounds.offsets.end)
     }
 }
 
@@ -63,9 +72,67 @@ impl BackupPass<'_> {
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
     /// to `outcome`.
     pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+        for n_attempts in 1.. {
+            let earlier = mem::take(outcome).logs;
+            let overtaken = self.attempt(is_first, n_attempts == 1, outcome)?;
+            outcome.add_earlier(earlier);
+            match overtaken {
+                Some(_) if n_attempts < MAX_ATTEMPTS => continue,
+                Some(log) => outcome.failures.push(mismatch::overtaken(&log)),
+                None => {}
+            }
+            break;
+        }
+        Ok(())
+    }
+
+    /// Copies one cut. If compaction has overtaken a log, leaves the backup at its previous cut, and returns that log.
+    fn attempt(
+        &self,
+        is_first: bool,
+        is_first_attempt: bool,
+        outcome: &mut Outcome,
+    ) -> Result<Option<LogName>, Failure> {
         let catalog = self.own(self.backup.catalog())?;
-        let mut logs = source::logs(self.source, self.options.only.as_ref())?;
-        logs.retain(|log| self.options.selects(&log.name));
+        let only = self.options.only.as_ref();
+        // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
+        let cut = self.source.cut(only)?;
+        let listed = source::logs(self.source, only)?;
+        let (logs, excluded): (Vec<_>, Vec<_>) =
+            listed.into_iter().partition(|log| self.options.selects(&log.name));
+        let has_transactions = cut.as_ref().is_some_and(Cut::has_transactions);
+        let shows_notes = is_first && is_first_attempt;
+        if has_transactions && shows_notes {
+            self.note_left_out(&excluded);
+        }
+        let checked = self.prepare(logs, (cut.as_ref(), &catalog), shows_notes, outcome)?;
+        let finished = self.copy_all(checked, is_first, outcome)?;
+        if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
+            return Err(mismatch::no_catalog(&log.entry.name));
+        }
+        let cut = &cut.unwrap_or_default();
+        if let Some(log) = self.find_overtaken(cut, &finished)? {
+            return Ok(Some(log.clone()));
+        }
+        self.own(self.backup.update(&Vec::from_iter(finished.iter().map(|it| it.entry.clone()))))?;
+        if has_transactions {
+            cut::note_failed(outcome);
+        }
+        self.pack_decided(&finished, is_first, outcome)?;
+        if !self.options.is_restore {
+            self.own(self.backup.ensure_id())?;
+        }
+        self.session().finish_first_copy(&catalog, outcome).map(|()| None)
+    }
+
+    /// Checks the listed logs and the source, and prunes the backup. Returns the logs that may be copied.
+    fn prepare(
+        &self,
+        mut logs: Vec<LogEntry>,
+        (cut, catalog): (Option<&Cut>, &Catalog),
+        is_first: bool,
+        outcome: &mut Outcome,
+    ) -> Result<Vec<Checked>, Failure> {
         // Copy the default log first. Its copy was created at the source's lowest offset when the backup was opened, so
         // there would be a gap if the source's retention removed records before they are copied.
         logs.sort_by_key(|log| !log.name.is_default());
@@ -73,28 +140,34 @@ impl BackupPass<'_> {
         let mut checked = Vec::new();
         for log in &logs {
             self.stop.check()?;
-            checked.extend(self.tolerate(log, self.check(log, &catalog), outcome)?);
+            let entry = cut.map_or_else(|| self.source.with_cursors(log), |cut| Ok(cut.entry(log)));
+            let result = entry.and_then(|entry| self.check(&entry, catalog));
+            checked.extend(self.tolerate(log, result, outcome)?);
         }
-        let deleted = self.check_source(&catalog, &logs, outcome)?;
+        let deleted = self.check_source(catalog, &logs, outcome)?;
         for log in checked.iter().filter(|log| self.has_prunable(log)) {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
             self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
         }
-        let deleted = self.set_aside_old_partitions(deleted, &catalog, &checked, outcome)?;
-        self.prune_logs(deleted, is_first, outcome)?;
+        let deleted = self.set_aside_old_partitions(deleted, catalog, &checked, outcome)?;
+        self.prune_logs(deleted, is_first, outcome).map(|()| checked)
+    }
+
+    fn copy_all(
+        &self,
+        checked: Vec<Checked>,
+        is_first: bool,
+        outcome: &mut Outcome,
+    ) -> Result<Vec<Finished>, Failure> {
         let n_missing = checked.iter().map(Checked::n_missing).sum();
         let bar = match is_first {
             true => progress::of_records(self.context, "copying", n_missing),
             false => ProgressBar::hidden(),
         };
         let copied = checked.into_iter().map(|log| self.copy(log, is_first, &bar, outcome));
-        let entries: Result<Vec<_>, _> = copied.filter_map(Result::transpose).collect();
+        let finished = copied.filter_map(Result::transpose).collect();
         bar.finish_and_clear();
-        self.own(self.backup.update(&entries?))?;
-        if !self.options.is_restore {
-            self.own(self.backup.ensure_id())?;
-        }
-        self.session().finish_first_copy(&catalog, outcome)
+        finished
     }
 
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.

@@ -22,6 +22,9 @@ use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 /// The pause between two passes of `--follow`.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// The field of a failure which says that the source's log has lost its outcomes, so that nothing of it was copied.
+pub(super) const LOST_OUTCOMES: &str = "lost_outcomes";
+
 #[derive(Default)]
 pub(super) struct Options {
     pub(super) only: Option<LogName>,
@@ -148,15 +151,20 @@ impl Session<'_> {
     ///
     /// No run can copy past damage in the source, so a backup counts as complete in spite of it, and the exit code
     /// reports the damage. A restore stays incomplete, and so does a backup of Kafka, where another leader may have an
-    /// intact batch. The file also stays if an interrupted run has begun to copy a log that this run leaves out,
-    /// because this run can't tell whether that copy is complete.
+    /// intact batch, and one that lacks a whole log because its outcomes are lost. The file also stays if an
+    /// interrupted run has begun to copy a log that this run leaves out, because this run can't tell whether that copy
+    /// is complete.
     pub(super) fn finish_first_copy(
         &self,
         catalog: &Catalog,
         outcome: &mut Outcome,
     ) -> Result<(), Failure> {
         let accepts_damage = !self.options.is_restore && !self.backup.is_of_kafka();
-        let is_final = |failure: &Failure| failure.exit == Exit::Damaged && accepts_damage;
+        let is_final = |failure: &Failure| {
+            accepts_damage
+                && failure.exit == Exit::Damaged
+                && !failure.fields.contains_key(LOST_OUTCOMES)
+        };
         if !outcome.failures.iter().all(is_final) {
             return Ok(());
         }

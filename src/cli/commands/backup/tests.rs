@@ -15,6 +15,7 @@ mod random;
 
 #[cfg(feature = "program")]
 mod kafka_copy;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -57,13 +58,22 @@ fn grow(dir: &Path) {
 }
 
 /// One pass that leaves the backup open, as `--follow` does.
-fn pass(dir: &Path, disk: &MemoryDisk) -> Result<BackupDir, Failure> {
+fn pass(dir: &Path, disk: &(impl FileSystem + Clone + 'static)) -> Result<BackupDir, Failure> {
     with_pass(dir, disk, |pass, outcome| pass.run(false, outcome))
 }
 
 fn with_pass(
     dir: &Path,
-    disk: &MemoryDisk,
+    disk: &(impl FileSystem + Clone + 'static),
+    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), Failure>,
+) -> Result<BackupDir, Failure> {
+    with_options(dir, disk, &Options::default(), work)
+}
+
+fn with_options(
+    dir: &Path,
+    disk: &(impl FileSystem + Clone + 'static),
+    options: &Options,
     work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), Failure>,
 ) -> Result<BackupDir, Failure> {
     let root = dir.to_owned();
@@ -82,7 +92,6 @@ fn with_pass(
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| Failure::from(&error))?;
-    let options = &Options::default();
     let mut outcome = Outcome::default();
     let stop = &Stop::default();
     work(&BackupPass { source, backup: &backup, path, options, context, stop }, &mut outcome)?;

@@ -20,6 +20,7 @@ use crate::log::LogError;
 const DETAILS: &str = "\
 Without --accept-loss --yes it only shows what the node has. Inspect all surviving nodes, and choose the one whose
 last Raft entry has the highest term; break ties by the highest index. Records that it lacks are lost.
+Open transactions are aborted.
 
 The new cluster has a new cluster ID, so nodes of the old one can't rejoin with their data. Move their
 directories aside, and let them join with empty ones.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
-use crate::log::{Checksums, LogReader, Recovery};
+use crate::log::{Checksums, LogReader, ReadStop, Recovery};
 use crate::text::printable::printable;
 use crate::text::time::display_time;
 
@@ -23,7 +23,12 @@ pub(super) struct Info {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) log: Option<String>,
     pub(super) lowest_offset: u64,
+    /// The stable offset.
     pub(super) next_offset: u64,
+    pub(super) append_offset: u64,
+    /// Why the two differ.
+    #[serde(skip)]
+    pub(super) stop: Option<ReadStop>,
     pub(super) records: u64,
     /// How many of them compaction or repair has removed.
     #[serde(skip_serializing_if = "is_zero")]
@@ -71,6 +76,7 @@ impl Info {
         // A node's files may all be valid although some are missing, such as its newest segment.
         let has_lost_data =
             recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir)?;
+        let n_other_faults = u64::from(has_lost_data) + u64::from(log.outcomes_damage().is_some());
         Ok(Info {
             dir: Some(dir.display().to_string()),
             server: None,
@@ -78,6 +84,8 @@ impl Info {
             other_logs: 0,
             lowest_offset: lowest.0,
             next_offset: next.0,
+            append_offset: log.append_offset().0,
+            stop: log.stop(),
             records: next.since(lowest),
             removed: packs.n_removed,
             first_time: ends.first_timestamp_us.map(display_time),
@@ -86,10 +94,8 @@ impl Info {
             bytes: log.size_bytes(),
             saved_bytes: packs.saved_bytes(),
             checksummed: ends.checksums.map(Checksums::as_str),
-            state: if has_lost_data { "damaged" } else { state(&recovery, log.has_writer()) },
-            damaged: recovery.damage.len() as u64
-                + recovery.damage_untold
-                + u64::from(has_lost_data),
+            state: if n_other_faults > 0 { "damaged" } else { state(&recovery, log.has_writer()) },
+            damaged: recovery.damage.len() as u64 + recovery.damage_untold + n_other_faults,
             writer: log.has_writer(),
             serving: None,
         })
@@ -102,8 +108,6 @@ impl Info {
             (None, server) => ("server", server.clone().unwrap_or_default()),
         };
         let rows = [
-            ("lowest offset", self.lowest_offset.to_string()),
-            ("next offset", self.next_offset.to_string()),
             ("records", self.records_sentence()),
             ("first time", self.first_time.clone().unwrap_or_else(none)),
             ("last time", self.last_time.clone().unwrap_or_else(none)),
@@ -116,11 +120,20 @@ impl Info {
         let log = self.log.clone().map(|name| ("log", name));
         let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
-        for (name, value) in [place].into_iter().chain(log).chain(rows).chain(serving).chain(others)
-        {
+        let head = [place].into_iter().chain(log).chain(self.offset_rows());
+        for (name, value) in head.chain(rows).chain(serving).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()
+    }
+
+    fn offset_rows(&self) -> Vec<(&'static str, String)> {
+        let lowest = ("lowest offset", self.lowest_offset.to_string());
+        if self.append_offset == self.next_offset {
+            return vec![lowest, ("next offset", self.next_offset.to_string())];
+        }
+        let next = format!("{}; readers wait there for a transaction to end", self.next_offset);
+        vec![lowest, ("next offset", next), ("append offset", self.append_offset.to_string())]
     }
 
     fn records_sentence(&self) -> String {

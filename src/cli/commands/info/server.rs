@@ -3,7 +3,7 @@
 use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
-use crate::client::LogStatus;
+use crate::client::FullStatus;
 use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
@@ -38,13 +38,14 @@ pub(super) fn unconfirmed(
     args: &ServerArgs,
 ) -> Result<Info, Failure> {
     let server = args.client(address)?;
-    let status = server.call(server.client.log(log).unconfirmed_info())?;
+    let status = server.call(server.client.log(log).unconfirmed_status())?;
     let responder = server.block_on(server.client.server());
     Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true))
 }
 
 impl Info {
-    fn of_server(address: String, log: &LogStatus, unconfirmed: bool) -> Info {
+    fn of_server(address: String, status: &FullStatus, unconfirmed: bool) -> Info {
+        let log = &status.log;
         Info {
             dir: None,
             log: None,
@@ -52,6 +53,8 @@ impl Info {
             server: Some(address),
             lowest_offset: log.lowest.0,
             next_offset: log.next.0,
+            append_offset: status.append_offset.0,
+            stop: status.stop(),
             records: log.next.since(log.lowest),
             first_time: log.ends.first_timestamp_us.map(display_time),
             last_time: log.ends.last_timestamp_us.map(display_time),

@@ -122,3 +122,10 @@ pub(crate) struct ReadArgs {
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 }
+
+impl ReadArgs {
+    /// Whether the command ends at an open transaction, instead of waiting for it.
+    pub(super) const fn ends_at_stable_offset(&self) -> bool {
+        !self.follow || matches!(self.offset, OffsetSpec::Times { to: Some(_), .. })
+    }
+}

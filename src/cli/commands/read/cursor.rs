@@ -17,10 +17,11 @@ use super::setup::{printer, start_time};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::quoted;
 use crate::cli::system::signals::stop_flag;
-use crate::cli::target::Target;
-use crate::log::{CursorUpdate, Expected, LogEntry, Offset};
+use crate::cli::target::{Bounds, Target};
+use crate::log::{CursorUpdate, Expected, LogEntry, Offset, ReadStop};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::ReadRange;
@@ -106,16 +107,23 @@ const fn without_start(spec: OffsetSpec) -> OffsetSpec {
 impl Consumer<'_> {
     /// Handles the records that are there now, in batches.
     fn round(&mut self, stopping: &AtomicBool, out: &mut impl Write) -> anyhow::Result<()> {
-        let end = self.end()?;
+        let Bounds { offsets, stop, .. } = self.bounds()?;
+        let stable = offsets.end;
+        let end = self.range.to.map_or(stable, |to| to.min(stable)).max(self.range.from);
         loop {
+            let from = self.range.from;
             self.batch(end, stopping, out)?;
-            if self.range.from >= end
-                || self.remaining == Some(0)
-                || stopping.load(Ordering::SeqCst)
-            {
+            if self.remaining == Some(0) || stopping.load(Ordering::SeqCst) {
                 return Ok(());
             }
+            if self.range.from >= end || self.range.from == from {
+                break;
+            }
         }
+        if !self.args.follow && end >= stable {
+            note_stop(self.context, &self.log.name, stop);
+        }
+        Ok(())
     }
 
     /// Handles the next records before `end`, and moves the cursor. After a failed read, those before it still count.
@@ -197,8 +205,8 @@ impl Consumer<'_> {
         Ok(())
     }
 
-    /// Where this round ends. Fails if the cursor isn't in the log: it is never moved silently.
-    fn end(&self) -> Result<Offset, Failure> {
+    /// The log's offsets now. Fails if the cursor isn't in the log: it is never moved silently.
+    fn bounds(&self) -> Result<Bounds, Failure> {
         self.target.resolve(&self.log, OffsetSpec::From(self.range.from.0)).map_err(|failure| match failure.exit {
             Exit::NotInLog => failure.hint(format!(
                 "that is where the cursor is; to give up what is gone, move it: `proglog cursors set {} start`",
@@ -206,8 +214,7 @@ impl Consumer<'_> {
             )),
             _ => failure,
         })?;
-        let next = self.target.resolve(&self.log, OffsetSpec::End)?.from;
-        Ok(self.range.to.map_or(next, |to| to.min(next)).max(self.range.from))
+        self.target.bounds(&self.log, Offset(0))
     }
 
     fn print(&mut self, end: Offset, out: &mut impl Write) -> anyhow::Result<()> {
@@ -239,12 +246,25 @@ impl Consumer<'_> {
         printer.progress.finish_and_clear();
         // Records at the end may be missing, so that nothing was printed for them.
         let is_at_end = printed.is_ok() && printer.remaining != Some(0);
+        let end = self.reached(end)?.max(printer.position);
         self.range.from = if is_at_end { end } else { printer.position };
         self.start_time_us = self.start_time_us.filter(|_| printer.n_printed == 0);
         self.remaining = self.remaining.map(|remaining| remaining - printer.n_printed);
         self.has_skipped |= printer.skipped;
         self.written = printer.written;
         printed
+    }
+
+    /// How far a read up to `end` has come. In a backup, it may have met a transaction that the catalog doesn't know.
+    fn reached(&self, end: Offset) -> Result<Offset, Failure> {
+        let stop = match &self.target {
+            Target::Directory(dir) => dir.reader(&self.log)?.stop(),
+            #[cfg(feature = "program")]
+            Target::Server(_) => None,
+        };
+        let stop = stop.filter(|stop| stop.offset() < end);
+        note_stop(self.context, &self.log.name, stop);
+        Ok(stop.map_or(end, ReadStop::offset))
     }
 
     /// Waits for another record. `false` if there is to be no further round.
@@ -257,9 +277,13 @@ impl Consumer<'_> {
             return Ok(false);
         }
         match &self.target {
-            Target::Directory(dir) => follow::wait_for(&*dir.reader(&self.log)?, from, stopping),
+            Target::Directory(dir) => {
+                follow::wait_for(&*dir.reader(&self.log)?, from, self.context, stopping)
+            }
             #[cfg(feature = "program")]
-            Target::Server(server) => Ok(super::server::wait_for(server, from, stopping)?),
+            Target::Server(server) => {
+                Ok(super::server::wait_for(server, from, self.context, stopping)?)
+            }
         }
     }
 }

@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::printer::{Printer, Progress};
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::signals::stop_flag;
 use crate::log::{LogError, LogReader, Offset, Scan};
@@ -31,9 +33,11 @@ fn removed(error: LogError) -> anyhow::Error {
 pub(super) fn wait_for(
     log: &LogReader,
     offset: Offset,
+    context: &Context,
     stopping: &AtomicBool,
 ) -> anyhow::Result<bool> {
     while !log.wait_for(offset, CHECK_INTERVAL).map_err(removed)? {
+        note_stop(context, &context.log, log.stop());
         if stopping.load(Ordering::SeqCst) || is_reader_gone() {
             return Ok(false);
         }
@@ -51,6 +55,9 @@ pub(crate) fn follow<W: Write>(
     // Scan even if nothing new was appended, because only the scan notices that the log was replaced.
     while printer.print(scan)? == Progress::AtEnd {
         let has_news = log.wait_for(scan.position(), CHECK_INTERVAL).map_err(removed)?;
+        if !has_news {
+            printer.note_stop(log.stop());
+        }
         if stopping.load(Ordering::SeqCst) || (!has_news && is_reader_gone()) {
             break;
         }

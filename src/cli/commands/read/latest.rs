@@ -9,9 +9,10 @@ use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
-use crate::cli::target::{Gap, ScanRequest, Target};
+use crate::cli::target::{Bounds, Gap, ScanRequest, Target};
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::text::filter::RecordFilter;
 
@@ -82,12 +83,12 @@ impl<'a> Latest<'a> {
     /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a round with a
     /// gap, another one reads what was appended meanwhile.
     fn scan_to_end(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
-        let mut offsets = target.bounds(log, Offset(0))?.offsets;
+        let Bounds { mut offsets, stop, .. } = target.bounds(log, Offset(0))?;
+        note_stop(self.context, &log.name, stop);
         // Only the key may be searched for: a record that fails the other conditions still hides the older ones.
         let mut search = self.filter.key.clone().map(|key| RecordFilter::default().key(key));
         loop {
-            let n_records =
-                self.scan_range(target, log, offsets.clone(), search.take().as_ref())?;
+            let n_records = self.scan_range(target, log, &mut offsets, search.take().as_ref())?;
             if n_records == offsets.end.since(offsets.start) {
                 return Ok(offsets.end);
             }
@@ -95,18 +96,19 @@ impl<'a> Latest<'a> {
         }
     }
 
-    /// Returns the number of records.
+    /// Returns the number of records. Shortens the range if reading stops in it.
     fn scan_range(
         &mut self,
         target: &Target,
         log: &LogEntry,
-        offsets: Range<Offset>,
+        offsets: &mut Range<Offset>,
         filter: Option<&RecordFilter>,
     ) -> Result<u64, Failure> {
-        let Range { start, end } = offsets;
+        let Range { start, end } = *offsets;
         let bar = progress::of_records(self.context, "reading", end.since(start));
         let skips_corrupt = self.args.skip_corrupt;
-        let mut request = ScanRequest { offsets, filter, skips_corrupt, max_bytes: CHUNK_BYTES };
+        let mut request =
+            ScanRequest { offsets: start..end, filter, skips_corrupt, max_bytes: CHUNK_BYTES };
         let partition = log.name.partition_number();
         let mut n_records = 0;
         while !request.offsets.is_empty() {
@@ -121,6 +123,11 @@ impl<'a> Latest<'a> {
             let scanned = scanned.inspect_err(|_| bar.finish_and_clear())?;
             bar.suspend(|| self.report(scanned.gaps));
             request.offsets.start = scanned.next;
+            if scanned.stop.is_some() {
+                bar.suspend(|| note_stop(self.context, &log.name, scanned.stop));
+                offsets.end = scanned.next;
+                break;
+            }
         }
         bar.finish_and_clear();
         Ok(n_records)

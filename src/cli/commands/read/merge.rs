@@ -11,6 +11,7 @@ use std::ops::Range;
 use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Gap, ScanRequest, Target};
 use crate::log::{LogEntry, Offset, RecordRef};
@@ -184,6 +185,11 @@ impl Merge<'_> {
             n_scanned.saturating_mul(share as u64 * 3 / 4) / buffer.n_bytes().max(1) as u64;
         *step = n_fitting.clamp(1, n_scanned.saturating_mul(MAX_STEP_GROWTH));
         unread.start = scanned.next;
+        if scanned.stop.is_some() {
+            note_stop(self.context, &log.name, scanned.stop);
+            unread.end = scanned.next;
+            partition.last_tag = None;
+        }
         self.report(partition, scanned.gaps);
         Ok(())
     }

@@ -6,7 +6,8 @@ use std::ops::Range;
 use indicatif::ProgressBar;
 
 use crate::cli::reporting::context::Context;
-use crate::log::{Corruption, LogError, Offset, RecordRef, Scan};
+use crate::cli::reporting::held_back::note_stop;
+use crate::log::{Corruption, LogError, Offset, ReadStop, RecordRef, Scan};
 use crate::text::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 use crate::text::read_range::ReadRange;
@@ -125,6 +126,15 @@ impl<W: Write> Printer<'_, W> {
 
     fn is_past(&self, offset: Offset) -> bool {
         self.range.to.is_some_and(|to| offset >= to)
+    }
+
+    /// Reports why reading stops before the end of the log, if more was asked for.
+    pub(super) fn note_stop(&self, stop: Option<ReadStop>) {
+        // An end that was given as a time is at most the stable offset, so reaching that counts.
+        let is_reached = |stop: &ReadStop| self.range.to.is_none_or(|to| to >= stop.offset());
+        if self.remaining != Some(0) {
+            note_stop(self.context, &self.context.log, stop.filter(is_reached));
+        }
     }
 
     /// Reports which of the requested offsets are missing.

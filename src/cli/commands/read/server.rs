@@ -1,9 +1,11 @@
 //! `read --server`: prints the records of a server. If the connection breaks, the client reconnects and resumes.
 
+use std::future::pending;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use tokio::time::sleep;
 
@@ -14,15 +16,20 @@ use super::setup::{advise, printer, start_time};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::{may_note_stop, note_stop};
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::blocking_client::{BlockingClient, ServerBounds};
 use crate::cli::system::signals::stop_flag;
-use crate::client::{LogStatus, Records, RecordsOptions};
+use crate::client::{Client, FullStatus, Records, RecordsOptions};
 use crate::log::Offset;
 use crate::service::{Chunk, Missing};
 use crate::text::format::RecordFormat;
 use crate::text::read_range::resolve;
 use crate::text::time::now_us;
+
+/// After how long without records a tailing reader first asks whether a transaction is open, and how often after that.
+const FIRST_QUESTION: Duration = Duration::from_secs(1);
+const QUESTION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Prints the requested records.
 pub(super) fn print(
@@ -36,19 +43,22 @@ pub(super) fn print(
     let times = args.offset.times(now_us);
     let (server, status) = connect(address, args, &format, context, &times)?;
     let bounds = ServerBounds { times, status };
-    let next = bounds.status.next;
+    let next = bounds.status.log.next;
     let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
     let mut printer = printer(args, format, context, out, (range, next));
     printer.start_time_us = start_time(args.offset, now_us);
     let mut records = printer.records(&server, options(args, &printer, next));
     let printed = if args.follow {
         let stopping = stop_flag()?;
-        server.block_on(follow(&mut records, &mut printer, &stopping))
+        server.block_on(follow(&server.client, &mut records, &mut printer, &stopping))
     } else {
         server.block_on(print_all(&mut records, &mut printer))
     };
     printer.progress.finish_and_clear();
     printed?;
+    if args.ends_at_stable_offset() {
+        printer.note_stop(bounds.status.stop());
+    }
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
 }
 
@@ -59,7 +69,7 @@ pub(super) fn connect(
     format: &RecordFormat,
     context: &Context,
     times: &[u64],
-) -> Result<(BlockingClient, LogStatus), Failure> {
+) -> Result<(BlockingClient, FullStatus), Failure> {
     if format.has_position() {
         let message = "%p is a position in a file, which a server doesn't report";
         return Err(Failure::usage(message).hint("read the server's directory instead"));
@@ -84,6 +94,7 @@ pub(super) fn print_range<W: Write>(
 pub(super) fn wait_for(
     server: &BlockingClient,
     offset: Offset,
+    context: &Context,
     stopping: &AtomicBool,
 ) -> Result<bool, Failure> {
     let options = RecordsOptions {
@@ -93,7 +104,7 @@ pub(super) fn wait_for(
         ..RecordsOptions::default()
     };
     let mut records = server.client.records(offset, options);
-    Ok(server.block_on(next_chunk(&mut records, stopping))?.is_some())
+    Ok(server.block_on(next_chunk(&server.client, &mut records, context, stopping))?.is_some())
 }
 
 /// Shuffles the addresses to balance readers across the nodes.
@@ -176,12 +187,14 @@ async fn print_all<W: Write>(
 
 /// Prints new records until enough are printed, the reader of standard output is gone, or a signal comes.
 async fn follow<W: Write>(
+    client: &Client,
     records: &mut Records,
     printer: &mut Printer<'_, W>,
     stopping: &AtomicBool,
 ) -> anyhow::Result<()> {
     while !printer.is_complete(records.position()) {
-        let Some(chunk) = next_chunk(records, stopping).await? else { break };
+        let chunk = next_chunk(client, records, printer.context, stopping).await?;
+        let Some(chunk) = chunk else { break };
         if printer.print_chunk(&chunk)? == Progress::Complete || stopping.load(Ordering::SeqCst) {
             break;
         }
@@ -190,13 +203,17 @@ async fn follow<W: Write>(
 }
 
 async fn next_chunk(
+    client: &Client,
     records: &mut Records,
+    context: &Context,
     stopping: &AtomicBool,
 ) -> Result<Option<Chunk>, Failure> {
+    let mut watch = pin!(watch_for_transaction(client, records.position(), context));
     let mut next = pin!(records.next_chunk());
     loop {
         tokio::select! {
             chunk = &mut next => return chunk.map_err(|error| Failure::from(&error)),
+            () = &mut watch => {}
             () = sleep(CHECK_INTERVAL) => {
                 if stopping.load(Ordering::SeqCst) || is_reader_gone() {
                     return Ok(None);
@@ -204,4 +221,20 @@ async fn next_chunk(
             }
         }
     }
+}
+
+/// Says so if a reader at `position` waits for an open transaction, which its stream doesn't tell. Never returns.
+async fn watch_for_transaction(client: &Client, position: Offset, context: &Context) {
+    let mut pause = FIRST_QUESTION;
+    while may_note_stop(context) {
+        sleep(pause).await;
+        pause = QUESTION_INTERVAL;
+        // The stream reports failures.
+        if let Ok(status) = client.unconfirmed_status().await
+            && status.log.next <= position
+        {
+            note_stop(context, &context.log, status.stop());
+        }
+    }
+    pending().await
 }

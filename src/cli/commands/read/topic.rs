@@ -12,6 +12,7 @@ use super::setup::start_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Target, entry_of};
@@ -73,7 +74,7 @@ fn print_merged(
     merge: &mut Merge<'_>,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let topic = merge.target.topic(name)?;
+    let mut topic = merge.target.topic(name)?;
     if let Some(hole) = topic.hole() {
         merge.context.note(&format!("{hole}; all logs are read"));
     }
@@ -102,11 +103,15 @@ fn print_merged(
             Ok(remaining > 0)
         })?;
         out.flush()?;
+        for log in topic.logs.iter().filter(|_| remaining > 0) {
+            note_stop(merge.context, &log.name, merge.target.stop(log));
+        }
         if !follows || remaining == 0 || is_reader_gone() {
             break;
         }
         merge.stop.sleep(PAUSE)?;
-        partitions = extend(partitions, &merge.target.topic(name)?, merge.target)?;
+        topic = merge.target.topic(name)?;
+        partitions = extend(partitions, &topic, merge.target)?;
     }
     Ok(())
 }

@@ -12,8 +12,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
 use crate::service::{
-    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Packing, Retention,
-    ServiceError, disk_figures,
+    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing,
+    Retention, ServiceError, disk_figures,
 };
 use crate::telemetry::Metrics;
 
@@ -39,6 +39,13 @@ pub(super) enum Opened {
 }
 
 impl Opened {
+    pub(super) fn service(&self) -> Logs {
+        match self {
+            Opened::Local(set) => set.service(),
+            Opened::Cluster(node) => node.logs().service(),
+        }
+    }
+
     pub(super) fn offer(&self, logs: &LogRegistry) {
         match self {
             Opened::Local(set) => set.offer(logs),

@@ -1,8 +1,11 @@
-//! The limits of named logs, cursors and producers.
+//! The limits of named logs, cursors, producers and transactions.
+
+use std::time::Duration;
 
 use clap::Args;
 
 use crate::service::{LocalLogSetConfig, Retention};
+use crate::text::time::parse_duration;
 use crate::text::values::{parse_bytes, parse_positive};
 
 /// The limits of a server's logs.
@@ -31,11 +34,27 @@ pub(super) struct LogSetArgs {
     #[arg(value_parser = parse_bytes)]
     dedup_bytes: u64,
 
+    /// Reject Kafka producers whose `transaction.timeout.ms` is longer than this
+    ///
+    /// An open transaction holds up the readers and the retention of its logs until it ends or times out.
+    #[arg(long, env = "PROGLOG_TRANSACTION_MAX_TIMEOUT", value_name = "DURATION")]
+    #[arg(default_value = "1h", allow_negative_numbers = true, value_parser = parse_max_timeout)]
+    pub(super) transaction_max_timeout: Duration,
+
     /// In a cluster: keep up to this much of the WAL, for nodes that lag [default: 1GiB, at most 5 % of the disk]
     ///
     /// A node that lags further gets a snapshot: it copies the records that it lacks.
     #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
     pub(super) wal_bytes: Option<u64>,
+}
+
+/// Parses a timeout that Kafka's protocol can express: a positive number of milliseconds that fits into 31 bits.
+fn parse_max_timeout(text: &str) -> Result<Duration, String> {
+    let timeout = parse_duration(text)?;
+    if i32::try_from(timeout.as_millis()).is_ok_and(|timeout_ms| timeout_ms > 0) {
+        return Ok(timeout);
+    }
+    Err("it has to be between 1ms and 24d".to_owned())
 }
 
 impl LogSetArgs {

@@ -33,17 +33,16 @@ impl DirectorySource {
         log.refresh().map_err(|error| Failure::from(&error))?;
         let segments = log.segments();
         self.growth.grow(&segments);
-        let next = log.next_offset().0;
         Ok(Sample {
             at: Instant::now(),
             address: None,
             health: health(log),
             lowest: log.lowest_offset().0,
-            next,
+            next: log.next_offset().0,
             committed: None,
             n_segments: segments.len() as u64,
             bytes: log.size_bytes(),
-            appended: Counters { records: next, bytes: Some(self.growth.bytes) },
+            appended: Counters { records: log.append_offset().0, bytes: Some(self.growth.bytes) },
             disk: DiskUse::measure(&self.dir).ok().map(Into::into),
             server: None,
         })

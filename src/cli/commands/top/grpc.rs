@@ -7,7 +7,7 @@ use tokio::runtime::Runtime;
 use super::sample::{Counters, Health, Sample};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
-use crate::client::{Client, ClientConfig, LogStatus, RetryConfig};
+use crate::client::{Client, ClientConfig, FullStatus, RetryConfig};
 use crate::log::LogName;
 
 /// The time limit for one sample.
@@ -41,13 +41,13 @@ impl GrpcSource {
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
         let GrpcSource { runtime, client } = self;
         // A node without a leader is worth watching, too.
-        let status = runtime.block_on(client.unconfirmed_info());
+        let status = runtime.block_on(client.unconfirmed_status());
         let sample = sample(status.map_err(|error| Failure::from(&error))?);
         Ok(Sample { address: runtime.block_on(client.server()), ..sample })
     }
 }
 
-fn sample(status: LogStatus) -> Sample {
+fn sample(FullStatus { log: status, append_offset }: FullStatus) -> Sample {
     Sample {
         at: Instant::now(),
         address: None,
@@ -57,7 +57,7 @@ fn sample(status: LogStatus) -> Sample {
         committed: Some(status.committed.0),
         n_segments: status.n_segments,
         bytes: status.size_bytes,
-        appended: Counters { records: status.next.0, bytes: None },
+        appended: Counters { records: append_offset.0, bytes: None },
         disk: None,
         server: None,
     }

@@ -34,7 +34,7 @@ impl WatchTarget {
 
 /// Takes samples of the target.
 pub(super) enum SampleSource {
-    Directory(DirectorySource),
+    Directory(Box<DirectorySource>),
     Http(HttpSource),
     Grpc(GrpcSource),
 }
@@ -56,7 +56,9 @@ impl SampleSource {
         auth: &AuthArgs,
     ) -> Result<SampleSource, Failure> {
         Ok(match target {
-            WatchTarget::Directory(dir) => SampleSource::Directory(DirectorySource::open(dir)?),
+            WatchTarget::Directory(dir) => {
+                SampleSource::Directory(Box::new(DirectorySource::open(dir)?))
+            }
             WatchTarget::Http(address) => {
                 SampleSource::Http(HttpSource::new(address, log, &auth.config()?)?)
             }

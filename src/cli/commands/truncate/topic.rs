@@ -48,6 +48,7 @@ pub(super) fn truncate(
     let truncate = |log: &LogSummary| -> Result<(Removal, bool), Failure> {
         let entry = entry_of(log);
         let mut offsets = target.offsets(log)?;
+        offsets.end = offsets.end.max(log.append_offset);
         let before = target.resolve_point(&entry, &mut offsets, point, now_us)?;
         let removal =
             target.truncate(&entry, &offsets, &Truncation { before, ..request }, quiet)?;
@@ -72,7 +73,7 @@ pub(super) fn truncate(
     }
     if !keeping.is_empty() {
         context.note(&format!(
-            "older records stay in {}: only whole segments are removed, and none that a cursor holds",
+            "older records stay in {}: only whole segments are removed, and none that a cursor or an open transaction holds",
             listed("partition", &keeping)
         ));
     }

@@ -8,13 +8,16 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
-use crate::log::{CatalogReader, LogEntry, LogError, LogReader};
+use crate::log::{CatalogReader, LogEntry, LogError, Report};
+
+/// Verifies one log, and reports its progress.
+type Verify<'a> = dyn Fn(&(dyn Fn(u64) + Sync)) -> Result<Report, LogError> + 'a;
 
 /// Checks each log with `verify_one`, even after one has failed. The exit code is the worst one.
 pub(super) fn verify<W: Write>(
     context: &Context,
     out: &mut W,
-    verify_one: fn(&Context, bool, &mut W) -> anyhow::Result<Exit>,
+    verify_one: impl Fn(&Context, &Verify<'_>, &mut W) -> anyhow::Result<Exit>,
 ) -> anyhow::Result<Exit> {
     let reader = CatalogReader::open(&context.root)?;
     let catalog = reader.load()?;
@@ -23,8 +26,8 @@ pub(super) fn verify<W: Write>(
         let context =
             Context { dir: reader.path_of(entry), log: entry.name.clone(), ..context.clone() };
         let verified = reader.locate(entry).map_err(Into::into).and_then(|_| {
-            let exit = verify_one(&context, true, out)?;
-            note_cursors(entry, &context)?;
+            let exit = verify_one(&context, &|progress| reader.verify(entry, progress), out)?;
+            note_cursors(&reader, entry, &context)?;
             Ok(exit)
         });
         exits.push(match verified.map_err(Failure::from_error) {
@@ -49,11 +52,15 @@ pub(super) fn verify<W: Write>(
 }
 
 /// Reports cursors beyond the end of their log, as after segments were restored from an older backup.
-fn note_cursors(entry: &LogEntry, context: &Context) -> Result<(), LogError> {
+fn note_cursors(
+    reader: &CatalogReader,
+    entry: &LogEntry,
+    context: &Context,
+) -> Result<(), LogError> {
     if entry.cursors().next().is_none() {
         return Ok(());
     }
-    let next = LogReader::open(&context.dir)?.next_offset();
+    let next = reader.read(entry)?.append_offset();
     for cursor in entry.cursors().filter(|cursor| cursor.offset > next) {
         let name = &cursor.name;
         let log = &entry.name;

@@ -11,7 +11,7 @@ use std::path::Path;
 
 use clap::Command;
 
-use self::action::Action;
+use self::action::{Action, FIND_HANGING};
 use self::table::{FLAGS, Meaning, grpc_address, setting};
 use super::line::{is_number, next_is_value};
 use super::subject::{IsTopic, as_log_name};
@@ -81,6 +81,7 @@ pub(super) fn translate(
     let words = match action.command {
         "read" | "append" => parts.for_records(&action, is_topic)?,
         command if command.starts_with("topics") => parts.for_topics(command)?,
+        command if command.starts_with("transactions") => parts.for_transactions(&action),
         _ => parts.for_groups(&action)?,
     };
     parts.finish(words)
@@ -132,6 +133,7 @@ impl Parts {
             Meaning::Flag(own, convert) => {
                 return self.flags.extend([own.to_owned(), convert(value)]);
             }
+            Meaning::TransactionalId => return self.names.push(value.to_owned()),
             Meaning::Property => return self.take_property(flag, value),
             Meaning::Switch(_) | Meaning::LeftOut => return self.leave_out(flag, Some(value)),
         };
@@ -227,6 +229,23 @@ impl Parts {
             self.partition.take().into_iter().flat_map(|it| ["--partition".to_owned(), it]),
         );
         Some(words)
+    }
+
+    fn for_transactions(&mut self, action: &Action) -> Vec<String> {
+        let id = self.take_name();
+        let mut words = Vec::from_iter(action.command.split(' ').map(str::to_owned));
+        let is_list = action.command == "transactions list";
+        if !is_list && id.is_none() {
+            words.push("ID".to_owned());
+            self.remarks.push("`proglog transactions list` shows the ID".to_owned());
+        }
+        words.extend(id);
+        // Kafka's tools also show the ids that have no open transaction.
+        let shows_idle = is_list && !action.is_own && action.verb != FIND_HANGING;
+        if shows_idle && !self.flags.iter().any(|flag| flag == "--all") {
+            words.push("--all".to_owned());
+        }
+        words
     }
 
     /// Adds the flags to the subcommand and its names. `None` if a part of the line has found no use.

@@ -127,6 +127,19 @@ fn the_words_of_kafka_tools_are_translated() {
         ("group seek g --to start", "groups reset g --topic NAME --to start"),
         ("-b a:9092,b:19092,c:7000 -L", "topics list --server a:8400,b:8400,c:7000"),
         ("info orders", "info --log orders"),
+        (
+            "kafka-transactions.sh --bootstrap-server h:9092 describe --transactional-id a",
+            "transactions list a --all --server h:8400",
+        ),
+        ("kafka-transactions find-hanging --broker-id 0", "transactions list"),
+        (
+            "kafka-transactions forceTerminateTransaction --transactionalId a",
+            "transactions abort a",
+        ),
+        (
+            "kafka-transactions abort --topic t --partition 0 --start-offset 4",
+            "transactions abort ID",
+        ),
         ("truncate orders --before end", "truncate --topic orders --before end"),
         ("truncate orders --before 100", "truncate --log orders --before 100"),
         ("topics --create --topic x --config cleanup.policy=compact", "topics create x --compact"),

@@ -89,13 +89,15 @@ impl Catalog {
         self.marks.has(name, log.topic()) || self.members(name).topics().contains(log.topic())
     }
 
-    /// The marked cursors that expire, if the group has no members and has set no offset since `before_us`.
+    /// The marked cursors that expire, if the group has no members or pending cursors, and has set no offset
+    /// since `before_us`.
     pub(crate) fn expired<'a>(
         &'a self,
         group: &'a str,
         before_us: u64,
     ) -> impl Iterator<Item = &'a LogEntry> {
         let is_idle = !self.has_members(group)
+            && !self.has_pending_cursors(group)
             && self.offsets_of_group(group).all(|(_, cursor)| cursor.updated_us < before_us);
         let offsets = is_idle.then(|| self.offsets_of_group(group)).into_iter().flatten();
         offsets.filter(|(_, cursor)| cursor.is_group && !cursor.hold).map(|(log, _)| log)
@@ -148,6 +150,19 @@ impl Catalog {
         }
     }
 
+    /// Whether the change has to be rejected, even with `force`, because an open transaction may undo it.
+    fn is_opposed_by_transactions(&self, group: &str, change: &GroupChange) -> bool {
+        match change {
+            GroupChange::Reset { .. } | GroupChange::Delete { .. } => {
+                self.has_pending_cursors(group)
+            }
+            GroupChange::DeleteUnused { logs } => {
+                logs.iter().any(|(log, _)| self.has_pending_cursor(group, log))
+            }
+            GroupChange::Commit { .. } | GroupChange::Vacate | GroupChange::Expire { .. } => false,
+        }
+    }
+
     fn updates_of(
         &self,
         group: &str,
@@ -155,6 +170,9 @@ impl Catalog {
     ) -> Result<Vec<OffsetUpdate>, CatalogError> {
         if self.is_opposed_by_members(group, change) {
             self.check_inactive(group)?;
+        }
+        if self.is_opposed_by_transactions(group, change) {
+            return Err(CatalogError::GroupActive { name: group.to_owned(), n_members: 0 });
         }
         let set = |name: &LogName, id, offset: Option<_>| {
             (name.clone(), id, offset.map(|offset| CursorUpdate::new(group, offset)))

@@ -46,11 +46,11 @@ impl LogEdit {
         }
     }
 
-    /// Reads the rest of a change, which has named `log`.
+    /// Reads the rest of a change, which has named `log`. Returns `None` if it is of another kind.
     pub(super) fn read(
         log: Option<LogName>,
         message: &mut MessageReader<'_>,
-    ) -> Result<LogEdit, DecodeError> {
+    ) -> Result<Option<LogEdit>, DecodeError> {
         let created = message.message(10, |message| {
             Ok((LogId(message.fixed_64(1)?), codec::read_settings(message)?))
         })?;
@@ -58,8 +58,8 @@ impl LogEdit {
         let is_deleted = message.flag(12)?;
         let forgotten = message.message(13, |message| message.fixed_64(1).map(LogId))?;
         let defined = message.message(14, codec::read_definition)?;
-        match (log, created, configured, is_deleted, forgotten, defined) {
-            (_, None, None, false, None, None) => Err(DecodeError::Newer),
+        let edit = match (log, created, configured, is_deleted, forgotten, defined) {
+            (_, None, None, false, None, None) => return Ok(None),
             (Some(log), ..) if log.is_default() => Err(MALFORMED),
             (Some(log), Some((id, settings)), None, false, None, None) => {
                 Ok(LogEdit::Create(log, id, settings))
@@ -73,7 +73,8 @@ impl LogEdit {
                 Ok(LogEdit::Define(log, definition))
             }
             _ => Err(MALFORMED),
-        }
+        };
+        edit.map(Some)
     }
 
     pub(super) fn apply(self, catalog: &mut Catalog) -> Result<(), DecodeError> {

@@ -54,8 +54,8 @@ fn items() -> [(Vec<u8>, Catalog); 3] {
     ];
     [
         (codec::encode(&first).expect("bytes"), first),
-        (encode(&moved.map(TailEdit::CursorOrGroup)).expect("bytes"), second),
-        (encode(&others.map(TailEdit::CursorOrGroup)).expect("bytes"), third),
+        (encode(&moved.map(TailEdit::State)).expect("bytes"), second),
+        (encode(&others.map(TailEdit::State)).expect("bytes"), third),
     ]
 }
 

@@ -3,7 +3,7 @@
 use super::encode::BatchFields;
 use super::layout::{
     PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE, TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX,
-    TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
+    TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TRANSACTION, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
 };
 use crate::log::format::checksum;
 use crate::log::format::headers::{self, Headers};
@@ -36,6 +36,16 @@ impl RecordRef<'_> {
         let field = fields.take_tag(TAG_PRODUCER).then(|| fields.bytes())?.ok()?;
         let sequence = if fields.take_tag(TAG_SEQUENCE) { fields.varint().ok()? } else { 0 };
         crate::log::format::producer::ProducerStamp::from_fields(field, sequence)
+    }
+
+    /// The number that the record's transaction has in its log; 0 if it belongs to none.
+    #[inline]
+    pub(crate) fn transaction(&self) -> u64 {
+        if let [] | [TAG_MORE, 1] = self.headers.as_encoded() {
+            return 0;
+        }
+        let mut fields = Fields { rest: self.headers.split_encoded().1 };
+        parse_batch_fields(&mut fields).and_then(|_| parse_transaction(&mut fields)).unwrap_or(0)
     }
 }
 
@@ -191,7 +201,7 @@ fn parse_numbers(fields: &mut Fields<'_>, record: &mut RecordRef<'_>) -> Result<
     Ok(())
 }
 
-/// Decodes the fields between headers and checksum. A producer's id and sequence are only checked.
+/// Decodes the fields between headers and transaction. A producer's id and sequence are only checked.
 fn parse_batch_fields(fields: &mut Fields<'_>) -> Result<BatchFields, CorruptReason> {
     let mut batch = BatchFields::default();
     if fields.take_tag(TAG_MORE) {
@@ -209,6 +219,10 @@ fn parse_batch_fields(fields: &mut Fields<'_>) -> Result<BatchFields, CorruptRea
     Ok(batch)
 }
 
+fn parse_transaction(fields: &mut Fields<'_>) -> Result<u64, CorruptReason> {
+    if fields.take_tag(TAG_TRANSACTION) { fields.number_not_zero() } else { Ok(0) }
+}
+
 /// Whether the record has neither value nor key nor headers.
 #[cold]
 fn is_bare(record: &RecordRef<'_>) -> bool {
@@ -224,6 +238,14 @@ fn parse_headers<'a>(fields: &mut Fields<'a>) -> Result<Headers<'a>, CorruptReas
         fields.rest = &run[2..];
         return Ok(Headers::encoded(&run[..2]));
     }
+    if let [TAG_MORE, 1, TAG_TRANSACTION, rest @ ..] = run {
+        // In a transaction they have its number, too.
+        let mut after = Fields { rest };
+        if after.number_not_zero().is_ok() && after.rest.first() == Some(&TAG_CRC) {
+            fields.rest = after.rest;
+            return Ok(Headers::encoded(&run[..run.len() - after.rest.len()]));
+        }
+    }
     check_headers(fields)?;
     Ok(Headers::encoded(&run[..run.len() - fields.rest.len()]))
 }
@@ -236,6 +258,7 @@ fn check_headers(fields: &mut Fields<'_>) -> Result<(), CorruptReason> {
     }
     if !matches!(fields.rest, [] | [TAG_CRC, ..]) {
         parse_batch_fields(fields)?;
+        parse_transaction(fields)?;
         // Only proglog writes these fields, so a checksum has to follow.
         if fields.rest.is_empty() {
             return Err(CorruptReason::NoChecksum);
@@ -247,7 +270,7 @@ fn check_headers(fields: &mut Fields<'_>) -> Result<(), CorruptReason> {
 /// The reason why a field with this tag isn't allowed where it stands.
 #[cold]
 fn why_not_a_field(tag: u8, is_after_checksum: bool) -> CorruptReason {
-    const KNOWN: [u8; 13] = [
+    const KNOWN: [u8; 14] = [
         TAG_VALUE,
         TAG_OFFSET,
         TAG_TERM,
@@ -260,6 +283,7 @@ fn why_not_a_field(tag: u8, is_after_checksum: bool) -> CorruptReason {
         TAG_RAFT_INDEX,
         TAG_PRODUCER,
         TAG_SEQUENCE,
+        TAG_TRANSACTION,
         TAG_CRC,
     ];
     match tag {

@@ -2,8 +2,8 @@
 
 use super::layout::{
     CHECKSUM_BYTES, MAX_OVERHEAD_BYTES, PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE,
-    TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TYPE,
-    TAG_UNSYNCED, TAG_VALUE,
+    TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP,
+    TAG_TRANSACTION, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
 };
 use crate::log::format::checksum;
 use crate::log::format::headers;
@@ -28,6 +28,8 @@ pub(in crate::log) struct Stamp {
     pub(in crate::log) batch: BatchFields,
     /// The producer, which is stored only in the first frame of a batch.
     pub(in crate::log) producer: Option<ProducerStamp>,
+    /// The number that the record's transaction has in this log; 0 if it belongs to none.
+    pub(in crate::log) transaction: u64,
 }
 
 /// The fields that say which batch a record belongs to.
@@ -97,6 +99,9 @@ fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
     if let Some(producer) = &stamp.producer {
         end += put_producer(&mut out[end..], producer);
     }
+    if stamp.transaction != 0 {
+        end += put_transaction(&mut out[end..], stamp.transaction);
+    }
     out[end] = TAG_CRC;
     end += 1;
     set_prefix(out, end + CHECKSUM_BYTES);
@@ -133,6 +138,13 @@ fn put_producer(out: &mut [u8], producer: &ProducerStamp) -> usize {
     let mut fields = FieldWriter::new(out);
     fields.bytes(TAG_PRODUCER, &producer.to_field());
     fields.number(TAG_SEQUENCE, producer.sequence.into());
+    fields.len()
+}
+
+#[inline(never)]
+fn put_transaction(out: &mut [u8], number: u64) -> usize {
+    let mut fields = FieldWriter::new(out);
+    fields.tagged(TAG_TRANSACTION, number);
     fields.len()
 }
 

@@ -30,6 +30,7 @@ pub(super) const TAG_MORE: u8 = 0x48;
 pub(super) const TAG_RAFT_INDEX: u8 = 0x50;
 pub(super) const TAG_PRODUCER: u8 = 0x5A;
 pub(super) const TAG_SEQUENCE: u8 = 0x60;
+pub(super) const TAG_TRANSACTION: u8 = 0x70;
 pub(in crate::log) const TAG_CRC: u8 = 0x7D;
 
 /// Reads a length prefix. Returns the length of the whole frame, with the prefix, or an error if no

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use super::decode::parse;
 use super::*;
 use crate::log::format::headers::Header;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{CorruptReason, Offset};
 
@@ -94,6 +95,54 @@ fn the_fields_of_a_batch_have_the_documented_bytes() {
         let batch = record.batch();
         assert_eq!(batch, BatchFields { has_more: false, raft_index: 5 });
     }
+}
+
+#[test]
+fn the_number_of_a_transaction_is_the_last_field_before_the_checksum() {
+    let batch = BatchFields { has_more: true, raft_index: 0 };
+    let stamp = Stamp { batch, transaction: 300, timestamp_us: None, ..stamp(7) };
+    let frame = encoded(&NewRecord::new(b"hi"), &stamp);
+    assert_eq!(frame, sealed(b"\x0A\x02hi\x10\x07\x48\x01\x70\xAC\x02"));
+    for fields in
+        [&b"\x48\x01\x70\x00"[..], b"\x70\x81\x00", b"\x70\x01\x48\x01", b"\x70\x01\x70\x01"]
+    {
+        assert!(matches!(decode(&sealed(fields)), Err(CorruptReason::Malformed(_))), "{fields:?}");
+    }
+    assert_eq!(decode(&go_frame(b"\x10\x07\x70\x01")).err(), Some(CorruptReason::NoChecksum));
+}
+
+#[test]
+fn the_end_of_a_frame_tells_transactions_apart_or_says_that_it_cannot() {
+    let numbers = (0..64).flat_map(|shift| [1 << shift, (0x70 << shift) | 3]);
+    let mut seen = vec![(0, TransactionHint::NONE)];
+    for transaction in numbers {
+        let frame = encoded(&NewRecord::new(b"\x70"), &Stamp { transaction, ..stamp(7) });
+        let hint = TransactionHint::of(&frame);
+        assert_eq!(hint == TransactionHint::UNKNOWN, transaction >= 1 << 49, "{transaction}");
+        let is_shared = seen.iter().any(|other| other.0 != transaction && other.1 == hint);
+        assert!(hint == TransactionHint::UNKNOWN || !is_shared, "{transaction}");
+        seen.push((transaction, hint));
+    }
+}
+
+#[test]
+fn the_longest_fields_fit_into_the_overhead() {
+    let producer = Some(ProducerStamp { id: [1; 16], epoch: u16::MAX, sequence: u32::MAX });
+    let batch = BatchFields { has_more: true, raft_index: u64::MAX };
+    let stamp = Stamp {
+        term: u64::MAX,
+        unsynced: u32::MAX,
+        batch,
+        producer,
+        transaction: u64::MAX,
+        ..stamp(u64::MAX)
+    };
+    let record = NewRecord { key: Some(b"k"), record_type: u32::MAX, ..NewRecord::new(b"v") };
+    let frame = encoded(&record, &stamp);
+    // The lengths of a long value and of a long key take four more bytes each.
+    assert!(frame.len() as u64 + 8 <= record.content_bytes() + MAX_OVERHEAD_BYTES);
+    let decoded = decode(&frame).expect("a record");
+    assert_eq!((decoded.producer(), decoded.transaction()), (producer, u64::MAX));
 }
 
 #[test]
@@ -189,17 +238,18 @@ proptest! {
         record_type in any::<u32>(),
         (offset, term, timestamp_us, unsynced) in any::<(u64, u64, Option<u64>, u32)>(),
         (has_more, raft_index) in any::<(bool, u64)>(),
+        transaction in (any::<u64>(), 0..65_u32).prop_map(|(number, shift)| number.unbounded_shr(shift)),
     ) {
         let record = NewRecord {
             value: &value, key: key.as_deref(), headers: &headers, timestamp_us: None, record_type,
         };
         let batch = BatchFields { has_more, raft_index };
-        let stamp = Stamp { offset: Offset(offset), term, timestamp_us, unsynced, batch, producer: None };
+        let stamp = Stamp { offset: Offset(offset), term, timestamp_us, unsynced, batch, transaction, producer: None };
         let frame = encoded(&record, &stamp);
         prop_assert_eq!(frame_len(*frame.first_chunk().expect("a prefix")), Ok(frame.len() as u64));
         let decoded = decode(&frame).expect("the encoded record");
         prop_assert_eq!(decoded.unsynced, unsynced);
-        prop_assert_eq!(decoded.batch(), batch);
+        prop_assert_eq!((decoded.batch(), decoded.transaction()), (batch, transaction));
         let decoded = decoded.to_record();
         prop_assert_eq!(decoded.value, value);
         prop_assert_eq!(decoded.key, key);

@@ -83,6 +83,15 @@ impl History {
     pub(super) fn push(&mut self, commands: Vec<(LogId, Command<'_>)>) {
         let mut model = self.last().clone();
         commands.iter().for_each(|(log, command)| execute(&mut model, *log, command));
+        self.push_with(commands, model);
+    }
+
+    /// Adds a round for a test that has a model of its own.
+    pub(super) fn push_unmodelled(&mut self, commands: Vec<(LogId, Command<'_>)>) {
+        self.push_with(commands, Model::new());
+    }
+
+    fn push_with(&mut self, commands: Vec<(LogId, Command<'_>)>, model: Model) {
         let id = self.models.len() as u64;
         self.rounds.push(Round { id, after: self.last_round, commands }.encode());
         self.models.push(model);
@@ -115,7 +124,7 @@ pub(super) fn append_by(
     let mut extent = Extent { next: Offset(next), ..Extent::default() };
     let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
-    extent.append(&mut frames, records, producer, next + 1);
+    extent.append(&mut frames, records, producer, 0, next + 1);
     (log, Command::Append(frames.into()))
 }
 
@@ -169,7 +178,9 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             log.settings = *settings;
         }
         Command::Configure(settings) => log.settings = *settings,
-        Command::Define(_) => unreachable!("no history has a definition"),
+        Command::Define(_) | Command::Number(_) | Command::SetTransaction(..) => {
+            unreachable!("the model has neither definitions nor transactions")
+        }
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,

@@ -5,6 +5,7 @@
 //! - `packs`: a compacted log, its passes and its snapshots
 //! - `producers`: the producer tables
 //! - `topics`: rounds that change all logs of a topic
+//! - `transactions`: the outcomes through saves, compaction and snapshots
 //! - `compressed`: compressed rounds
 //! - `golden`: the bytes
 //!
@@ -30,3 +31,4 @@ mod random;
 mod snapshots;
 #[cfg(feature = "directory")]
 mod topics;
+mod transactions;

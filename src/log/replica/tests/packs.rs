@@ -59,7 +59,7 @@ impl Updates {
         });
         let mut extent = Extent { next: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
-        extent.append(&mut frames, records, None, self.history.rounds.len() as u64);
+        extent.append(&mut frames, records, None, 0, self.history.rounds.len() as u64);
         self.history.push(vec![(LOG, Command::Append(frames.into()))]);
         self.records.extend(batch);
     }

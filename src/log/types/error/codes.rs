@@ -11,6 +11,7 @@ impl LogError {
         match self {
             LogError::OutOfRange { .. } => "offset_out_of_range",
             LogError::Corrupt(_) => "corrupt",
+            LogError::Aborted { .. } => "aborted",
             LogError::Lost { .. } => "lost",
             LogError::Compacted { .. } => "compacted",
             LogError::InUse { .. } => "in_use",
@@ -32,7 +33,7 @@ impl LogError {
                 "takes_no_part"
             }
             LogError::Closed => "closed",
-            LogError::Damaged { .. } => "damaged",
+            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => "damaged",
             LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
             LogError::ClusterMember { .. } | LogError::Migrated { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",
@@ -66,7 +67,9 @@ impl LogError {
             LogError::Corrupt(Corruption { segment, offset, position, .. }) => {
                 vec![("offset", offset.0), ("segment", segment.0), ("position", position.0)]
             }
-            LogError::Lost { offset } | LogError::Compacted { offset } => {
+            LogError::Lost { offset }
+            | LogError::Compacted { offset }
+            | LogError::Aborted { offset } => {
                 vec![("offset", offset.0)]
             }
             LogError::OffsetMismatch { expected, next } => {
@@ -100,6 +103,7 @@ impl LogError {
             LogError::Producer(error) => error.numbers(),
             LogError::InUse { .. }
             | LogError::UpgradeNeeded
+            | LogError::OutcomesDamaged { .. }
             | LogError::EmptyBatch
             | LogError::Failed { .. }
             | LogError::Panicked

@@ -6,7 +6,7 @@ use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::format::record::NewRecord;
 use crate::log::segments::index::Index;
-use crate::log::types::{LogError, Offset};
+use crate::log::types::{LogError, Offset, TransactionError};
 use crate::log::writing::batch::{BatchSize, check_batch};
 use crate::log::writing::received::ReceivedBatch;
 
@@ -26,6 +26,14 @@ impl Writer {
             return Err(LogError::BatchTooLarge { bytes: most, max: MAX_BATCH_BYTES });
         }
         Ok(size)
+    }
+
+    /// Rejects a batch of a transaction that isn't open in this log. The number 0 stands for no transaction.
+    pub(in crate::log) fn check_open(&self, transaction: u64) -> Result<(), LogError> {
+        if transaction != 0 && self.view.outcomes().numbers().joined_at(transaction).is_none() {
+            return Err(TransactionError::NotOpen.into());
+        }
+        Ok(())
     }
 
     /// Rejects a received batch that doesn't follow the last record.

@@ -19,6 +19,8 @@ pub(crate) struct WriteBuffer {
     /// The index entry of each frame.
     entries: Vec<EntryBytes>,
     n_batches: u64,
+    /// Whether one of the batches belongs to a transaction.
+    pub(super) has_transaction: bool,
 }
 
 impl WriteBuffer {
@@ -71,6 +73,7 @@ impl WriteBuffer {
         self.n_bytes = 0;
         self.entries.clear();
         self.n_batches = 0;
+        self.has_transaction = false;
         self.frames.truncate(MAX_IDLE_BYTES);
         self.frames.shrink_to(MAX_IDLE_BYTES);
     }

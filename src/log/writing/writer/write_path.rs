@@ -79,7 +79,8 @@ impl Writer {
     ) -> Result<(Duration, Option<Duration>), LogError> {
         let n_bytes = self.buffer.bytes().len() as u64;
         self.position += n_bytes;
-        let syncs = self.syncs_appends();
+        // Otherwise a power cut could take records of a transaction that commits later.
+        let syncs = self.syncs_appends() || self.buffer.has_transaction;
         // A cluster node also syncs almost every write, though not here.
         if syncs || self.role == Role::Member {
             let end = self.config.segment_bytes;

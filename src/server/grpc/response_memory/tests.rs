@@ -67,6 +67,7 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
             extended::ReadFramesRequest { log: log(), end_offset: 2000, ..Default::default() }
                 .encode_to_vec()
         }
+        "GetCatalog" => extended::GetCatalogRequest { only: log() }.encode_to_vec(),
         "ListCursors" => {
             extended::ListCursorsRequest { log: log(), ..Default::default() }.encode_to_vec()
         }
@@ -84,6 +85,7 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "ProduceStream"
         | "GetLog"
         | "GetServers"
+        | "GetOutcomes"
         | "CreateLog"
         | "ConfigureLog"
         | "DeleteLog"
@@ -101,6 +103,8 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "DeleteGroup"
         | "ResetGroupOffsets"
         | "DeleteGroupOffsets"
+        | "ListTransactions"
+        | "AbortTransaction"
         | "GetCluster"
         | "ChangeCluster"
         | "Check"

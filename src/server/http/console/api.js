@@ -4,7 +4,10 @@ import { problem } from "./dom.js";
 import { hex } from "./format.js";
 
 /** @typedef {Record<string, string | number | boolean | null>} Settings */
-/** @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, bytes: number, segments: number}} Extent */
+/**
+ * @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, append_offset: bigint, bytes: number,
+ *   segments: number}} Extent
+ */
 /** @typedef {{settings: Settings, permissions: string[]}} Access */
 /** @typedef {Extent & Access & {log_id: string, partition?: number, removed?: number}} Partition */
 /** @typedef {Partition & {problem: string | null}} ListedLog */

@@ -154,11 +154,12 @@ export function deleteTopic({ name, logs }) {
 export function emptyTopic({ name, logs }) {
   const warning = `The records of its ${counted(logs.length, "partition")} can't be restored. Its settings and groups stay.`;
   ask(`Empty ${name}`, [element("p", {}, warning), nameCheck(name)], ["Empty", "danger"], async () => {
-    /** @type {{partitions: {partition: number, lowest_offset: bigint, next_offset: bigint}[]}} */
+    /** @type {{partitions: {partition: number, lowest_offset: bigint, append_offset: bigint}[]}} */
     const { partitions } = await request(`v1/${topicPath(name)}/truncate`, { method: "POST", body: { before: "end" } });
-    const left = partitions.filter((each) => each.lowest_offset < each.next_offset).map((each) => each.partition);
+    const left = partitions.filter((each) => each.lowest_offset < each.append_offset).map((each) => each.partition);
     const which = `${left.length > 1 ? "partitions" : "partition"} ${numberRanges(left)}`;
-    const reason = "A cursor holds them, or they were appended meanwhile. A partition's page lists its cursors";
+    const reason =
+      "A cursor or an open transaction holds them, or they were appended meanwhile. A partition's page shows both";
     announce([left.length ? problem(`Records are left in ${which}`, reason) : success("The topic was emptied.")]);
     return topicLink(name);
   });

@@ -74,7 +74,8 @@ function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, 
   const removed = log.removed ? ` (compaction or repair has removed ${counted(log.removed, "record")})` : "";
   const records = counted(next - lowest, unitOf(log)) + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
-  const facts = [records, offsets, size(bytes) + saved, counted(segments, "segment")];
+  const heldBack = log.append_offset > next ? [`append offset ${log.append_offset}`] : [];
+  const facts = [records, offsets, ...heldBack, size(bytes) + saved, counted(segments, "segment")];
   const damage =
     damaged > 0 && problem(`The log has ${counted(damaged, "damaged place")}`, "`proglog verify` lists them");
   return [

@@ -5,8 +5,8 @@ import { errorView } from "./api.js";
 import { keyBytes } from "./bytes.js";
 import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
-import { time } from "./format.js";
-import { logLink } from "./links.js";
+import { counted, time } from "./format.js";
+import { logLink, titleOf } from "./links.js";
 import { chip } from "./parts.js";
 import { valueLine } from "./value.js";
 
@@ -24,6 +24,24 @@ export function missingText(name, { from, end }, reason) {
 
 /** @type {(log: Partition, gap: import("./scan.js").Range, reason: string) => HTMLElement} */
 export const gapItem = ({ name }, gap, reason) => element("li", { class: "problem" }, missingText(name, gap, reason));
+
+/**
+ * Says why the newest records are missing, if open transactions hold them back.
+ * @param {Partition[]} partitions
+ */
+export function heldBackView(partitions) {
+  const held = partitions.filter((each) => each.append_offset > each.next_offset);
+  if (!held.length) return false;
+  const { name, next_offset: stable } = held[0];
+  const others = held.length > 1 ? `, and those of ${counted(held.length - 1, "other partition")}` : "";
+  return element(
+    "p",
+    { class: "held muted", role: "status" },
+    `An open transaction holds back the records of ${titleOf(name)} from offset ${stable} on${others}. `,
+    element("code", {}, "proglog transactions list"),
+    " shows it.",
+  );
+}
 
 /**
  * @param {Partition} log

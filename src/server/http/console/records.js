@@ -7,6 +7,7 @@ import { Download } from "./download.js";
 import { count, counted } from "./format.js";
 import { filterOf, offsetOf } from "./input.js";
 import { drain, failureViews, firstBatch, merge } from "./merge.js";
+import { heldBackView } from "./record.js";
 import { max, min, rangeOf, Scan } from "./scan.js";
 import { searchForm } from "./search.js";
 import { LIVE_RECORDS, Tail } from "./tail.js";
@@ -40,6 +41,8 @@ const nOffsetsOf = (partitions) => sum(partitions.map((each) => each.next_offset
  */
 export class RecordsView {
   #list = element("ol");
+  /** Stands at the end of the list where newer records would be. */
+  #heldBack = element("div");
   #notice = element("div", { class: "parts", hidden: true });
   #status = element("p", { class: "muted", role: "status" }, "Loading…");
   #download = button("Download as JSON lines", () => this.#save());
@@ -63,9 +66,10 @@ export class RecordsView {
     const titles = ["", "Partition", "Offset", "Time", "Key", "Value"].map((title) => element("span", {}, title));
     const style = `records${parameters.live ? " live" : ""}${source.partitions.length > 1 ? " partitioned" : ""}`;
     const records = element("div", { class: style }, element("div", { class: "titles" }, ...titles), this.#list);
+    const parts = parameters.offset && !parameters.live ? [records, this.#heldBack] : [this.#heldBack, records];
     const bar = element("div", { class: "row status" }, this.#status, this.#download);
     this.#download.hidden = true;
-    this.element = card(searchForm(source, parameters), bar, this.#saved, records, this.#notice, this.#paging);
+    this.element = card(searchForm(source, parameters), bar, this.#saved, ...parts, this.#notice, this.#paging);
     this.#run().catch((error) => {
       this.#notify(errorView(error));
       show(this.#status, parameters.live ? "Stopped" : "Not complete");
@@ -151,7 +155,9 @@ export class RecordsView {
     const hasMore = scans.some((scan) => scan.nLeft > 0 && !failures.has(scan));
     const nShown = entries.filter((entry) => entry.tag).length;
     const found = `${counted(nShown, "record")} found${hasMore ? " so far" : ""}`;
-    const total = counted(max(nOffsetsOf(partitions), BigInt(nShown)), "record");
+    // The offsets of aborted records hold nothing, which only a page with the whole log can tell.
+    const isWhole = !before && !after && !offset && !hasMore && !failures.size && nShown === entries.length;
+    const total = counted(max(isWhole ? 0n : nOffsetsOf(partitions), BigInt(nShown)), "record");
     const shown =
       unitOf(partitions[0]) === "record" ? `${count(nShown)} of ${total}` : `${counted(nShown, "record")} shown`;
     show(this.#status, `${this.#filter ? found : shown}, ${offset ? "oldest" : "newest"} first`);
@@ -167,7 +173,7 @@ export class RecordsView {
     const digits = this.#parameters.key?.match(/^(?:0x)?((?:[0-9a-f]{2} ?){2,})$/i)?.[1];
     if (digits) return `No record matches. If the key is binary, write it as ${HEX_PREFIX}${digits}.`;
     if (this.#filter) return "No record matches.";
-    if (nOffsetsOf(partitions)) return "There is no record here.";
+    if (nOffsetsOf(partitions) || heldBackView(partitions)) return "There is no record here.";
     return partitions.some((each) => each.next_offset) ? "No records are left." : "No records yet.";
   }
 
@@ -224,6 +230,7 @@ export class RecordsView {
     const ends = isBackward ? ranges.map((range) => range.end) : positions;
     const hasOlder = isBackward ? hasMore : scans.some((scan, index) => starts[index] > scan.partition.lowest_offset);
     const hasNewer = isBackward ? scans.some((scan, index) => ends[index] < scan.partition.next_offset) : hasMore;
+    show(this.#heldBack, !hasNewer && heldBackView(scans.map((scan) => scan.partition)));
     const links = [
       hasNewer && this.#link("Newest", { offset: "" }),
       hasNewer && this.#link("Newer", { after: ends.join(".") }),
@@ -249,6 +256,8 @@ export class RecordsView {
         this.#list.prepend(...entries.map((entry) => entry.item));
         [...this.#list.children].slice(LIVE_RECORDS + 1).forEach((item) => item.remove());
         this.#notify(...failureViews(failures), !this.#list.hasChildNodes() && empty("Waiting for records…"));
+        // A busy log nearly always has an open transaction, which matters only while no records come.
+        show(this.#heldBack, !entries.length && heldBackView(partitions));
         show(this.#status, "Live, newest first");
         await pause(refreshMs, LIVE_PAUSE_MS);
       } catch (error) {

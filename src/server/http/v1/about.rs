@@ -29,8 +29,10 @@ pub(in crate::server::http) struct About {
     permissions: Vec<String>,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
-    /// The offset of the next record to be appended.
+    /// The stable offset, up to which records can be read. It is `append_offset`, unless a transaction is open.
     next_offset: u64,
+    /// The offset of the next record to be appended.
+    append_offset: u64,
     /// Records below this offset are final.
     committed_offset: u64,
     /// When the oldest record was appended, in RFC 3339; `null` for an empty log.
@@ -117,7 +119,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         log.latest_info().await?;
     }
     let details = log.details().await?;
-    let info = log.info();
+    let (info, end) = log.info_and_end();
     let LogSummary { settings, saved_bytes, n_removed, .. } =
         settings_and_savings(&context, log.id).await?;
     let about = About {
@@ -127,6 +129,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         permissions: context.caller.permissions(context.name()),
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
+        append_offset: end.0,
         committed_offset: info.committed.0,
         first_time: details.ends.first_timestamp_us.map(display_time),
         last_time: details.ends.last_timestamp_us.map(display_time),

@@ -98,7 +98,10 @@ async fn begin(context: &Context, query: &ListQuery) -> Result<Start, ServiceErr
         _ if !first.is_empty() => return Ok(Start::Events(first, reader)),
         // A client without an id asks for the same time again, and misses nothing. With one it could get older records.
         _ if reader.starts_in_future() => return Ok(Start::Events(COMMENT, reader)),
-        Some(last) if query.has_tags => event_id(last, Tag::at(&log, last).await?),
+        // A record behind an open transaction can't be read yet, so it has no tag.
+        Some(last) if query.has_tags && last < log.info().next => {
+            event_id(last, Tag::at(&log, last).await?)
+        }
         Some(last) => event_id(last, None),
         None => ID_BEFORE_ALL.to_owned(),
     };

@@ -1,19 +1,17 @@
 //! `GET /v1/records`: reads a range of records, in one of three formats.
 
-use std::time::Duration;
-
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use http_body_util::BodyExt;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use super::super::accept::{EVENTS, JSON};
 use super::super::app::App;
 use super::super::context::Context;
 use super::super::problem::Problem;
 use super::list_query::ListQuery;
-use super::list_response::lines_type;
+use super::list_response::{Listed, lines_type};
 use super::range_reader::{ReadLimits, SearchClient};
 use super::{events, ndjson, page};
 use crate::server::connection::peer::{self, Peer};
@@ -24,6 +22,9 @@ use crate::service::{LogHandle, ServiceError};
 /// `Accept` chooses the format: a page of JSON with the offset of the next page, NDJSON up to the end of the log, or
 /// server-sent events, which tail the log. Without that header, or with `*/*`, the response is NDJSON, so a client that
 /// wants a page has to send `Accept: application/json`.
+///
+/// Records of aborted transactions are skipped. A read ends or waits at the stable offset, where the oldest open
+/// transaction begins.
 ///
 /// With a filter, a request scans at most 256 MiB. A page, and a last line of NDJSON, has `next_offset` and `more`.
 /// While `more` is true, it has the `end_offset` of the range, too.
@@ -84,15 +85,36 @@ async fn respond(
     if query.media_type == EVENTS {
         return events::respond(context, query).await;
     }
-    let app = &context.app;
     let log = &context.log().await?;
     if let Some(replaced) = query.replaced(log).await? {
         return Err(replaced.into());
     }
     let mut limits = query.resolve(log).await?;
-    if let Some(wait) = query.wait {
-        wait_for_a_record(app, log, &mut limits, wait, context.peer.as_ref()).await?;
+    let media_type = if query.media_type == JSON { JSON } else { lines_type(request.headers()) };
+    let Some(deadline) = query.wait.map(|wait| Instant::now() + wait) else {
+        return Ok(read(&context, log, &query, limits, media_type).await?.response);
+    };
+    loop {
+        wait_for_a_record(&context.app, log, &mut limits, deadline, context.peer.as_ref()).await?;
+        let listed = read(&context, log, &query, limits.clone(), media_type).await?;
+        // Aborted records don't end the wait. NDJSON doesn't say where they end, so its client would ask again at once.
+        let goes_on = limits.filter.is_none() && Instant::now() < deadline;
+        match listed.empty_to.filter(|next| goes_on && *next > limits.from) {
+            Some(next) => limits.from = next,
+            None => return Ok(listed.response),
+        }
     }
+}
+
+/// Responds with the records that can be read now, as a page or as lines.
+async fn read(
+    context: &Context,
+    log: &LogHandle,
+    query: &ListQuery,
+    mut limits: ReadLimits,
+    media_type: &'static str,
+) -> Result<Listed, Problem> {
+    let app = &context.app;
     // Records that are appended from now on are left to the next request.
     let next = log.info().next.max(limits.from);
     limits.end = Some(limits.end.map_or(next, |end| end.min(next)));
@@ -101,7 +123,7 @@ async fn respond(
         (limits.max_records, limits.max_bytes) = page::size(query.limit, query.max_bytes);
         return page::respond(app, log, limits).await;
     }
-    ndjson::respond(app, log, limits, lines_type(request.headers())).await
+    ndjson::respond(app, log, limits, media_type).await
 }
 
 /// Long polling: waits until there is a record to return. Also returns on a timeout, a shutdown or a disconnect; the
@@ -110,7 +132,7 @@ async fn wait_for_a_record(
     app: &App,
     log: &LogHandle,
     limits: &mut ReadLimits,
-    wait: Duration,
+    deadline: Instant,
     peer: Option<&Peer>,
 ) -> Result<(), ServiceError> {
     let arrival = async {
@@ -128,6 +150,6 @@ async fn wait_for_a_record(
         () = shutdown.requested() => Ok(()),
         () = peer::gone(peer) => Ok(()),
         waited = arrival => waited,
-        () = sleep(wait) => Ok(()),
+        () = sleep_until(deadline) => Ok(()),
     }
 }

@@ -6,7 +6,14 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderValue, VARY};
 
 use super::super::accept::{self, NDJSON};
 use super::super::response_memory::mark_reserved;
-use crate::service::ServiceError;
+use crate::service::{Offset, ServiceError};
+
+/// The response with a page or with lines.
+pub(super) struct Listed {
+    pub(super) response: Response,
+    /// If the response is complete and empty: the offset at which its read has ended.
+    pub(super) empty_to: Option<Offset>,
+}
 
 /// A response that no cache may keep: the log may have more records a moment later. The memory of `body` has to be
 /// reserved.

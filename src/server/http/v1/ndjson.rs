@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 
 use super::super::app::App;
 use super::super::problem::Problem;
 use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record};
-use super::list_response::{log_abort, response};
+use super::list_response::{Listed, log_abort, response};
 use super::range_reader::{RangeReader, ReadLimits};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Chunk, LogHandle, ServiceError};
@@ -21,12 +20,13 @@ pub(super) async fn respond(
     log: &LogHandle,
     limits: ReadLimits,
     media_type: &'static str,
-) -> Result<Response, Problem> {
+) -> Result<Listed, Problem> {
     let mut reader = RangeReader::new(log, limits);
     let (first, is_last) = next_lines(&mut reader, &app.response_budget).await?;
     // The response is complete already, so it is sent with its length.
     if is_last {
-        return Ok(response(media_type, Body::from(first)));
+        let empty_to = first.is_empty().then(|| reader.at());
+        return Ok(Listed { response: response(media_type, Body::from(first)), empty_to });
     }
     let rest =
         stream::try_unfold(Some((reader, Arc::clone(&app.response_budget))), async |state| {
@@ -35,7 +35,7 @@ pub(super) async fn respond(
             Ok::<_, ServiceError>(Some((lines, (!is_last).then_some((reader, budget)))))
         });
     let body = Body::from_stream(stream::once(async { Ok(first) }).chain(rest));
-    Ok(response(media_type, body))
+    Ok(Listed { response: response(media_type, body), empty_to: None })
 }
 
 /// The next lines, and whether they are the last. A search ends with a line of its own.

@@ -6,8 +6,8 @@ use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{Extent, ReadRange, resolve};
 use crate::text::time::now_us;
 
-/// Resolves a description of a range. It may start at the next offset of the log, for readers that wait for records or
-/// have read all pages.
+/// Resolves a description of a range. It may start at any offset up to that of the next append, for readers that wait
+/// for records or have read all pages.
 pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange, ServiceError> {
     let now_us = now_us();
     let mut times = Vec::new();
@@ -15,7 +15,7 @@ pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange,
         times.push((time, log.offset_at_time(time).await?));
     }
     let LogInfo { lowest, next, .. } = log.latest_info().await?;
-    let snapshot = LogSnapshot { lowest, next, times };
+    let snapshot = LogSnapshot { lowest, next, end: log.append_offset(), times };
     Ok(resolve(spec, &snapshot, true, now_us)?)
 }
 
@@ -47,6 +47,7 @@ pub(super) async fn resume(
 struct LogSnapshot {
     lowest: Offset,
     next: Offset,
+    end: Offset,
     times: Vec<(u64, Offset)>,
 }
 
@@ -57,6 +58,10 @@ impl Extent for LogSnapshot {
 
     fn next(&self) -> Offset {
         self.next
+    }
+
+    fn end(&self) -> Offset {
+        self.end
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {

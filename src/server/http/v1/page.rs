@@ -3,13 +3,12 @@
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::response::Response;
 
 use super::super::accept::JSON;
 use super::super::app::App;
 use super::super::problem::Problem;
 use super::chunk::{text_bytes, write_missing, write_record};
-use super::list_response::response;
+use super::list_response::{Listed, response};
 use super::range_reader::{RangeReader, ReadLimits};
 use crate::service::{Chunk, LogHandle, Missing, Offset, ServiceError};
 
@@ -39,15 +38,20 @@ pub(super) async fn respond(
     app: &App,
     log: &LogHandle,
     limits: ReadLimits,
-) -> Result<Response, Problem> {
+) -> Result<Listed, Problem> {
     // Reserves memory for the whole page at once. Pages that hold some memory while they wait for more could deadlock.
     let budget = &app.response_budget;
     let read = || read(log, limits.clone(), budget.room());
-    let (page, reservation) = budget.read(None, read, Vec::len).await?;
-    Ok(response(JSON, Body::from(reservation.attach_to(page))))
+    let ((page, empty_to), reservation) = budget.read(None, read, |(page, _)| page.len()).await?;
+    Ok(Listed { response: response(JSON, Body::from(reservation.attach_to(page))), empty_to })
 }
 
-async fn read(log: &LogHandle, limits: ReadLimits, room: usize) -> Result<Vec<u8>, ServiceError> {
+/// Returns the text of the page, and [`Listed::empty_to`].
+async fn read(
+    log: &LogHandle,
+    limits: ReadLimits,
+    room: usize,
+) -> Result<(Vec<u8>, Option<Offset>), ServiceError> {
     let deadline = limits.filter.as_ref().map(|_| Instant::now() + MAX_SEARCH_TIME);
     let has_tags = limits.has_tags;
     let mut reader = RangeReader::new(log, limits);
@@ -67,12 +71,13 @@ async fn read(log: &LogHandle, limits: ReadLimits, room: usize) -> Result<Vec<u8
             break reader.at();
         }
     };
+    let empty_to = (page.len() == START.len() && missing.is_empty()).then_some(next);
     page.extend_from_slice(b"],");
     write_all_missing(&missing, &mut page)?;
     let end = reader.end_of_search(next).unwrap_or_else(|| format!("\"next_offset\":{next}"));
     page.extend_from_slice(format!("{end}}}\n").as_bytes());
     page.shrink_to_fit();
-    Ok(page)
+    Ok((page, empty_to))
 }
 
 /// Adds records to a page. If one doesn't fit, stops and returns its offset.

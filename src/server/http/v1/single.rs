@@ -40,8 +40,8 @@ const OFFERED: &[&str] = &[JSON, BYTES];
         (status = 304, description = "The record of the client is still valid"),
         (status = 400, description = "The offset is not a number"),
         (status = 406, description = "Neither format is acceptable"),
-        (status = 410, description = "The record was removed or lost"),
-        (status = 416, description = "The offset is past the end of the log, or the range past the end of the value"),
+        (status = 410, description = "The record was removed or lost, or its transaction was aborted"),
+        (status = 416, description = "The offset is past the end of the log or behind an open transaction, or the range is past the end of the value"),
         (status = 500, description = "The record is corrupt"),
     ),
 )]

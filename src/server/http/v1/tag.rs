@@ -20,13 +20,15 @@ impl Tag {
         tag.map(Tag).ok_or_else(|| "a tag has 16 hex digits, as a record's field `tag`".to_owned())
     }
 
-    /// The tag of the record at `offset`; `None` if that was removed, lost or damaged.
+    /// The tag of the record at `offset`; `None` if that was removed, lost, damaged or aborted.
     pub(super) async fn at(log: &LogHandle, offset: Offset) -> Result<Option<Tag>, ServiceError> {
         match log.read(offset).await {
             Ok(record) => Ok(Some(Tag::of(&record))),
             Err(ServiceError::OutOfRange { lowest, .. }) if offset < lowest => Ok(None),
             Err(ServiceError::Lost { .. } | ServiceError::Corrupt(_)) => Ok(None),
-            Err(ServiceError::Failed(LogError::Compacted { .. })) => Ok(None),
+            Err(ServiceError::Failed(LogError::Compacted { .. } | LogError::Aborted { .. })) => {
+                Ok(None)
+            }
             Err(error) => Err(error),
         }
     }

@@ -101,7 +101,7 @@ pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError
     partitions.iter().try_for_each(|Partition { number, log, unread, .. }| {
         let LogInfo { lowest, next, .. } = log.info();
         let offset = unread.start;
-        let is_in_log = (lowest..=next).contains(&offset);
+        let is_in_log = (lowest..=log.append_offset()).contains(&offset);
         if is_in_log {
             Ok(())
         } else {

@@ -80,7 +80,9 @@ pub(in crate::server::http) struct TopicTruncated {
 pub(in crate::server::http) struct PartitionTruncated {
     partition: u32,
     lowest_offset: u64,
+    /// The stable offset. Records from there on belong to an open transaction or follow one, and are never removed.
     next_offset: u64,
+    append_offset: u64,
 }
 
 /// Remove old records from all partitions
@@ -144,7 +146,13 @@ async fn truncate_partition(
     };
     let lowest = log.truncate_before(before).await?;
     let partition = entry.name.partition_number();
-    Ok(PartitionTruncated { partition, lowest_offset: lowest.0, next_offset: log.info().next.0 })
+    let (info, end) = log.info_and_end();
+    Ok(PartitionTruncated {
+        partition,
+        lowest_offset: lowest.0,
+        next_offset: info.next.0,
+        append_offset: end.0,
+    })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::{
     acls, cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets,
-    produce, reassignments, topics,
+    reassignments, topics, transaction_admin, transactions,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::watched::Watched;
@@ -46,13 +46,24 @@ pub(in crate::server::kafka) async fn respond(
         Other::Metadata { topics, may_create } => {
             metadata::describe(call, topics, may_create, out).await?
         }
-        Other::FindCoordinator { keys, is_for_group } => {
-            metadata::find_coordinator(call, &keys, is_for_group, out)
+        Other::FindCoordinator { keys, key_type } => {
+            metadata::find_coordinator(call, &keys, key_type, out)
         }
-        Other::InitProducerId { transactional_id } => {
-            produce::init_producer_id(transactional_id.as_deref(), out)
+        Other::InitProducerId(request) => transactions::init(call, &request, out).await,
+        Other::AddPartitionsToTxn(claim, topics) => {
+            transactions::add_partitions(call, &claim, &topics, out).await
         }
-        Other::ListOffsets(topics) => list_offsets::list(call, topics, out).await,
+        Other::AddOffsetsToTxn(claim, group) => {
+            transactions::add_offsets(call, &claim, &group, out).await
+        }
+        Other::TxnOffsetCommit(claim, member, topics) => {
+            transactions::commit_offsets(call, &claim, (&member, &topics), out).await
+        }
+        Other::EndTxn { claim, is_commit } => transactions::end(call, &claim, is_commit, out).await,
+        Other::ListTransactions(filter) => transaction_admin::list(call, &filter, out).await,
+        Other::DescribeTransactions(ids) => transaction_admin::describe(call, ids, out).await,
+        Other::DescribeProducers(topics) => transaction_admin::producers(call, topics, out).await,
+        Other::ListOffsets(request) => list_offsets::list(call, request, out).await,
         Other::JoinGroup(group, join) => membership::join(call, &group, join, out).await,
         Other::SyncGroup(claim, assignments) => {
             membership::sync(call, &claim, assignments, out).await
@@ -60,7 +71,7 @@ pub(in crate::server::kafka) async fn respond(
         Other::Heartbeat(claim) => membership::heartbeat(call, &claim, out).await,
         Other::LeaveGroup(group, members) => membership::leave(call, &group, &members, out).await,
         Other::OffsetCommit(claim, topics) => offsets::commit(call, &claim, topics, out).await,
-        Other::OffsetFetch(groups) => offsets::fetch(call, groups, out).await,
+        Other::OffsetFetch(request) => offsets::fetch(call, request, out).await,
         Other::OffsetDelete(group, topics) => offsets::delete(call, &group, &topics, out).await,
         Other::DescribeGroups(groups) => group_admin::describe(call, groups, out).await,
         Other::ListGroups(filter) => group_admin::list(call, &filter, out).await,

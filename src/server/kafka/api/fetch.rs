@@ -6,14 +6,17 @@
 //! 2. All partitions are read, and memory for the response is reserved. This is called an attempt.
 //! 3. The attempt is compressed and sent if it has at least `min_bytes` of records, if the wait is over, or if waiting
 //!    can't improve it because a partition has an error or a size limit has left records out.
-//! 4. Otherwise the attempt releases its memory, and the fetch waits until one of its logs grows, the node's role
-//!    changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
+//! 4. Otherwise the attempt releases its memory, and the fetch waits until the stable offset of one of its logs grows,
+//!    the node's role changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
 //!    [`ACCUMULATION`], so that the same records aren't read again after every append.
 //! 5. The fetch goes back to step 2. As a shortcut, an attempt without records is kept during the wait, and is sent as
 //!    it is if the wait times out.
 //!
 //! An attempt leaves out records whose batch is about to enter the cache. If it has no others, the fetch waits for that
 //! batch and makes another attempt.
+//!
+//! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
+//! marked as transactional, and the list of aborted transactions is always empty.
 
 use std::time::Duration;
 
@@ -25,7 +28,7 @@ use crate::server::kafka::batch_cache::{BatchCache, Key};
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::compressions::Compressions;
-use crate::server::kafka::partition_read::{Fetched, Found, PartitionRead};
+use crate::server::kafka::partition_read::{Bounds, Fetched, Found, PartitionRead};
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::service::{LogHandle, LogInfo, ServiceError};
@@ -68,6 +71,8 @@ struct Attempt<'a> {
     may_defer: bool,
     /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
     n_bytes: usize,
+    /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
+    skipped_bytes: usize,
     /// The memory of the batches, of which only the cached ones are compressed so far.
     memory_bytes: usize,
     n_cached_records: u64,
@@ -192,6 +197,7 @@ impl<'a> Attempt<'a> {
             max_bytes: max_bytes.min(broker.response_budget.room()),
             may_defer,
             n_bytes: 0,
+            skipped_bytes: 0,
             memory_bytes: 0,
             n_cached_records: 0,
             n_built_records: 0,
@@ -239,8 +245,8 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Reads a partition, unless the consumer is at the end of the log. That common case only checks the log's next
-    /// offset.
+    /// Reads a partition, unless the consumer is between the stable offset and the end of the log. That common case
+    /// only checks those offsets.
     async fn read_if_changed(
         &mut self,
         watched: &WatchedLog,
@@ -249,20 +255,22 @@ impl<'a> Attempt<'a> {
     ) -> Result<Found, Failure> {
         let (number, log) = watched;
         let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
-        // This end is taken before the records, so that a record which arrives meanwhile doesn't seem to have been left
-        // out by a limit.
-        let info = log.info();
-        if from == info.next || self.is_full {
-            self.awaited.push((*number, info.next));
-            return Ok((info.lowest..info.next, Fetched::nothing(from)));
+        // These bounds are taken before the records, so that a record which arrives meanwhile doesn't seem to have been
+        // left out by a limit.
+        let (info, end) = log.info_and_end();
+        let bounds = Bounds::of(&info, end);
+        if (bounds.stable..=bounds.end).contains(&from) || self.is_full {
+            self.awaited.push((*number, bounds.stable));
+            return Ok((bounds, Fetched::nothing(from)));
         }
         let own_limit = request.max_bytes.max(0) as usize;
         let fetched = self.plan(log, &info, own_limit, codec).read(from).await?;
         let fetched = self.count(fetched, from, info.next);
-        self.awaited.push((*number, fetched.next));
-        // This end is taken after the records, so that no record is past the reported high watermark.
-        let info = log.info();
-        Ok((info.lowest..info.next, fetched))
+        // These bounds are taken after the records, so that no record is past the reported stable offset.
+        let (info, end) = log.info_and_end();
+        let bounds = Bounds::of(&info, end);
+        self.awaited.push((*number, fetched.next.min(bounds.stable)));
+        Ok((bounds, fetched))
     }
 
     fn plan<'b>(
@@ -287,18 +295,19 @@ impl<'a> Attempt<'a> {
     }
 
     const fn room(&self) -> usize {
-        self.max_bytes.saturating_sub(self.n_bytes)
+        self.max_bytes.saturating_sub(self.n_bytes + self.skipped_bytes)
     }
 
-    /// Adds the records of a partition to the totals. They were read from `from`, when the log ended at `end`.
+    /// Adds the records of a partition to the totals. They were read from `from`, when the stable offset was `end`.
     fn count(&mut self, mut fetched: Fetched, from: Offset, end: Offset) -> Fetched {
+        self.skipped_bytes += fetched.skipped_bytes;
         if fetched.plain_bytes == 0 && fetched.left_out_bytes > 0 {
             self.is_final = true;
             self.is_full = fetched.left_out_bytes > self.room();
             return Fetched::nothing(from);
         }
-        // The offsets up to `next` have no records, for example after a repair. An abort marker moves the consumer past
-        // them. Without it, the consumer's position would never reach the end of the log.
+        // The offsets up to `next` have only aborted records, or none, as after a repair. An abort marker moves the
+        // consumer past them. Without it, the consumer's position would never reach the end of the log.
         if fetched.plain_bytes == 0 && fetched.next > from {
             fetched.built.bytes = abort_marker(fetched.next.0 - 1);
             fetched.plain_bytes = fetched.built.bytes.len();
@@ -341,10 +350,10 @@ fn write_response(
 
 /// Writes the fields of a partition that follow its error code.
 fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bool) {
-    let (offsets, fetched) = found.unzip();
-    let bounds = offsets.map(|it| [it.start, it.end].map(|offset| offset.0.cast_signed()));
-    let [lowest, next] = bounds.unwrap_or([-1; 2]);
-    out.i64(next).i64(next).since(5, |out| out.i64(lowest));
+    let (bounds, fetched) = found.unzip();
+    let offsets = bounds.map(|it| [it.end, it.stable, it.lowest].map(|it| it.0.cast_signed()));
+    let [end, stable, lowest] = offsets.unwrap_or([-1; 3]);
+    out.i64(end).i64(stable).since(5, |out| out.i64(lowest));
     let has_aborted_list = is_read_committed && fetched.is_some();
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));

@@ -1,9 +1,9 @@
-//! DescribeGroups, ListGroups and DeleteGroups. A group exists while it has members or cursors.
+//! DescribeGroups, ListGroups and DeleteGroups. A group exists while it has members, cursors or pending cursors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::NO_OPERATIONS;
-use super::offsets::{CONSUMER, catalog_for};
+use super::offsets::{CONSUMER, catalog_for, check_none_pending};
 use crate::log::OffsetUpdate;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
@@ -23,8 +23,9 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
     out.throttle(1).count(groups.len());
     for name in groups {
         let described = async {
-            let has_cursors =
-                catalog_for(call, &name).await?.logs_with_cursor(&name).next().is_some();
+            let catalog = catalog_for(call, &name).await?;
+            let has_cursors = catalog.logs_with_cursor(&name).next().is_some()
+                || catalog.has_pending_cursors(&name);
             call.broker
                 .groups
                 .with(&name, |group| write_group(out, &name, group, has_cursors))
@@ -76,7 +77,9 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
             groups => groups?,
         };
         let catalog = call.catalog().await.map_err(of_coordinator)?;
-        for name in catalog.cursor_names() {
+        let open = catalog.open_transactions().filter_map(|(_, state)| state.open.as_ref());
+        let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
+        for name in catalog.cursor_names().chain(pending) {
             groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
         }
         // A filter may be long, so it is evaluated once for each state, and not for each group.
@@ -125,6 +128,7 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
     let confirmed = call.catalog().await.map_err(of_coordinator)?;
     // The cached catalog may be newer, because this group may have committed while the request deleted other groups.
     let catalog = call.set.backend.cached_catalog().unwrap_or(confirmed);
+    check_none_pending(&catalog, group)?;
     let (allowed, others): (Vec<_>, Vec<_>) = catalog
         .logs_with_cursor(group)
         .partition(|log| call.caller.may(&log.name, Action::Consume));

@@ -1,5 +1,5 @@
 //! ListOffsets. It finds the start or the end of a partition, the first record at or after a given time, or the record
-//! with the greatest timestamp.
+//! with the greatest timestamp. A search finds only records that a consumer can read, at either isolation level.
 
 use std::ops::{ControlFlow, Range};
 
@@ -9,7 +9,8 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::FetchedRecord;
-use crate::wire::kafka::reader::{Topics, repeated};
+use crate::wire::kafka::reader::repeated;
+use crate::wire::kafka::request::ListOffsets;
 use crate::wire::kafka::writer::Writer;
 
 const LATEST: i64 = -1;
@@ -27,7 +28,8 @@ const NOT_FOUND: Found = (-1, -1);
 /// How much a search by time reads in one step.
 const STEP_BYTES: usize = 64 << 10;
 
-pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
+pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer) {
+    let ListOffsets { is_read_committed, topics } = request;
     // A consumer starts at these offsets, so they must not come from a deposed leader.
     let confirmed = call.catalog().await.map_err(Failure::from);
     let keys = topics
@@ -52,7 +54,7 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
                         code::INVALID_REQUEST.because("the request names the partition twice")
                     );
                 }
-                find(&log?, timestamp, &call.broker.response_budget).await
+                find(&log?, timestamp, is_read_committed, &call.broker.response_budget).await
             };
             let found = found.await;
             out.i32(index).outcome(Resource::Partition(name, index), &found);
@@ -63,9 +65,16 @@ pub(super) async fn list(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut 
     }
 }
 
-async fn find(log: &LogHandle, timestamp: i64, budget: &ResponseBudget) -> Result<Found, Failure> {
+async fn find(
+    log: &LogHandle,
+    timestamp: i64,
+    is_read_committed: bool,
+    budget: &ResponseBudget,
+) -> Result<Found, Failure> {
     let found = match timestamp {
-        LATEST => Ok((-1, log.info().next.0.cast_signed())),
+        LATEST if is_read_committed => Ok((-1, log.info().next.0.cast_signed())),
+        // Streams and Connect restore their state up to here, and so wait for a predecessor's open transaction.
+        LATEST => Ok((-1, log.append_offset().0.cast_signed())),
         EARLIEST | EARLIEST_LOCAL => Ok((-1, log.info().lowest.0.cast_signed())),
         LATEST_TIERED => Ok(NOT_FOUND),
         MAX_TIMESTAMP => newest(log, budget).await,

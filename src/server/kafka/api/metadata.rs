@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use super::nodes::Nodes;
-use super::produce::no_transactions;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
@@ -163,19 +162,33 @@ async fn create(call: &Call<'_>, topic: LogName) -> Result<Found, Failure> {
     Ok(Found::Created(topic))
 }
 
-pub(super) fn find_coordinator(
+/// Checks the key of FindCoordinator, which names a group or a transactional id.
+fn check_key<'a>(
     call: &Call<'_>,
-    keys: &[String],
-    is_for_group: bool,
-    out: &mut Writer,
-) {
+    key: &'a str,
+    key_type: i8,
+) -> (Resource<'a>, Result<(), Failure>) {
+    const GROUP: i8 = 0;
+    const TRANSACTION: i8 = 1;
+    match key_type {
+        GROUP => (Resource::Group(key), call.check_group(key)),
+        // An older node must not be named, because it would reject the producer for good.
+        TRANSACTION if !call.broker.offers_transactions() => {
+            let reason = "transactions need a newer version of proglog on all nodes: upgrade them";
+            (Resource::TransactionalId(key), Err(code::COORDINATOR_NOT_AVAILABLE.because(reason)))
+        }
+        TRANSACTION => (Resource::TransactionalId(key), call.check_transactional_id(key)),
+        _ => {
+            let reason = "only consumer groups and transactions have coordinators";
+            (Resource::Group(key), Err(code::INVALID_REQUEST.because(reason)))
+        }
+    }
+}
+
+pub(super) fn find_coordinator(call: &Call<'_>, keys: &[String], key_type: i8, out: &mut Writer) {
     let nodes = Nodes::of(call);
     let find = |key| {
-        let (resource, checked) = if is_for_group {
-            (Resource::Group(key), call.check_group(key))
-        } else {
-            (Resource::TransactionalId(key), Err(no_transactions()))
-        };
+        let (resource, checked) = check_key(call, key, key_type);
         let unavailable = || code::COORDINATOR_NOT_AVAILABLE.into();
         (resource, checked.and_then(|()| nodes.leader.ok_or_else(unavailable)))
     };

@@ -21,6 +21,8 @@ mod shown_settings;
 mod topic_ids;
 mod topic_settings;
 mod topics;
+mod transaction_admin;
+mod transactions;
 
 pub(super) use dispatch::{respond, versions};
 

@@ -9,8 +9,8 @@ use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::reader::Topics;
-use crate::wire::kafka::request::{Commit, Membership};
+use crate::wire::kafka::reader::{Topics, merged};
+use crate::wire::kafka::request::{Commit, Membership, OffsetFetch};
 use crate::wire::kafka::writer::Writer;
 
 /// The protocol type of consumers. It is also reported for a group without members.
@@ -24,7 +24,7 @@ pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Cata
 }
 
 /// A cursor's new state. `None` deletes the cursor.
-type Update = Option<CursorUpdate>;
+pub(super) type Update = Option<CursorUpdate>;
 
 /// Serves OffsetCommit. Each partition is checked by itself, and all that pass are committed in one write.
 pub(super) async fn commit(
@@ -43,15 +43,26 @@ pub(super) async fn commit(
             .await
     };
     let committed = committed.await;
-    let group = Resource::Group(&claim.group);
+    write_commits(out.throttle(3), &claim.group, &topics, checked, &committed);
+}
+
+/// Writes the result of each partition of a commit: the failure of its own checks, or else that of the whole commit.
+pub(super) fn write_commits(
+    out: &mut Writer,
+    group: &str,
+    topics: &Topics<Commit>,
+    checked: Vec<Result<(), Failure>>,
+    committed: &Result<(), Failure>,
+) {
+    let group = Resource::Group(group);
     let mut checked = checked.into_iter();
-    out.throttle(3).array(&topics, |out, (name, commits)| {
+    out.array(topics, |out, (name, commits)| {
         out.string(name).array(commits, |out, commit| {
             let partition = Resource::Partition(name, commit.index);
             out.i32(commit.index);
             match checked.next() {
                 Some(own @ Err(_)) => out.outcome(format_args!("{group}, {partition}"), &own),
-                _ => out.outcome(group, &committed),
+                _ => out.outcome(group, committed),
             }
         })
     });
@@ -110,7 +121,7 @@ fn is_redundant(call: &Call<'_>, old: Option<&Cursor>, update: &Update) -> bool 
 
 /// Converts a commit to a cursor update. A negative offset means "no position", and deletes the cursor. kafkajs commits
 /// such an offset to have `auto.offset.reset` applied.
-fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
+pub(super) fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
     let Ok(offset) = u64::try_from(commit.offset) else { return Ok(None) };
     let update = CursorUpdate {
         note: Some(commit.note.clone()),
@@ -123,30 +134,27 @@ fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
 }
 
 /// Serves OffsetFetch. Before version 8, a request has exactly one group.
-pub(super) async fn fetch(
-    call: &Call<'_>,
-    groups: BTreeMap<String, Option<Topics<i32>>>,
-    out: &mut Writer,
-) {
-    out.throttle(3).since(8, |out| out.count(groups.len()));
-    for (group, asked) in groups {
+pub(super) async fn fetch(call: &Call<'_>, request: OffsetFetch, out: &mut Writer) {
+    out.throttle(3).since(8, |out| out.count(request.groups.len()));
+    for (group, asked) in request.groups {
         out.since(8, |out| out.string(&group));
-        fetch_group(call, &group, asked, out).await;
+        fetch_group(call, (&group, asked), request.requires_stable, out).await;
         out.since(8, Writer::end);
     }
 }
 
-async fn fetch_group(call: &Call<'_>, group: &str, asked: Option<Topics<i32>>, out: &mut Writer) {
+async fn fetch_group(
+    call: &Call<'_>,
+    (group, asked): (&str, Option<Topics<i32>>),
+    requires_stable: bool,
+    out: &mut Writer,
+) {
     let catalog = catalog_for(call, group).await;
-    let mut wanted: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
     let asked = asked.or_else(|| Some(committed(call, catalog.as_ref().ok()?, group)));
     // From version 2 on, a failure of the group is reported once, without partitions.
     let asked = asked.filter(|_| catalog.is_ok() || out.version < 2);
-    for (name, indexes) in asked.unwrap_or_default() {
-        wanted.entry(name).or_default().extend(indexes);
-    }
     let group_resource = Resource::Group(group);
-    out.array(wanted, |out, (name, indexes)| {
+    out.array(merged(asked.unwrap_or_default()), |out, (name, indexes)| {
         let topic = catalog.as_ref().map_err(Failure::clone).and_then(|catalog| {
             match call.topic(&name, Action::Consume) {
                 // As in Kafka, a topic that doesn't exist has no offsets, whatever its name is.
@@ -155,16 +163,44 @@ async fn fetch_group(call: &Call<'_>, group: &str, asked: Option<Topics<i32>>, o
             }
         });
         out.string(&name).array(indexes, |out, index| {
-            let found = topic.as_ref().ok().and_then(Option::as_ref);
-            let log = found.and_then(|(catalog, topic)| partition_entry(catalog, topic, index));
-            let cursor = log.and_then(|log| log.cursor(group));
+            let found = topic.as_ref().map_err(Failure::clone).and_then(|found| match found {
+                Some((catalog, topic)) => {
+                    offset_of(catalog, group, (topic, index), requires_stable)
+                }
+                None => Ok(None),
+            });
+            let cursor = found.as_ref().ok().copied().flatten();
             let (offset, note) =
                 cursor.map_or((-1, ""), |cursor| (cursor.offset.0.cast_signed(), &cursor.note));
             out.i32(index).i64(offset).since(5, |epoch| epoch.i32(-1)).string(note);
-            out.outcome(format_args!("{group_resource}, {}", Resource::Topic(&name)), &topic)
+            out.outcome(format_args!("{group_resource}, {}", Resource::Topic(&name)), &found)
         })
     });
     out.since(2, |out| out.outcome(group_resource, &catalog));
+}
+
+/// Finds a group's offset in a partition. Consumers retry `UNSTABLE_OFFSET_COMMIT`, so the partition's new owner waits
+/// for the outcome of its predecessor's transaction, and doesn't process the same records again.
+fn offset_of<'a>(
+    catalog: &'a Catalog,
+    group: &str,
+    (topic, index): (&LogName, i32),
+    requires_stable: bool,
+) -> Result<Option<&'a Cursor>, Failure> {
+    let Some(log) = partition_entry(catalog, topic, index) else { return Ok(None) };
+    if requires_stable && catalog.has_pending_cursor(group, &log.name) {
+        return Err(code::UNSTABLE_OFFSET_COMMIT.into());
+    }
+    Ok(log.cursor(group))
+}
+
+/// Rejects deleting offsets of a group while the commit of a transaction could bring them back.
+pub(super) fn check_none_pending(catalog: &Catalog, group: &str) -> Result<(), Failure> {
+    if catalog.has_pending_cursors(group) {
+        return Err(code::NON_EMPTY_GROUP
+            .because("an open transaction has offsets of the group: wait until it has ended"));
+    }
+    Ok(())
 }
 
 /// The partitions in which the group has an offset that the caller may see.
@@ -210,6 +246,7 @@ async fn deletions(
     checked: &mut Vec<Vec<Result<(), Failure>>>,
 ) -> Result<Vec<OffsetUpdate>, Failure> {
     let catalog = call.catalog().await.map_err(of_coordinator)?;
+    check_none_pending(&catalog, group)?;
     let stored = catalog.members(group);
     match stored.members.is_empty() {
         true if catalog.logs_with_cursor(group).next().is_none() => {

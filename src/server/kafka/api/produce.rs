@@ -1,7 +1,6 @@
-//! Produce and InitProducerId. Each batch becomes one append. How durable it is when it is acknowledged depends on the
-//! log, and not on `acks`.
+//! Produce. Each batch becomes one append. How durable it is when it is acknowledged depends on the log, and not on
+//! `acks`.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,14 +11,14 @@ use crate::log::{Appended, BatchCodec, LogError, LogName, Offset, ProducerError}
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
+use crate::server::kafka::failure::without_producer_fenced;
+use crate::server::kafka::fencing::{number_for_batch, producer_epoch};
 use crate::server::kafka::producer_codecs::CompressedBatch;
 use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{
-    Batch, LogHandle, NewRecord, PendingAppend, Producer, ScanLimits, ServiceError,
-};
+use crate::service::{Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError};
 use crate::wire::kafka::batch::RecordBatch;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::request::Produce;
@@ -47,6 +46,9 @@ const WITH_START_OFFSET: [ErrorCode; 7] = [
     code::UNSUPPORTED_COMPRESSION_TYPE,
 ];
 
+/// The first version that has the error `TRANSACTION_ABORTABLE`.
+const ABORTABLE_SINCE: i16 = 11;
+
 /// An append in flight.
 struct Submitted {
     pending: PendingAppend,
@@ -73,27 +75,6 @@ pub(in crate::server::kafka) struct Accepted {
     pub(in crate::server::kafka) may_continue: bool,
 }
 
-/// The rejection of a transactional producer. With any other error code, librdkafka keeps waiting instead of failing.
-pub(super) fn no_transactions() -> Failure {
-    code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-        .because("proglog has no transactions: remove transactional.id from the client's settings")
-}
-
-/// Gives an idempotent producer its id. Ids are random, so that no counter has to be stored.
-pub(super) fn init_producer_id(transactional_id: Option<&str>, out: &mut Writer) {
-    out.throttle(0);
-    match transactional_id {
-        Some(id) => out
-            .outcome(Resource::TransactionalId(id), &Err::<(), _>(no_transactions()))
-            .i64(-1)
-            .i16(-1),
-        // The hash is random, because `RandomState` is seeded by the operating system.
-        None => {
-            out.error(code::NONE).i64((RandomState::new().hash_one(0) >> 1).cast_signed()).i16(0)
-        }
-    };
-}
-
 /// Hands the batches of a request to their logs in order, without waiting until they are stored. The returned future
 /// waits for that, and builds the response.
 pub(in crate::server::kafka) async fn submit(
@@ -104,12 +85,13 @@ pub(in crate::server::kafka) async fn submit(
 ) -> Accepted {
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut may_continue = !unacknowledged.has_too_many_failures();
+    let id = request.transactional_id.as_deref();
+    let checked = match request.acks {
+        -1..=1 => id.map_or(Ok(()), |id| call.check_transactional_id(id)),
+        _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
+    };
     for (name, batches) in request.topics {
-        let topic = match request.acks {
-            _ if request.is_transactional => Err(no_transactions()),
-            -1..=1 => call.led_topic(&name, Action::Produce),
-            _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
-        };
+        let topic = checked.clone().and_then(|()| call.led_topic(&name, Action::Produce));
         let mut partitions = Vec::with_capacity(batches.len());
         let permitted = if topic.is_ok() { &batches[..] } else { &[] };
         let mut decompressor = Decompressor::new(&call.broker.decompressions, permitted);
@@ -123,8 +105,8 @@ pub(in crate::server::kafka) async fn submit(
             let submitted = async {
                 let log = log?;
                 let name = topic.as_ref().ok().and_then(|topic| topic.partition(index));
-                submit_batch(call, (&name.unwrap_or_default(), &log), bytes, ahead, is_pipelined)
-                    .await
+                let partition = (&name.unwrap_or_default(), &log);
+                submit_batch(call, id, partition, (bytes, ahead), is_pipelined).await
             };
             let submitted = submitted.await;
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
@@ -139,6 +121,7 @@ pub(in crate::server::kafka) async fn submit(
             out.string(&name).count(partitions.len());
             for (index, lowest, batch_id, submitted) in partitions {
                 let appended = async { stored(submitted?).await }.await;
+                let appended = appended.map_err(|failure| in_version(failure, out.version));
                 if let Some(id) = batch_id {
                     unacknowledged.finish(id, appended.is_ok());
                 }
@@ -151,6 +134,16 @@ pub(in crate::server::kafka) async fn submit(
         out
     };
     Accepted { response: Box::pin(respond), may_continue }
+}
+
+/// Gives the failure of a transactional batch the code that this version of Produce has for it.
+fn in_version(failure: Failure, version: i16) -> Failure {
+    match failure.code {
+        code::INVALID_TXN_STATE if version >= ABORTABLE_SINCE => {
+            Failure { code: code::TRANSACTION_ABORTABLE, ..failure }
+        }
+        _ => without_producer_fenced(failure),
+    }
 }
 
 /// Writes the fields of a partition that follow its error code.
@@ -168,12 +161,12 @@ fn write_offsets(out: &mut Writer, appended: &Result<Stored, Failure>, lowest: i
 }
 
 /// Reads the time that the log has given to a batch. For a retry, that is the time of its first attempt. Returns `None`
-/// if the records can't be read, for example because retention has removed them.
+/// if its first record can't be read, for example because retention has removed it.
 async fn append_time(log: &LogHandle, appended: Appended) -> Option<i64> {
-    let end = Some(appended.last_offset.next());
-    let limits = ScanLimits { end, max_records: 1, max_bytes: 0, skips_corrupt: false };
-    let chunk = log.scan(appended.first_offset, limits).await.ok()?;
-    Some((chunk.records.first()?.timestamp_us? / 1000).cast_signed())
+    // This reads a frame, because a scan would stop at an open transaction.
+    let frames = log.frames(appended.first_offset..appended.first_offset.next()).await.ok()?;
+    let timestamp_us = frames.records().next()??.to_record().timestamp_us?;
+    Some((timestamp_us / 1000).cast_signed())
 }
 
 /// Waits for an append. If the batch is a retry of one that is stored already, the result describes the stored batch.
@@ -206,14 +199,16 @@ async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
 
 async fn submit_batch(
     call: &Call<'_>,
+    transactional_id: Option<&str>,
     (name, log): (&LogName, &LogHandle),
-    bytes: &Bytes,
-    ahead: Option<Decompressed>,
+    (bytes, ahead): (&Bytes, Option<Decompressed>),
     is_pipelined: bool,
 ) -> Result<Submitted, Failure> {
     let (decompressed, _permit) = ahead.unzip();
     let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
+    let transaction = transaction_of(call, transactional_id, (name, log), &batch).await?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
+    let producer = producer.map(|producer| producer.in_transaction(transaction));
     // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
     // unacknowledged and the log still doesn't know the producer, then that batch has failed, and this one must not
     // overtake it. With `not_before` 0, the log rejects this batch in that case.
@@ -255,10 +250,33 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let pending =
-        call.broker.batch_cache.keep(log, resendable, log.submit_by(batch, producer)).await?;
+    let submit = log.submit_by(batch, producer);
+    let pending = call.broker.batch_cache.keep(log, resendable, transaction, submit).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+}
+
+/// Returns the number that a batch's transaction has in its log, or 0 if the batch belongs to none.
+async fn transaction_of(
+    call: &Call<'_>,
+    transactional_id: Option<&str>,
+    partition: (&LogName, &LogHandle),
+    batch: &RecordBatch,
+) -> Result<u64, Failure> {
+    match (transactional_id, batch.is_transactional, batch.producer) {
+        (None, false, _) => Ok(0),
+        (None, true, _) => Err(code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+            .because("the batch is transactional, but its request has no transactional id")),
+        (Some(id), true, Some((producer_id, epoch, _))) => {
+            let producer = producer_epoch(producer_id, epoch);
+            // Boxing this future keeps that of every other append small.
+            Box::pin(number_for_batch(call, (id, producer), partition)).await
+        }
+        (Some(_), ..) => Err(code::INVALID_RECORD.because(
+            "the request has a transactional id, so its batches must be transactional, \
+             and have a producer id",
+        )),
+    }
 }
 
 /// Whether fetches of a log's topic have this codec, or are about to get it. Other batches would only fill the cache.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::respond;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogConfig, LogId, LogName, LogSettings, Offset,
-    TopicAction, TopicChange,
+    ProducerEpoch, TopicAction, TopicChange, TransactionChange,
 };
 use crate::server::ServerConfig;
 use crate::server::admission::Caller;
@@ -54,6 +54,10 @@ impl Backend for Counting {
         self.backend.table()
     }
 
+    fn coordinator(&self) -> &Arc<crate::service::TransactionCoordinator> {
+        self.backend.coordinator()
+    }
+
     fn limits(&self) -> Limits {
         self.backend.limits()
     }
@@ -76,6 +80,15 @@ impl Backend for Counting {
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
         self.backend.commit_as_leader(term, change)
+    }
+
+    fn change_transaction(
+        &self,
+        term: Option<u64>,
+        id: String,
+        change: TransactionChange,
+    ) -> Reply<'_, Option<ProducerEpoch>> {
+        self.backend.change_transaction(term, id, change)
     }
 
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()> {
@@ -167,6 +180,7 @@ async fn a_request_takes_one_read_index() {
             broker,
             set,
             client,
+            connection: <_>::default(),
             caller,
             client_id: "",
             codecs: <_>::default(),

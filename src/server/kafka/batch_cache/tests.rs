@@ -46,7 +46,7 @@ async fn a_batch_is_expected_until_its_outcome_arrives_even_if_its_producer_is_g
     {
         let cache = Arc::<BatchCache>::default();
         let (answer, pending) = PendingAppend::new();
-        drop(cache.keep(&log, batch_of(&record), ready(Ok(pending))).await);
+        drop(cache.keep(&log, batch_of(&record), 0, ready(Ok(pending))).await);
         assert!(matches!(cache.look_up((series, Offset(next.0 - 1))), Lookup::Miss(None)));
         let mut waiting = pin!(cache.wait_for((series, next)));
         assert!(waiting.as_mut().now_or_never().is_none());
@@ -64,7 +64,7 @@ async fn new_batches_push_out_the_oldest() {
         let n_kept = MAX_BYTES / (batch_bytes + BYTES_PER_ENTRY);
         for offset in 0..n_kept as u64 + 3 {
             let batch = Batches { bytes: vec![0; batch_bytes], ..Batches::default() };
-            state.insert((series, Offset(offset)), batch);
+            state.insert((series, Offset(offset)), batch, 0);
         }
         let oldest = state.batches.keys().next();
         assert_eq!((state.batches.len(), oldest), (n_kept, Some(&(series, Offset(3)))));
@@ -77,7 +77,7 @@ async fn expected_batches_count_towards_the_bound() {
     let key = (series, Offset(0));
     let cache = Arc::<BatchCache>::default();
     let large = Batches { bytes: vec![0; MAX_BYTES - 1000], ..Batches::default() };
-    cache.state.lock().insert(key, large);
+    cache.state.lock().insert(key, large, 0);
     let first = cache.expect(key, MAX_EXPECTED_BYTES).expect("room");
     assert_eq!(cache.state.lock().n_bytes, 0);
     assert!(cache.expect(key, 1).is_none());

@@ -112,6 +112,8 @@ fn largest(api: ApiKey) -> (Writer, Size) {
         ApiKey::ListOffsets => names(body.i32(-1), 4),
         ApiKey::OffsetCommit => names(body.string("group").i32(-1).string(""), 4),
         ApiKey::OffsetFetch => names(body.string("group"), 4),
+        ApiKey::AddPartitionsToTxn => names(body.string("id").i64(1).i16(0), 4),
+        ApiKey::TxnOffsetCommit => names(body.string("id").string("group").i64(1).i16(0), 4),
         ApiKey::DeleteRecords => names(&mut body, 4),
         ApiKey::CreateTopics => names(&mut body, 14),
         ApiKey::CreatePartitions => names(&mut body, 8),
@@ -143,6 +145,11 @@ fn largest(api: ApiKey) -> (Writer, Size) {
         | ApiKey::SaslHandshake
         | ApiKey::SaslAuthenticate
         | ApiKey::ApiVersions
+        | ApiKey::AddOffsetsToTxn
+        | ApiKey::EndTxn
+        | ApiKey::DescribeProducers
+        | ApiKey::DescribeTransactions
+        | ApiKey::ListTransactions
         | ApiKey::InitProducerId => return (body, Size::Small),
     }
     (body, Size::Large)
@@ -218,8 +225,8 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
     let client = Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
     let header = Header::default();
-    let call =
-        call(broker, &client, &login, &header).unwrap_or_else(|_| panic!("no login is needed"));
+    let call = call(broker, (&client, Opened::default()), &login, &header)
+        .unwrap_or_else(|_| panic!("no login is needed"));
     let topics =
         vec![(LOG.to_owned(), vec![FetchPartition { index: 0, offset: END, max_bytes: 1 }])];
     let mut watched = Watched::default();
@@ -247,7 +254,7 @@ fn storage_errors_are_transient_unless_the_log_has_failed() {
         (LogError::Failed { cause: cause.into() }.into(), false),
     ] {
         let failure = Failure::from(error);
-        assert_eq!((failure.code, failure.is_transient), (KAFKA_STORAGE_ERROR, is_transient));
+        assert_eq!((failure.code, failure.is_transient), (code::KAFKA_STORAGE_ERROR, is_transient));
     }
 }
 

@@ -23,7 +23,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Notify, RwLock, oneshot};
+use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::time::{Instant, timeout};
 
 use super::state::{Group, Reply, Room};
@@ -31,7 +31,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
 use crate::service::LogRegistry;
-use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::request::MemberId;
 
 /// The memory limits for one group and for all groups together. Beyond them, new members are rejected.
@@ -99,7 +99,7 @@ struct Signals {
     changed: Notify,
     /// Commits in flight hold this lock for reading, and the group's task holds it for writing while it stores the
     /// group. A new generation thus waits for the commits of the old one.
-    writing: RwLock<()>,
+    writing: Arc<RwLock<()>>,
 }
 
 impl Drop for Entry {
@@ -299,22 +299,11 @@ impl Coordinator {
         claim: Option<(&MemberId, i32)>,
         updates: impl Future<Output = Result<Vec<OffsetUpdate>, Failure>>,
     ) -> Result<(), Failure> {
-        let term = self.term().await?;
-        let signals =
-            self.state_in(term)?.groups.get(group).map(|entry| Arc::clone(&entry.signals));
-        let signals = signals.unwrap_or_default();
-        let _writing = signals.writing.read().await;
         let check = |group: &mut Group<_>| match claim {
             Some((member, generation)) => group.check_commit(member, generation, Instant::now()),
             None => Ok(()),
         };
-        let checked = self.with(group, check).await?;
-        checked.map_err(|error| match error {
-            code::REBALANCE_IN_PROGRESS => error.because(
-                "the group is rebalancing: commit again once the member has its new assignment",
-            ),
-            _ => error.into(),
-        })?;
+        let (term, _writing) = self.begin_commit(group, check).await?;
         let updates = updates.await?;
         if updates.is_empty() {
             return Ok(());
@@ -322,6 +311,37 @@ impl Coordinator {
         let needs_members = claim.is_some_and(|(_, generation)| generation >= 0);
         let change = GroupChange::Commit { updates, needs_members };
         self.store(term, Change::Group(group.to_owned(), change)).await
+    }
+
+    /// Checks the member that a transaction names for its offsets. A group that has members hands out no new generation
+    /// until the returned guard is dropped.
+    pub(in crate::server::kafka) async fn begin_transactional_commit(
+        self: &Arc<Self>,
+        group: &str,
+        member: &MemberId,
+        generation: i32,
+    ) -> Result<OwnedRwLockReadGuard<()>, Failure> {
+        let check = |group: &mut Group<_>| group.check_transactional_commit(member, generation);
+        Ok(self.begin_commit(group, check).await?.1)
+    }
+
+    /// Locks a group for a commit, and then checks it. Returns the coordinator's term and the lock's guard.
+    async fn begin_commit(
+        self: &Arc<Self>,
+        group: &str,
+        check: impl FnOnce(&mut Group<Waiter>) -> Result<(), ErrorCode>,
+    ) -> Result<(u64, OwnedRwLockReadGuard<()>), Failure> {
+        let term = self.term().await?;
+        let writing =
+            self.state_in(term)?.groups.get(group).map(|entry| Arc::clone(&entry.signals.writing));
+        let writing = writing.unwrap_or_default().read_owned().await;
+        self.with(group, check).await?.map_err(|error| match error {
+            code::REBALANCE_IN_PROGRESS => error.because(
+                "the group is rebalancing: commit again once the member has its new assignment",
+            ),
+            _ => error.into(),
+        })?;
+        Ok((term, writing))
     }
 
     async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {

@@ -256,6 +256,19 @@ impl<T> Group<T> {
         }
     }
 
+    /// Checks the member that a transaction names for its offsets. Old clients and those that assign partitions
+    /// themselves name none. A rebalance is no error, because Java's producer would take it for a fatal one.
+    pub(in crate::server::kafka) fn check_transactional_commit(
+        &self,
+        member: &MemberId,
+        generation: i32,
+    ) -> Result<(), ErrorCode> {
+        if generation < 0 && (self.members.is_empty() || *member == MemberId::default()) {
+            return Ok(());
+        }
+        self.check_generation(member, generation)
+    }
+
     /// Removes a member, and starts a rebalance. An administrator may name a static member by its instance id alone.
     pub(in crate::server::kafka) fn leave(
         &mut self,
@@ -368,16 +381,21 @@ impl<T> Group<T> {
         }
     }
 
+    fn check_generation(&self, member: &MemberId, generation: i32) -> Result<(), ErrorCode> {
+        self.check_member(member)?;
+        if generation != self.generation {
+            return Err(code::ILLEGAL_GENERATION);
+        }
+        Ok(())
+    }
+
     fn renew_session(
         &mut self,
         member: &MemberId,
         generation: i32,
         now: Instant,
     ) -> Result<(), ErrorCode> {
-        self.check_member(member)?;
-        if generation != self.generation {
-            return Err(code::ILLEGAL_GENERATION);
-        }
+        self.check_generation(member, generation)?;
         self.members.get_mut(&member.id).into_iter().for_each(|member| member.renew_session(now));
         Ok(())
     }

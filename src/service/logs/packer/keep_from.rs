@@ -1,5 +1,5 @@
-//! Finds the offset from which a pass has to keep all records, because they are younger than the log's minimum lag or
-//! because a holding cursor hasn't read them.
+//! Finds the offset from which a pass has to keep all records, because they are younger than the log's minimum lag,
+//! because a holding cursor hasn't read them, or because an open transaction holds them up.
 
 use std::time::{Duration, Instant};
 
@@ -59,6 +59,20 @@ pub(super) fn of_pass(
 ) -> Result<Offset, LogError> {
     let limit = limit.min(entry.settings.first_within_lag(log, now_us())?);
     Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
+}
+
+/// The offset up to which open transactions let a log be compacted. A pass takes only whole segments. So if the stable
+/// offset is in a sealed one, none of that segment's records count, or the log would be sealed again and again in vain.
+pub(in crate::service) fn compactable_to(log: &dyn ServedLog) -> Offset {
+    let end = log.offsets().end;
+    let stable = log.stable_offset();
+    if stable >= end {
+        return stable;
+    }
+    let segments = log.segments();
+    let sealed = segments.split_last().map_or(&[][..], |(_, sealed)| sealed);
+    let blocked = sealed.iter().find(|segment| segment.next_offset > stable);
+    blocked.map_or(stable, |segment| segment.base_offset.min(stable))
 }
 
 /// Lowers a limit to the log's oldest holding cursor, but by at most `hold_bytes` of segments.

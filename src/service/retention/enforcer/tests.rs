@@ -8,7 +8,7 @@ use super::*;
 use crate::log::{Append, Log, LogConfig, NewRecord};
 
 /// Lets a limit of size remove any segment.
-const ANY: Offset = Offset(u64::MAX);
+const ANY: KeepFrom = KeepFrom { for_size: Offset(u64::MAX), stable: Offset(u64::MAX) };
 const MINUTE_US: u64 = 60_000_000;
 const HOUR_US: u64 = 60 * MINUTE_US;
 const NOW_US: u64 = 1_000_000 * HOUR_US;

@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::super::{mismatch, source};
 use super::{BackupPass, Checked};
 use crate::cli::reporting::failure::Failure;
+use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 
@@ -16,7 +17,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         catalog: &Catalog,
     ) -> Result<Checked, Failure> {
-        let entry = self.source.with_cursors(log)?;
+        let entry = log.clone();
         if catalog.find(&log.name, Some(log.id)).is_ok() {
             return self.check_copy(entry);
         }
@@ -26,26 +27,29 @@ impl BackupPass<'_> {
             return Ok(Checked { copied: None, ..checked });
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
-        Ok(Checked { entry, bounds, copied: None, has_common_record: false })
+        Ok(Checked { entry, bounds, copied: None, has_common_record: false, has_outcomes: false })
     }
 
     fn check_copy(&self, entry: LogEntry) -> Result<Checked, Failure> {
         let log = &entry;
         let copy = self.own(self.backup.open_log(log))?;
         let copied = copy.offsets();
-        let bounds = self.source.bounds_to_copy(log, copied.end)?;
+        let (bounds, outcomes) = self.read_source(log, copied.end, copy.has_transactions())?;
         let Range { start: lowest, end: next } = bounds.offsets;
         if next < copied.end {
             let beyond = next..copied.end;
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
+        self.check_outcomes(log, &copy, &outcomes)?;
         self.check_gap(log, copied.end..lowest)?;
         let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
         if is_compacted && lowest < copied.end {
             self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;
         }
-        let has_common_record = self.compare(log, &copy, lowest.max(copied.start)..copied.end)?;
-        Ok(Checked { entry, bounds, copied: Some(copied), has_common_record })
+        let common = lowest.max(copied.start)..copied.end;
+        let has_common_record = self.compare(log, &copy, common, &outcomes)?;
+        let has_outcomes = copy.has_outcomes_of(&log.numbers);
+        Ok(Checked { entry, bounds, copied: Some(copied), has_common_record, has_outcomes })
     }
 
     /// Fails if the copy has a tombstone at `last` and the source doesn't. That happens when `repair` has accepted an
@@ -90,6 +94,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &LogCopy,
         common: Range<Offset>,
+        outcomes: &SourceOutcomes,
     ) -> Result<bool, Failure> {
         if common.is_empty() {
             return Ok(false);
@@ -100,8 +105,8 @@ impl BackupPass<'_> {
             Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
             Err(failure) => Err(failure),
         };
-        let is_equal =
-            is_equal_before(common.end)? || self.compare_histories(log, copy, common.clone())?;
+        let is_equal = is_equal_before(common.end)?
+            || self.compare_histories(log, copy, common.clone(), outcomes)?;
         Ok(is_equal_before(common.start.next())? || is_equal)
     }
 

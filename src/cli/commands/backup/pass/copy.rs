@@ -14,23 +14,43 @@ use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
 
+/// A log whose new records are copied and synced, as far as that has succeeded.
+pub(in crate::cli::commands::backup) struct Finished {
+    /// The log's entry for the backup's catalog.
+    pub(super) entry: LogEntry,
+    /// The offset up to which the source had compacted the new frames.
+    pub(super) compacted_to: Offset,
+    /// Whether the copy has stopped before a transaction that began after the source's outcomes were read.
+    pub(super) has_stopped: bool,
+    /// Whether the copy has to be packed once the backup's catalog has its transactions.
+    pub(super) needs_packing: bool,
+}
+
+impl Finished {
+    fn unchanged(log: &LogEntry) -> Finished {
+        let mut entry = log.clone();
+        entry.numbers = log.numbers.without_aborts();
+        Finished { entry, compacted_to: Offset(0), has_stopped: false, needs_packing: false }
+    }
+}
+
 impl BackupPass<'_> {
-    /// Copies a log's new records, and syncs them. Returns the log's entry for the backup's catalog, or `None` if its
-    /// copy couldn't be opened or created.
+    /// Copies a log's new records, and syncs them. Returns `None` if its copy couldn't be opened or created.
     pub(in crate::cli::commands::backup) fn copy(
         &self,
         log: Checked,
         is_first: bool,
         bar: &ProgressBar,
         outcome: &mut Outcome,
-    ) -> Result<Option<LogEntry>, Failure> {
+    ) -> Result<Option<Finished>, Failure> {
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
-        let may_need_packing = is_first
-            && (log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?);
-        let is_current = log.is_current() && !self.has_prunable(&log) && !may_need_packing;
+        let is_packed =
+            log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?;
+        let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
         let Checked { entry, bounds, copied, .. } = log;
         let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
+        let mut finished = Finished::unchanged(&entry);
         let (offsets, result) = match &copied {
             Some(copied) if is_current => (copied.clone(), Ok(())),
             _ => {
@@ -39,9 +59,20 @@ impl BackupPass<'_> {
                     return Ok(None);
                 };
                 let start = copy.offsets().end;
-                let result = self.catch_up(&entry, &mut copy, bounds.offsets.end, &mut report, bar);
-                let result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
-                let result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
+                let compacted_to = copy.whole_at();
+                let end = bounds.offsets.end;
+                let mut result = self.catch_up(&entry, &mut copy, end, &mut report, bar);
+                finished.has_stopped = result.is_ok() && copy.offsets().end < end;
+                if copy.whole_at() > compacted_to {
+                    finished.compacted_to = copy.whole_at();
+                }
+                finished.entry.numbers = copy.numbers().clone();
+                result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
+                if copy.has_transactions() {
+                    finished.needs_packing = is_packed && result.is_ok();
+                } else {
+                    result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
+                }
                 let offsets = self.own(copy.finish())?;
                 // If the copy of a compacted log ended too early, `finish` has removed its new packs again. Don't count
                 // their records as copied.
@@ -51,10 +82,10 @@ impl BackupPass<'_> {
         };
         self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
         report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
-        let entry =
-            entry.with_cursors(entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end)));
+        let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
+        finished.entry = finished.entry.with_cursors(cursors);
         outcome.logs.push(Copied { offsets: Some(offsets), ..report });
-        Ok(Some(entry))
+        Ok(Some(finished))
     }
 
     /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
@@ -69,7 +100,12 @@ impl BackupPass<'_> {
 
     /// Compresses and compacts a copy as its log's settings say. Compaction removes records from the backup, so it only
     /// runs with `--prune`.
-    fn pack(&self, log: &LogEntry, copy: &mut LogCopy, is_first: bool) -> Result<(), Failure> {
+    pub(super) fn pack(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        is_first: bool,
+    ) -> Result<(), Failure> {
         let may_compact = self.options.prunes && (is_first || copy.is_dirty());
         self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.check().is_err()))
     }
@@ -89,7 +125,7 @@ impl BackupPass<'_> {
     fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, Failure> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
-            let lowest = self.source.bounds_to_copy(log, Offset(0))?.offsets.start;
+            let lowest = self.read_source(log, Offset(0), false)?.0.offsets.start;
             if let Ok(older) = catalog.get(&log.name) {
                 report.set_aside = Some(self.session().set_aside(older, log.name.as_str())?);
             }
@@ -110,44 +146,49 @@ impl BackupPass<'_> {
         report: &mut Copied,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let mut lowest = self.source.bounds_to_copy(log, end)?.offsets.start;
+        let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
+        let mut extended_at = None;
         loop {
             let next = copy.offsets().end;
-            self.check_gap(log, next..lowest)?;
-            self.own(copy.mark_lost(lowest))?;
+            self.check_gap(log, next..bounds.offsets.start)?;
+            self.merge_outcomes(log, copy, &outcomes)?;
+            self.own(copy.mark_lost(bounds.offsets.start))?;
             report.n_lost += copy.offsets().end.since(next);
-            let failure = match self.transfer(log, copy, end, report, bar) {
+            let limits = (end.min(outcomes.max_end), outcomes.next_number);
+            let failure = match self.transfer(log, copy, limits, report, bar) {
                 Err(failure) if failure.code == "offset_out_of_range" => failure,
                 Ok(()) if copy.whole_at() > copy.offsets().end => {
                     end = copy.whole_at();
-                    let offsets = self.source.bounds_to_copy(log, end)?.offsets;
-                    if offsets.end < end {
+                    (bounds, outcomes) = self.read_source(log, end, true)?;
+                    let is_stuck =
+                        extended_at.replace(copy.offsets().end) == Some(copy.offsets().end);
+                    if bounds.offsets.end < end || is_stuck {
                         return Err(mismatch::partial(&log.name, self.path));
                     }
-                    lowest = offsets.start;
                     continue;
                 }
                 result => break result?,
             };
-            lowest = self.source.bounds_to_copy(log, end)?.offsets.start;
-            if lowest <= copy.offsets().end {
+            (bounds, outcomes) = self.read_source(log, end, copy.has_transactions())?;
+            if bounds.offsets.start <= copy.offsets().end {
                 return Err(failure);
             }
         }
         if self.options.prunes {
             // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
             // tombstones that have just been written for a gap.
-            self.own(copy.prune(lowest))?;
+            self.own(copy.prune(bounds.offsets.start))?;
         }
         Ok(())
     }
 
-    /// Copies the frames up to `end`. A second thread reads them from the source while this thread writes them.
+    /// Copies the frames up to `end`, or up to the first one of the transaction `next_number` or a later one. A second
+    /// thread reads them from the source while this thread writes them.
     fn transfer(
         &self,
         log: &LogEntry,
         copy: &mut LogCopy,
-        end: Offset,
+        (end, next_number): (Offset, u64),
         report: &mut Copied,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
@@ -157,11 +198,14 @@ impl BackupPass<'_> {
             let (sender, received) = mpsc::sync_channel(0);
             scope.spawn(move || {
                 while from < end {
-                    let frames = source.frames(log, from..end);
-                    from = frames.as_ref().map_or(end, Frames::end);
-                    if sender.send(frames).is_err() {
+                    let mut frames = source.frames(log, from..end);
+                    let stops = frames.as_mut().is_ok_and(|it| it.stop_at_transaction(next_number));
+                    let next = frames.as_ref().map_or(end, Frames::end);
+                    let is_empty = stops && next == from;
+                    if is_empty || sender.send(frames).is_err() || stops {
                         return;
                     }
+                    from = next;
                 }
             });
             received.into_iter().try_for_each(|frames| {

@@ -11,6 +11,7 @@
 //!    has purged, that record has to be a delete marker.
 //!
 //! Lost, damaged and truncated records could have had any key, so step 2 proves nothing and is skipped if it meets one.
+//! Aborted records need no successor to be removed, so step 2 explains only the absence of committed ones.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -22,6 +23,7 @@ use super::BackupPass;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::LogCopy;
+use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{Frames, LogEntry, LogError, Offset, RecordRef};
 
 /// Step 2 reads at most this much of the backup's end, so that the time of a run doesn't grow with the backup.
@@ -89,6 +91,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &LogCopy,
         common: Range<Offset>,
+        outcomes: &SourceOutcomes,
     ) -> Result<bool, Failure> {
         let mut newest = None;
         for window in windows(common.clone()) {
@@ -98,8 +101,8 @@ impl BackupPass<'_> {
             }
         }
         let start = newest.map_or(common.start, Offset::next);
-        if let Some(tail) = self.own(read_tail(copy, start..common.end))? {
-            self.match_tail(log, copy, tail)?;
+        if let Some(tail) = self.own(read_tail(copy, start..common.end, outcomes))? {
+            self.match_tail(log, copy, tail, outcomes)?;
         }
         Ok(newest.is_some())
     }
@@ -144,7 +147,13 @@ impl BackupPass<'_> {
     /// Step 2. Reads the source from the start of the tail to the end of the backup. If some keys of the tail are still
     /// unmatched then, reads on until it has found them all, or has passed all offsets at which their successors could
     /// be.
-    fn match_tail(&self, log: &LogEntry, copy: &LogCopy, mut tail: Tail) -> Result<(), Failure> {
+    fn match_tail(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        mut tail: Tail,
+        outcomes: &SourceOutcomes,
+    ) -> Result<(), Failure> {
         let copied = copy.offsets();
         let unmatched = |offset| Err(mismatch::unmatched_record(&log.name, &copied, offset));
         // The backup has to account for the source's records only in this range. An unfinished copy isn't checked,
@@ -157,7 +166,9 @@ impl BackupPass<'_> {
             let Some(frames) = self.readable_frames(log, from..end)? else { return Ok(()) };
             for record in frames.records() {
                 let Some(record) = record else { return Ok(()) };
-                if !tail.match_with(&record) && checked.contains(&record.offset) {
+                let is_checked =
+                    checked.contains(&record.offset) && outcomes.is_committed(record.transaction());
+                if !tail.match_with(&record) && is_checked {
                     return unmatched(record.offset);
                 }
             }
@@ -199,8 +210,12 @@ fn intact_frames(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Frames>,
     }
 }
 
-/// Reads the keys of the newest records in a range of the backup. `None` if one of them is lost or damaged.
-fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Tail>, LogError> {
+/// Reads the keys of the newest committed records in a range of the backup. `None` if a record is lost or damaged.
+fn read_tail(
+    copy: &LogCopy,
+    range: Range<Offset>,
+    outcomes: &SourceOutcomes,
+) -> Result<Option<Tail>, LogError> {
     let mut tail = Tail { start: range.end, ..Tail::default() };
     let mut n_bytes = 0;
     'windows: for window in windows(range) {
@@ -216,6 +231,9 @@ fn read_tail(copy: &LogCopy, range: Range<Offset>) -> Result<Option<Tail>, LogEr
             }
             for record in frames.records() {
                 let Some(record) = record else { return Ok(None) };
+                if !outcomes.is_committed(record.transaction()) {
+                    continue;
+                }
                 let is_delete_marker = record.is_delete_marker();
                 let newest = Newest { offset: record.offset, is_delete_marker, is_matched: false };
                 keys.insert(tail.hash(&record), newest);

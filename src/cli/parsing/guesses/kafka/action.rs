@@ -10,6 +10,7 @@ use super::super::line::next_is_value;
 const TOPICS: [&str; 2] = ["topic", "topics"];
 const GROUPS: [&str; 5] = ["group", "groups", "consumer-group", "consumer-groups", "cg"];
 const OFFSETS: [&str; 3] = ["offset", "offsets", "consumer-group-offset"];
+const TRANSACTIONS: [&str; 3] = ["transaction", "transactions", "txn"];
 
 const READ: [&str; 3] = ["read", "consume", "console-consumer"];
 const APPEND: [&str; 3] = ["append", "produce", "console-producer"];
@@ -18,9 +19,10 @@ const LIST: [&str; 3] = ["list", "ls", "get"];
 const DESCRIBE: [&str; 3] = ["describe", "show", "info"];
 const DELETE: [&str; 3] = ["delete", "rm", "remove"];
 const DELETE_OFFSETS: [&str; 2] = ["offset-delete", "delete-offsets"];
+pub(super) const FIND_HANGING: &str = "find-hanging";
 
 /// Nouns, verbs, and the subcommand that they stand for together.
-const COMMANDS: [(&[&str], &[&str], &str); 14] = [
+const COMMANDS: [(&[&str], &[&str], &str); 18] = [
     (&TOPICS, &LIST, "topics list"),
     (&TOPICS, &DESCRIBE, "topics describe"),
     (&TOPICS, &["create", "add"], "topics create"),
@@ -35,6 +37,10 @@ const COMMANDS: [(&[&str], &[&str], &str); 14] = [
     (&GROUPS, &DELETE_OFFSETS, "groups delete"),
     (&OFFSETS, &["reset"], "groups reset"),
     (&OFFSETS, &DELETE, "groups delete"),
+    (&TRANSACTIONS, &LIST, "transactions list"),
+    (&TRANSACTIONS, &DESCRIBE, "transactions list"),
+    (&TRANSACTIONS, &[FIND_HANGING], "transactions list"),
+    (&TRANSACTIONS, &["abort", "forceTerminateTransaction"], "transactions abort"),
 ];
 
 /// kcat's modes, and their subcommands.

@@ -12,6 +12,7 @@ pub(super) enum Meaning {
     Topic,
     Partition,
     Group,
+    TransactionalId,
     Broker,
     /// The value to append.
     Record,
@@ -24,6 +25,11 @@ pub(super) enum Meaning {
 /// The start of the subcommands that a row is for, the flags, and their meaning. The first row that fits is used.
 pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("", &["-b", "--broker", "--brokers", "--broker-list", "--bootstrap-server"], Meaning::Broker),
+    (
+        "transactions",
+        &["--topic", "--partition", "--start-offset", "--broker-id"],
+        Meaning::LeftOut,
+    ),
     ("", &["-t", "--topic", "--topics"], Meaning::Topic),
     // The console consumer's properties only say how it prints.
     ("read", &["--property"], Meaning::LeftOut),
@@ -54,6 +60,7 @@ pub(super) const FLAGS: &[(&str, &[&str], Meaning)] = &[
     ("groups reset", &["--shift-by"], Meaning::Flag("--to", signed)),
     ("groups reset", &["--execute"], Meaning::Switch(&["--yes"])),
     ("groups reset", &["--dry-run", "--all-partitions", "--all-topics"], Meaning::Switch(&[])),
+    ("transactions", &["--transactional-id", "--transactionalId"], Meaning::TransactionalId),
 ];
 
 /// The flags of proglog for a setting of a topic or of a producer, if there are any.

@@ -1,0 +1,145 @@
+//! Makes a backup a cut: a state of all logs and cursors that has each transaction whole or not at all.
+//!
+//! The source's catalog, as the pass has first read it, defines the cut. The copy's catalog gets its cursors and its
+//! numbers in one write, after all frames. Until then, the frames of newer transactions count as undecided in the copy,
+//! so a backup that is killed still reads and restores as the previous cut.
+
+use super::super::mismatch;
+use super::super::outcome::Outcome;
+use super::BackupPass;
+use super::copy::Finished;
+use crate::cli::commands::backup::session::LOST_OUTCOMES;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::counted;
+use crate::cli::target::{Bounds, Cut};
+use crate::log::backup::LogCopy;
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::{LogEntry, LogName, Offset};
+
+/// The most logs that a note names.
+const MAX_NAMED_LOGS: usize = 10;
+
+impl BackupPass<'_> {
+    /// Reads the offsets of a source's log, and then its outcomes. A log that has never been in a transaction as of the
+    /// cut has none to read, unless the caller `needs_outcomes`. A copy without outcomes stops at the first frame of a
+    /// transaction.
+    pub(super) fn read_source(
+        &self,
+        log: &LogEntry,
+        seen: Offset,
+        needs_outcomes: bool,
+    ) -> Result<(Bounds, SourceOutcomes), Failure> {
+        let mut bounds = self.source.bounds_to_copy(log, seen)?;
+        let of_outcomes = |failure: Failure| match failure.exit {
+            Exit::Damaged => failure.field(LOST_OUTCOMES, true),
+            _ => failure,
+        };
+        self.source.check_outcomes(log).map_err(of_outcomes)?;
+        // A restore takes all frames, or backups of the restored log couldn't continue into the same directory.
+        if log.numbers.is_unused() && !needs_outcomes && !self.options.is_restore {
+            return Ok((bounds, SourceOutcomes::unused()));
+        }
+        let outcomes = self.source.outcomes(log, bounds.offsets.end).map_err(of_outcomes)?;
+        // Records whose aborts the source has dropped count as removed, even if it still has some of them.
+        bounds.offsets.start = bounds.offsets.start.max(outcomes.complete_from());
+        Ok((bounds, outcomes))
+    }
+
+    /// Fails if the source and the copy disagree about a transaction.
+    pub(super) fn check_outcomes(
+        &self,
+        log: &LogEntry,
+        copy: &LogCopy,
+        outcomes: &SourceOutcomes,
+    ) -> Result<(), Failure> {
+        let Some(conflict) = self.own(copy.find_conflict(outcomes))? else { return Ok(()) };
+        Err(mismatch::other_transactions(&log.name, &copy.offsets(), conflict))
+    }
+
+    /// Adds the source's outcomes to those of the copy, after the check for a gap.
+    pub(super) fn merge_outcomes(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        outcomes: &SourceOutcomes,
+    ) -> Result<(), Failure> {
+        self.check_outcomes(log, copy, outcomes)?;
+        let was_unused = copy.numbers().is_unused();
+        let n_forgotten = self.own(copy.merge_outcomes(outcomes))?;
+        if was_unused && !copy.numbers().is_unused() {
+            self.own(self.backup.put_first_numbers(&log.name, copy.numbers()))?;
+        }
+        if n_forgotten > 0 {
+            tracing::warn!(
+                "the backup of {} has aborted {} that began before the gap, because the source no longer knows the \
+                 outcome",
+                log.name,
+                counted(n_forgotten as u64, "transaction")
+            );
+        }
+        Ok(())
+    }
+
+    /// Finds a log whose new frames the source may have compacted in favor of records that the cut hasn't decided. A
+    /// restore would abort those, and their keys would be left without their last committed values.
+    pub(super) fn find_overtaken<'a>(
+        &self,
+        cut: &Cut,
+        logs: &'a [Finished],
+    ) -> Result<Option<&'a LogName>, Failure> {
+        let is_beyond = |log: &&Finished| log.compacted_to > cut.decided_to(&log.entry);
+        if !logs.iter().any(|log| is_beyond(&log)) {
+            return Ok(None);
+        }
+        // If a log's numbers are still those of the cut, no transaction has ended since, so compaction has relied
+        // only on commits that the cut has, too.
+        let now = self.source.cut(self.options.only.as_ref())?.unwrap_or_default();
+        let numbers_in = |cut: &Cut, log: &Finished| cut.entry(&log.entry).numbers.without_aborts();
+        let has_changed = |log: &&Finished| numbers_in(&now, log) != numbers_in(cut, log);
+        Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))
+    }
+
+    /// Compresses and compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
+    /// of their records are committed.
+    pub(super) fn pack_decided(
+        &self,
+        logs: &[Finished],
+        is_first: bool,
+        outcome: &mut Outcome,
+    ) -> Result<(), Failure> {
+        for Finished { entry, .. } in logs.iter().filter(|log| log.needs_packing) {
+            let packed = self.own(self.backup.open_log(entry)).and_then(|mut copy| {
+                let packed = self.pack(entry, &mut copy, is_first);
+                self.own(copy.finish()).and(packed)
+            });
+            self.tolerate(entry, packed, outcome)?;
+        }
+        Ok(())
+    }
+
+    /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
+    pub(super) fn note_left_out(&self, excluded: &[LogEntry]) {
+        let names = excluded.iter().take(MAX_NAMED_LOGS).map(|log| log.name.to_string());
+        let mut names = Vec::from_iter(names);
+        if excluded.len() > MAX_NAMED_LOGS {
+            names.push(format!("{} more", excluded.len() - MAX_NAMED_LOGS));
+        }
+        names.extend(self.options.only.as_ref().map(|only| format!("all logs outside of {only}")));
+        if !names.is_empty() {
+            self.context.note(&format!(
+                "the source has transactions, and the backup may lack their records and cursors in the logs that it \
+                 leaves out: {}",
+                names.join(", ")
+            ));
+        }
+    }
+}
+
+/// Adds to the failure of each log that the log isn't part of the cut.
+pub(super) fn note_failed(outcome: &mut Outcome) {
+    for failure in &mut outcome.failures {
+        failure.message +=
+            ". The backup may lack records or cursors of committed transactions in this log";
+    }
+}

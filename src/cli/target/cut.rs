@@ -1,0 +1,99 @@
+//! What a backup reads of a target to hold each transaction whole or not at all: one version of the catalog, and the
+//! outcomes of each log.
+
+use std::collections::BTreeMap;
+
+use super::Target;
+use super::directory::Directory;
+use crate::cli::reporting::failure::Failure;
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::{LogEntry, LogError, LogId, LogName, Offset};
+
+/// The cursors and the transactions of logs at one moment.
+#[derive(Default)]
+pub(crate) struct Cut {
+    /// Each log's entry, and a stable offset that the log had no later than that. The settings aren't filled in.
+    logs: BTreeMap<LogId, (LogEntry, Offset)>,
+}
+
+impl Cut {
+    /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.
+    pub(crate) fn entry(&self, listed: &LogEntry) -> LogEntry {
+        let mut entry = self.logs.get(&listed.id).map(|(it, _)| it.clone()).unwrap_or_default();
+        entry.name = listed.name.clone();
+        entry.id = listed.id;
+        entry.settings = listed.settings;
+        entry.with_definition(listed.definition.clone())
+    }
+
+    /// An offset below which this cut has decided every record of a log.
+    pub(crate) fn decided_to(&self, log: &LogEntry) -> Offset {
+        let of = |(log, stable): &(LogEntry, Offset)| log.numbers.stable_limit().unwrap_or(*stable);
+        self.logs.get(&log.id).map(of).unwrap_or_default()
+    }
+
+    /// Whether any of the logs has been in a transaction.
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.logs.values().any(|(log, _)| !log.numbers.is_unused())
+    }
+}
+
+impl Target {
+    /// Reads the stable offsets and then the catalog, for all logs that the caller may consume, or those that `only`
+    /// covers. `None` from a server that is too old for that, and so has no transactions.
+    pub(crate) fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, Failure> {
+        let logs = match self {
+            Target::Directory(dir) => dir.cut(only)?,
+            #[cfg(feature = "program")]
+            Target::Server(server) => match server.call(server.client.catalog(only)) {
+                Err(failure) if failure.code == "upgrade_needed" => return Ok(None),
+                logs => logs?,
+            },
+        };
+        Ok(Some(Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect() }))
+    }
+
+    /// Fails if a directory's log doesn't know the outcomes of its transactions. A server checks that by itself.
+    pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<(), Failure> {
+        match self {
+            Target::Directory(dir) => Ok(dir.reader(log)?.outcomes_damage().map_or(Ok(()), Err)?),
+            #[cfg(feature = "program")]
+            Target::Server(_) => Ok(()),
+        }
+    }
+
+    /// Reads the outcomes of a log of a [`Cut`]. The log has reported `end` before.
+    pub(crate) fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, Failure> {
+        match self {
+            Target::Directory(dir) => Ok(SourceOutcomes::read(dir.catalog()?, log, end)?),
+            #[cfg(feature = "program")]
+            Target::Server(server) => match server.call(server.of(log).outcomes(log, end)) {
+                Err(failure) if failure.code == "upgrade_needed" && log.numbers.is_unused() => {
+                    Ok(SourceOutcomes::unused())
+                }
+                outcomes => outcomes,
+            },
+        }
+    }
+}
+
+impl Directory {
+    fn cut(&self, only: Option<&LogName>) -> Result<Vec<(LogEntry, Offset)>, LogError> {
+        let reader = self.catalog()?;
+        let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
+        // The frames of a node or of a backup may be ahead of its catalog, so its end says nothing about that catalog.
+        let is_standalone = reader.check_standalone().is_ok();
+        let stable_offset = |log: &LogEntry| {
+            let log =
+                (is_standalone && log.needs_stable_offset()).then(|| self.refreshed(log))?.ok()?;
+            (!log.outcomes().is_backup()).then(|| log.next_offset())
+        };
+        let earlier = reader.load()?;
+        let logs = earlier.logs().filter(is_wanted);
+        let stable =
+            BTreeMap::from_iter(logs.filter_map(|log| Some((log.id, stable_offset(log)?))));
+        let with_stable =
+            |log: &LogEntry| (log.clone(), stable.get(&log.id).copied().unwrap_or_default());
+        Ok(reader.load()?.logs().filter(is_wanted).map(with_stable).collect())
+    }
+}

@@ -1,0 +1,64 @@
+//! Reads one version of a server's catalog, and the outcomes of a log's transactions, for backups.
+
+use tonic::Response;
+
+use super::attempt::AttemptFailure;
+use super::connection::Connection;
+use super::{Client, ClientError};
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::{CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset};
+use crate::wire::extended;
+
+impl Client {
+    /// The cursors and the numbers of the logs that the caller may consume, or of those that `only` covers, at one
+    /// moment. Each log comes with a stable offset from before that moment, and without its settings.
+    pub(crate) async fn catalog(
+        &self,
+        only: Option<&LogName>,
+    ) -> Result<Vec<(LogEntry, Offset)>, ClientError> {
+        // A retry begins anew, because the parts have to be of one version.
+        let call = |mut connection: Connection| async move {
+            let only = only.map(ToString::to_string).unwrap_or_default();
+            let response = connection.logs.get_catalog(extended::GetCatalogRequest { only }).await;
+            let mut stream = response.map_err(Connection::explain)?.into_inner();
+            let mut logs: Vec<extended::CatalogPart> = Vec::new();
+            while let Some(part) = stream.message().await? {
+                match logs.last_mut().filter(|_| part.log.is_empty()) {
+                    Some(log) => log.cursors.extend(part.cursors),
+                    None => logs.push(part),
+                }
+            }
+            Ok(Response::new(logs))
+        };
+        let logs = self.unbound().call_with_retries(call).await?;
+        let logs: Option<_> = logs.into_iter().map(parse).collect();
+        logs.ok_or_else(|| self.error(AttemptFailure::Protocol("it has an invalid log".to_owned())))
+    }
+
+    /// The outcomes of the client's log, which is `log` of a catalog, and has reported `end` since.
+    pub(crate) async fn outcomes(
+        &self,
+        log: &LogEntry,
+        end: Offset,
+    ) -> Result<SourceOutcomes, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let (log, log_id) = connection.log_and_id();
+            let request = extended::GetOutcomesRequest { log, log_id };
+            connection.logs.get_outcomes(request).await.map_err(Connection::explain)
+        };
+        let response = self.call_with_retries(call).await?;
+        let invalid =
+            || self.error(AttemptFailure::Protocol("its outcomes are invalid".to_owned()));
+        SourceOutcomes::decode(&response.outcomes, log, end).ok_or_else(invalid)
+    }
+}
+
+fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
+    let name = LogName::new(&part.log).ok()?;
+    let log = LogEntry::new(name, LogId::parse(&part.log_id)?, LogSettings::default());
+    let mut log =
+        log.with_cursors(part.cursors.into_iter().map(|it| CursorStatus::from(it).cursor));
+    let open = part.open_numbers.into_iter().map(|(number, end)| (number, Offset(end)));
+    log.numbers = Numbers::new(part.next_number.max(1), open, part.unsaved_aborts, part.n_aborts);
+    Some((log, Offset(part.stable_offset)))
+}

@@ -1,0 +1,169 @@
+//! The decisions about transactions that depend on the order within a round, on the term, or on the members.
+
+use std::path::Path;
+
+use super::*;
+use crate::cluster::peers::peer::Peer;
+use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCOL};
+use crate::cluster::raft::tests::alone;
+use crate::log::producers::Claim;
+use crate::log::{
+    Change, LogName, LogSettings, NumberEdit, ProducerEpoch, ProducerStamp, TransactionChange,
+    TransactionError, TransactionOutcome,
+};
+use crate::service::ServiceError;
+use crate::wire::peers::NodeInfo;
+
+const TERM: u64 = 3;
+const PRODUCER: ProducerEpoch = ProducerEpoch { id: 5, epoch: 0 };
+
+fn log() -> LogRef {
+    (LogName::new("t").unwrap(), LogId(7))
+}
+
+fn in_term(term: u64, change: TransactionChange) -> Request {
+    Request::Transaction { term: Some(term), id: "id".to_owned(), change }
+}
+
+fn init() -> Request {
+    let init = TransactionChange::Init {
+        timeout_ms: 1000,
+        named: None,
+        new_producer_id: PRODUCER.id,
+        max_timeout_ms: 1000,
+    };
+    in_term(TERM, init)
+}
+
+fn join() -> Request {
+    let logs = vec![(log().0, log().1, Offset(0))];
+    in_term(TERM, TransactionChange::Join { producer: PRODUCER, logs })
+}
+
+fn end(outcome: TransactionOutcome) -> Request {
+    in_term(TERM, TransactionChange::End { producer: PRODUCER, outcome })
+}
+
+fn plain() -> Request {
+    Request::Append { log: log(), batch: Batch::of(NewRecord::new("a")), producer: None }
+}
+
+fn produce(transaction: u64, sequence: u32) -> Request {
+    let stamp = ProducerStamp { id: [1; 16], epoch: 0, sequence };
+    let claim = Claim { stamp, not_before: None, may_start_anywhere: true, transaction };
+    let producer = Some(Producer { claim });
+    Request::Append { log: log(), batch: Batch::of(NewRecord::new("a")), producer }
+}
+
+/// A decider that has created the log, started the producer, and then accepted these requests, all in one round.
+async fn decider_after(dir: &Path, requests: impl IntoIterator<Item = Request>) -> Decider {
+    let (consensus, _) = alone::start(dir).await;
+    let mut decider = Decider::new(&consensus, (TERM, 1), NodeLimits::default(), 1000);
+    let (name, id) = log();
+    let create = Change::Create { name, id, settings: LogSettings::default(), max_logs: 0 };
+    for request in [Request::Change(create), init()].into_iter().chain(requests) {
+        let outcome = decider.decide(&request).await;
+        assert!(!matches!(outcome, Outcome::Rejected(_) | Outcome::NotLeader), "{outcome:?}");
+    }
+    decider
+}
+
+async fn rejection(decider: &mut Decider, request: Request) -> ServiceError {
+    match decider.decide(&request).await {
+        Outcome::Rejected(rejection) => rejection,
+        accepted => panic!("{accepted:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_join_stands_between_the_appends_before_and_after_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let decider = decider_after(dir.path(), [plain(), plain(), join(), produce(1, 0)]).await;
+    let of_log = decider.round.commands.iter().filter(|(id, _)| *id == log().1);
+    let commands = Vec::from_iter(of_log.map(|(_, command)| command));
+    let join = Command::Number(NumberEdit::Join { number: 1, end: Offset(2) });
+    assert!(
+        matches!(commands[1..], [Command::Append(_), middle, Command::Append(_)] if *middle == join),
+        "{commands:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_batch_is_rejected_once_its_transaction_has_ended() {
+    let dir = tempfile::tempdir().unwrap();
+    let requests = [join(), produce(1, 0), end(TransactionOutcome::Commit)];
+    let decider = &mut decider_after(dir.path(), requests).await;
+    for late in [produce(1, 0), produce(1, 1), produce(2, 1)] {
+        let rejection = rejection(decider, late).await;
+        assert!(matches!(rejection.transaction_error(), Some(TransactionError::NotOpen)));
+    }
+}
+
+#[tokio::test]
+async fn only_a_batch_of_the_same_transaction_is_a_duplicate() {
+    let dir = tempfile::tempdir().unwrap();
+    let requests = [join(), produce(1, 0), end(TransactionOutcome::Abort), join(), produce(2, 1)];
+    let decider = &mut decider_after(dir.path(), requests).await;
+    assert_eq!(rejection(decider, produce(2, 0)).await.code(), "sequence_reused");
+    let retry = decider.decide(&produce(2, 1)).await;
+    assert!(matches!(retry, Outcome::Appended { first: Offset(1), is_duplicate: true }));
+}
+
+#[tokio::test]
+async fn the_decider_keeps_no_aborts() {
+    let dir = tempfile::tempdir().unwrap();
+    let decider = decider_after(dir.path(), [join(), end(TransactionOutcome::Abort)]).await;
+    let numbers = &decider.catalog.get(&log().0).unwrap().numbers;
+    assert_eq!((numbers.n_aborts(), numbers.n_unsaved()), (1, 0));
+}
+
+#[tokio::test]
+async fn a_trim_stops_at_the_stable_offset() {
+    let dir = tempfile::tempdir().unwrap();
+    let decider = &mut decider_after(dir.path(), [plain(), join(), produce(1, 0), plain()]).await;
+    let segment = |base| SegmentInfo {
+        base_offset: Offset(base),
+        next_offset: Offset(base + 1),
+        store_bytes: 1,
+        index_bytes: 1,
+    };
+    let trim =
+        Request::Trim { log: log(), before: Offset(3), segments: (0..3).map(segment).collect() };
+    assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(1))));
+    decider.decide(&end(TransactionOutcome::Abort)).await;
+    assert!(matches!(decider.decide(&trim).await, Outcome::Trimmed(Offset(3))));
+}
+
+#[tokio::test]
+async fn the_timeout_of_an_earlier_term_aborts_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let decider = &mut decider_after(dir.path(), [join()]).await;
+    let open = decider.catalog.transaction("id").unwrap().open.as_ref();
+    let started_us = open.map(|open| open.started_us);
+    let timeout = |term| in_term(term, TransactionChange::Abort { started_us, new_producer_id: 9 });
+    assert!(matches!(decider.decide(&timeout(TERM - 1)).await, Outcome::NotLeader));
+    assert_eq!(decider.catalog.open_transactions().count(), 1);
+    decider.decide(&timeout(TERM)).await;
+    assert_eq!(decider.catalog.open_transactions().count(), 0);
+}
+
+#[tokio::test]
+async fn the_first_id_waits_until_all_members_know_transactions() {
+    let dir = tempfile::tempdir().unwrap();
+    let (consensus, links) = alone::start(dir.path()).await;
+    consensus.bootstrap([7, 8].map(|id| (id, Peer::default())).into()).await.unwrap();
+    let mut changes = consensus.changes();
+    while consensus.status().members.len() < 2 {
+        changes.next().await;
+    }
+    let decider = &mut Decider::new(&consensus, (TERM, 1), NodeLimits::default(), 1000);
+    let report = |highest_protocol| {
+        let gossip = NodeInfo { id: 8, highest_protocol, ..NodeInfo::default() };
+        links.peer_table.note_gossip(gossip);
+    };
+    report(COMPRESSION_PROTOCOL);
+    assert_eq!(rejection(decider, init()).await.code(), "upgrade_needed");
+    assert_eq!(decider.round.commands, []);
+    report(TRANSACTIONS_PROTOCOL);
+    assert!(matches!(decider.decide(&init()).await, Outcome::Producer(Some(PRODUCER))));
+}

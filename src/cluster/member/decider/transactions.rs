@@ -1,0 +1,57 @@
+//! Decides the changes of transactions, and whether a batch may be appended in one.
+//!
+//! Invariant: the decider's catalog has no aborts. The applier's forgets them as this node saves them, but this copy
+//! is never refreshed, so they would pile up in it.
+
+use super::Decider;
+use crate::log::producers::Claim;
+use crate::log::{
+    Change, Edit, LogEntry, LogError, NumberEdit, Offset, ProducerEpoch, TransactionChange,
+    TransactionError, TransactionOutcome,
+};
+
+impl Decider {
+    /// Returns the id's producer after the change.
+    pub(super) fn change_transaction(
+        &mut self,
+        id: &str,
+        change: &TransactionChange,
+    ) -> Result<Option<ProducerEpoch>, LogError> {
+        let mut change = change.clone();
+        match &mut change {
+            TransactionChange::Init { .. } if !self.may_store_transactions() => {
+                return Err(LogError::UpgradeNeeded);
+            }
+            TransactionChange::Join { logs, .. } => {
+                for (name, log, end) in logs {
+                    self.catalog.find(name, Some(*log))?;
+                    *end = self.tail(*log).extent.next;
+                }
+            }
+            _ => {}
+        }
+        for edit in self.catalog.change_transaction(id, &change)? {
+            let log = self.push_edit(edit.clone())?;
+            match edit {
+                // The log's later appends have to be applied after the join, so they need a command of their own.
+                Edit::Number(_, NumberEdit::Join { .. }) => drop(self.appends.remove(&log)),
+                Edit::Number(
+                    name,
+                    NumberEdit::Close { number, outcome: TransactionOutcome::Abort },
+                ) => {
+                    self.catalog.apply(&Change::ForgetAborts(name, log, vec![number]))?;
+                }
+                _ => {}
+            }
+        }
+        Ok(self.catalog.transaction(id).map(|state| state.producer))
+    }
+}
+
+/// The end that a log had when it joined a batch's transaction, which has to be open. 0 for a batch outside of one.
+pub(super) fn joined_at(log: &LogEntry, claim: Option<&Claim>) -> Result<Offset, TransactionError> {
+    match claim.map_or(0, |claim| claim.transaction) {
+        0 => Ok(Offset(0)),
+        number => log.numbers.joined_at(number).ok_or(TransactionError::NotOpen),
+    }
+}

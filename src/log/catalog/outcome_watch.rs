@@ -1,0 +1,145 @@
+//! Finds the outcomes of a log's transactions from outside a server: in the catalog that the log's path leads to, and
+//! in the log's own file.
+//!
+//! Invariant: the catalog is read before the file. An abort moves from the catalog to the file, so in the other order
+//! it could be missed in both.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::file::CatalogFile;
+use super::folder::LogsFolder;
+use super::state::Catalog;
+use crate::locks::Mutex;
+use crate::log::format::item::FileKind;
+use crate::log::raft::RaftDir;
+use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::system::fs::{Access, FileId, StorageFile};
+use crate::log::transactions::{Numbers, OUTCOMES_FILE};
+use crate::log::types::{LogError, LogId, LogName};
+
+/// The content of a file that is only ever replaced as a whole. It is read again only after that.
+#[derive(Debug)]
+struct Cached<T> {
+    /// Stays open, so that no later file gets its inode number.
+    _file: Arc<dyn StorageFile>,
+    id: FileId,
+    content: T,
+}
+
+fn read_cached<T: Clone>(
+    cache: &mut Option<Cached<T>>,
+    (dir, path): (&LogDir, &Path),
+    read: impl FnOnce() -> Result<T, LogError>,
+) -> Result<T, LogError> {
+    let file = dir.fs.open(path, Access::Read).ok();
+    let id = file.as_ref().and_then(|file| file.id().ok().flatten());
+    if let Some(cached) = cache.as_ref().filter(|cached| Some(cached.id) == id) {
+        return Ok(cached.content.clone());
+    }
+    let content = read()?;
+    *cache = file.zip(id).map(|(_file, id)| Cached { _file, id, content: content.clone() });
+    Ok(content)
+}
+
+/// The catalog of a directory, which the readers of all its logs share.
+#[derive(Debug)]
+pub(in crate::log) struct SharedCatalog {
+    file: Arc<CatalogFile>,
+    checkpoint: Mutex<Option<Cached<Arc<Catalog>>>>,
+}
+
+impl SharedCatalog {
+    pub(in crate::log) fn of(file: Arc<CatalogFile>) -> Arc<SharedCatalog> {
+        Arc::new(SharedCatalog { file, checkpoint: Mutex::default() })
+    }
+
+    /// The catalog as it is now; `None` if it is damaged or forbidden. A log can be read without it.
+    fn load(&self) -> Result<Option<Arc<Catalog>>, LogError> {
+        let root = &self.file.folder.root;
+        let loaded = if RaftDir::of(root).has_checkpoint()? {
+            let path = root.path.join(RAFT_DIR).join(FileKind::Checkpoint.name());
+            read_cached(&mut self.checkpoint.lock(), (root, &path), || self.file.load())
+        } else {
+            self.file.load()
+        };
+        match &loaded {
+            Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied => {
+                loaded.map(Some)
+            }
+            _ => Ok(loaded.ok()),
+        }
+    }
+}
+
+/// A named log's place in a catalog.
+#[derive(Debug)]
+struct Listed {
+    catalog: Arc<SharedCatalog>,
+    /// The name in the directory's path, which is cut short if it is very long.
+    name: Option<LogName>,
+    id: LogId,
+}
+
+/// Looks up the outcomes of one log.
+#[derive(Debug)]
+pub(in crate::log) struct OutcomeWatch {
+    dir: LogDir,
+    /// `None` for the default log, and for a log's directory that was moved elsewhere.
+    listed: Option<Listed>,
+    file: Option<Cached<OutcomeSources>>,
+}
+
+impl OutcomeWatch {
+    /// Reads nothing yet. Without `shared`, the watch reads the catalog for itself.
+    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> OutcomeWatch {
+        let listed = dir.as_named().map(|(root, id)| {
+            let own = || SharedCatalog::of(Arc::new(CatalogFile::new(LogsFolder::of(&root))));
+            let name = dir.name().and_then(|name| LogName::new(name).ok());
+            Listed { catalog: shared.map_or_else(own, Arc::clone), name, id }
+        });
+        OutcomeWatch { dir: dir.clone(), listed, file: None }
+    }
+
+    /// Whether the log's path leads to a catalog. Only such a log can have transactions and no file `outcomes`.
+    pub(in crate::log) const fn is_named(&self) -> bool {
+        self.listed.is_some()
+    }
+
+    /// Whether the log belongs to a cluster node, whose catalog is only as new as its last checkpoint.
+    pub(in crate::log) fn is_on_node(&self) -> Result<bool, LogError> {
+        // A copy that salvages a damaged node has only the checkpoint.
+        let raft = RaftDir::of(&self.dir.root());
+        Ok(raft.is_member()? || raft.has(FileKind::Checkpoint)?)
+    }
+
+    /// The catalog's part for the log; `None` if no readable catalog lists it.
+    pub(in crate::log) fn numbers(&self) -> Result<Option<Numbers>, LogError> {
+        let Some(Listed { catalog, name, id }) = &self.listed else { return Ok(None) };
+        let Some(catalog) = catalog.load()? else { return Ok(None) };
+        let by_name = name.as_ref().and_then(|name| catalog.find(name, Some(*id)).ok());
+        let entry = by_name.or_else(|| catalog.logs().find(|log| log.id == *id));
+        Ok(entry.map(|entry| entry.numbers.clone()))
+    }
+
+    /// Reads the catalog, and then the file.
+    pub(in crate::log) fn look(&mut self) -> Result<OutcomeSources, LogError> {
+        let catalog = self.numbers()?;
+        let path = self.dir.path.join(OUTCOMES_FILE);
+        let read = || OutcomeSources::of_file(&self.dir);
+        let sources = read_cached(&mut self.file, (&self.dir, &path), read)?;
+        let mut sources = OutcomeSources { catalog, ..sources };
+        let is_ahead =
+            |numbers: Option<&Numbers>| numbers.is_some_and(|it| sources.is_ahead_of(it));
+        // A server may have saved the file after the catalog was read. Then the catalog has moved on, too.
+        if is_ahead(sources.catalog.as_ref())
+            && !self.is_on_node()?
+            && is_ahead(self.numbers()?.as_ref())
+        {
+            sources.note_replaced_catalog();
+        }
+        Ok(sources)
+    }
+}

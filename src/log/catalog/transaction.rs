@@ -1,0 +1,117 @@
+//! What the catalog says about a transactional id, and the requests that change it.
+
+use std::collections::BTreeMap;
+
+use crate::log::transactions::TransactionOutcome;
+use crate::log::types::{LogId, LogName, Offset, TransactionError};
+
+const MAX_ID_BYTES: usize = 255;
+
+/// The highest epoch. Kafka's clients expect a new producer id after it.
+const MAX_EPOCH: u16 = i16::MAX as u16 - 1;
+
+/// One instance of a transactional producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ProducerEpoch {
+    pub(crate) id: i64,
+    pub(crate) epoch: u16,
+}
+
+/// The state of a transactional id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TransactionState {
+    pub(crate) producer: ProducerEpoch,
+    /// The instance that has asked for the current epoch. If it asks again, that is a retry.
+    pub(crate) previous: Option<ProducerEpoch>,
+    pub(crate) timeout_ms: u32,
+    /// How the last transaction of this epoch has ended.
+    pub(crate) last_outcome: Option<TransactionOutcome>,
+    /// When this state last changed, in Unix microseconds.
+    pub(crate) used_us: u64,
+    pub(crate) open: Option<OpenTransaction>,
+}
+
+/// A transaction that has neither been committed nor aborted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct OpenTransaction {
+    /// When it was opened, in Unix microseconds. No two transactions of an id have the same time.
+    pub(crate) started_us: u64,
+    /// The logs that have joined, each with its number for this transaction.
+    pub(crate) logs: BTreeMap<LogName, (LogId, u64)>,
+    /// The pending cursors, by their group and their log.
+    pub(crate) cursors: BTreeMap<(String, LogName), PendingCursor>,
+}
+
+/// An offset of a consumer group that is set only if its transaction commits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PendingCursor {
+    pub(crate) id: LogId,
+    pub(crate) offset: Offset,
+    pub(crate) note: String,
+}
+
+/// A request to change the state of a transactional id.
+#[derive(Clone, Debug)]
+pub(crate) enum TransactionChange {
+    /// A producer starts, or asks for a new epoch in place of the `named` one.
+    Init {
+        timeout_ms: u32,
+        named: Option<ProducerEpoch>,
+        /// A random id, which is used if the transactional id is new or has no epochs left.
+        new_producer_id: i64,
+        max_timeout_ms: u32,
+    },
+    /// Opens a transaction unless one is open, and lets logs join it. The backend fills in the end of each log.
+    Join {
+        producer: ProducerEpoch,
+        logs: Vec<(LogName, LogId, Offset)>,
+    },
+    /// Adds pending cursors to the open transaction.
+    SetCursors {
+        producer: ProducerEpoch,
+        group: String,
+        cursors: Vec<(LogName, PendingCursor)>,
+        /// A member's request gets `NoSuchGroup` if a forced reset or deletion has overtaken it.
+        needs_members: bool,
+    },
+    End {
+        producer: ProducerEpoch,
+        outcome: TransactionOutcome,
+    },
+    /// Aborts the open transaction and fences its producer. A timeout names the start of the transaction that it
+    /// means, and does nothing to a later one.
+    Abort {
+        started_us: Option<u64>,
+        new_producer_id: i64,
+    },
+    /// Removes the id, if it has no open transaction and hasn't been used since this Unix time.
+    Expire {
+        before_us: u64,
+    },
+}
+
+impl ProducerEpoch {
+    /// A new producer id. Kafka's clients take a negative one for none.
+    pub(crate) fn random_id() -> i64 {
+        (LogId::random().0 >> 1).cast_signed()
+    }
+
+    /// The instance that fences this one.
+    pub(super) const fn successor(self, new_producer_id: i64) -> ProducerEpoch {
+        match self.epoch < MAX_EPOCH {
+            true => ProducerEpoch { id: self.id, epoch: self.epoch + 1 },
+            false => ProducerEpoch { id: new_producer_id, epoch: 0 },
+        }
+    }
+}
+
+impl TransactionChange {
+    /// An operator's abort, of whichever transaction is open.
+    pub(crate) fn abort_any() -> TransactionChange {
+        TransactionChange::Abort { started_us: None, new_producer_id: ProducerEpoch::random_id() }
+    }
+
+    pub(crate) const fn check_id(id: &str) -> Result<(), TransactionError> {
+        if id.is_empty() || id.len() > MAX_ID_BYTES { Err(TransactionError::BadId) } else { Ok(()) }
+    }
+}

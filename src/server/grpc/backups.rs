@@ -1,0 +1,137 @@
+//! The methods that only backups need: one version of the catalog, a log's outcomes, and its frames.
+
+use std::iter;
+
+use futures_util::stream;
+use tonic::{Code, Request, Status};
+
+use super::consume::Records;
+use super::log_service::LogService;
+use super::response_memory::ResponseMemory;
+use super::status::status;
+use super::target;
+use crate::log::{CursorStatus, Frames, LogEntry, LogName, Offset};
+use crate::server::admission::Action;
+use crate::service::LogHandle;
+use crate::wire::extended;
+use crate::wire::status::with_code;
+
+/// The most cursors in one message of the catalog.
+const MAX_CURSORS: usize = 256;
+
+/// Streams the catalog. Its messages are made as the caller takes them, from one version that the stream keeps.
+pub(super) async fn catalog(
+    service: &LogService,
+    request: Request<extended::GetCatalogRequest>,
+) -> Result<Records<extended::CatalogPart>, Status> {
+    let caller = target::caller(&request);
+    let only = &request.get_ref().only;
+    let only =
+        (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
+    let logs = service.logs.set().map_err(|error| status(&error))?;
+    let (stable, catalog) = logs.cut().await.map_err(|error| status(&error))?;
+    let is_wanted = move |name: &LogName| {
+        only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, Action::Consume)
+    };
+    let mut last = None;
+    let logs = iter::from_fn(move || {
+        let log = catalog.logs_after(last.as_ref()).find(|log| is_wanted(&log.name))?.clone();
+        last = Some(log.name.clone());
+        Some(log)
+    });
+    let parts = logs.flat_map(move |log| parts(stable.get(&log.id).copied(), log));
+    Ok(Box::pin(stream::iter(parts.map(Ok))))
+}
+
+/// The messages for one log. The first has its numbers, and each has some of its cursors.
+fn parts(stable: Option<Offset>, log: LogEntry) -> impl Iterator<Item = extended::CatalogPart> {
+    let numbers = &log.numbers;
+    let mut first = Some(extended::CatalogPart {
+        log: log.name.to_string(),
+        log_id: log.id.to_string(),
+        stable_offset: stable.unwrap_or_default().0,
+        next_number: numbers.next(),
+        open_numbers: numbers.open().map(|(number, end)| (number, end.0)).collect(),
+        unsaved_aborts: numbers.unsaved_aborts().collect(),
+        n_aborts: numbers.n_aborts(),
+        cursors: Vec::new(),
+    });
+    let mut after = String::new();
+    iter::from_fn(move || {
+        let cursors = Vec::from_iter(log.cursors_after(&after).take(MAX_CURSORS));
+        let part = first.take().or_else(|| cursors.first().map(|_| Default::default()))?;
+        after = cursors.last().map(|cursor| cursor.name.clone()).unwrap_or_default();
+        let cursors = cursors.into_iter().map(|it| CursorStatus::of(it.clone(), it.offset).into());
+        Some(extended::CatalogPart { cursors: cursors.collect(), ..part })
+    })
+}
+
+/// The log that a message names, if the caller may consume it.
+async fn consumed<T>(
+    service: &LogService,
+    request: &Request<T>,
+    log: (&str, &str),
+) -> Result<(LogName, LogHandle), Status> {
+    let caller = target::caller(request);
+    let (name, id) = target::named(&service.admission, &caller, log, Action::Consume)?;
+    let log = service.logs.get(&name, id).await.map_err(|error| status(&error))?;
+    Ok((name, log))
+}
+
+pub(super) async fn outcomes(
+    service: &LogService,
+    request: Request<extended::GetOutcomesRequest>,
+) -> Result<extended::GetOutcomesResponse, Status> {
+    let message = request.get_ref();
+    let (_, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+    // The caller may have got the log's end from another node, and this one has to be at least as far.
+    log.latest_info().await.map_err(|error| status(&error))?;
+    let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await;
+    Ok(extended::GetOutcomesResponse { outcomes: outcomes.map_err(|error| status(&error))?.into() })
+}
+
+pub(super) async fn frames(
+    service: &LogService,
+    request: Request<extended::ReadFramesRequest>,
+) -> Result<extended::ReadFramesResponse, Status> {
+    let message = request.get_ref();
+    let (name, log) = consumed(service, &request, (&message.log, &message.log_id)).await?;
+    let read = || async {
+        let frames = log.frames(Offset(message.offset)..Offset(message.end_offset)).await?;
+        let table = if message.with_producers { log.saved_producers().await? } else { Vec::new() };
+        Ok((frames, table))
+    };
+    let memory = ResponseMemory::of(&request)?;
+    let read = memory.read(read, |(frames, table)| frames.bytes.len() + table.len()).await;
+    let (frames, table) = read.map_err(|error| status(&error))?;
+    check_accepted(&name, &frames, message)?;
+    Ok(extended::ReadFramesResponse {
+        frames: frames.bytes.into(),
+        next_offset: frames.next.0,
+        starts_segment: frames.starts_segment,
+        previous_tag: frames.previous_tag,
+        compacted_to: frames.compacted_to.0,
+        purged_to: frames.purged_to.0,
+        lost_to: frames.lost_to.0,
+        producers: table.into(),
+        highest_number: frames.highest_transaction,
+    })
+}
+
+/// Rejects frames from which an older client would make a wrong copy.
+fn check_accepted(
+    log: &LogName,
+    frames: &Frames,
+    request: &extended::ReadFramesRequest,
+) -> Result<(), Status> {
+    let (code, state, field) = if frames.highest_transaction > 0 && !request.accepts_transactions {
+        ("newer_format", "has records of transactions", "`accepts_transactions`")
+    } else if frames.compacted_to > Offset(0) && !request.accepts_compacted {
+        ("compacted", "is compacted", "`accepts_compacted`")
+    } else {
+        return Ok(());
+    };
+    let message = format!("log {log} {state}, and this client is too old to copy it");
+    let hint = format!("upgrade the client; other programs set {field}");
+    Err(with_code(Code::FailedPrecondition, code, &message, &hint))
+}

@@ -1,0 +1,85 @@
+//! Decides whether a request may act for a transactional id. It rejects zombies, and requests that were overtaken.
+//!
+//! A producer keeps its epoch from one transaction to the next, so a delayed request could end or join a later
+//! transaction than the one that it was meant for. But a client retries on a new connection. So once a connection has
+//! sent a kind of request for an id, any older connection that sends the same kind is closed. Each API counts by
+//! itself, because some clients use several connections.
+//!
+//! A leader doesn't know which connections its predecessors have seen, so it closes those from before its term too.
+
+use super::call::Call;
+use crate::log::{LogError, LogName, ProducerEpoch, TransactionError};
+use crate::service::{IdLock, LogHandle, ServiceError};
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{self as code, Failure};
+
+/// Who a request says that its producer is.
+#[derive(Clone, Copy)]
+pub(super) enum Sender {
+    /// A producer that has this epoch.
+    Running(ProducerEpoch),
+    /// A producer that asks for a new epoch, with the one that it has had so far, if any.
+    Starting(Option<ProducerEpoch>),
+}
+
+/// Converts the fields of a request. A negative epoch becomes a huge one, which no producer has.
+pub(super) const fn producer_epoch(id: i64, epoch: i16) -> ProducerEpoch {
+    ProducerEpoch { id, epoch: epoch.cast_unsigned() }
+}
+
+/// Locks an id for a request, whose permission has been checked. `to_failure` chooses the error codes of its API.
+pub(super) async fn lock(
+    call: &Call<'_>,
+    api: ApiKey,
+    (id, sender): (&str, Sender),
+    to_failure: fn(ServiceError) -> Failure,
+) -> Result<IdLock, Failure> {
+    if !call.broker.offers_transactions() {
+        return Err(to_failure(LogError::UpgradeNeeded.into()));
+    }
+    let mut lock = call.set.lock_transaction(id).await.map_err(to_failure)?;
+    // This check comes first, so that a zombie can't make its connection the newest, and close its successor's.
+    if check_epoch(&lock, id, sender).is_err() {
+        // A rejection is final, so a read barrier has to confirm that this catalog isn't a deposed leader's.
+        call.catalog().await.map_err(to_failure)?;
+        check_epoch(&lock, id, sender).map_err(|error| to_failure(error.into()))?;
+    }
+    if call.connection.term != Some(lock.term()) {
+        return Err(code::NETWORK_EXCEPTION.unlogged());
+    }
+    if !lock.admit(api.number(), call.connection.number) {
+        return Err(code::NETWORK_EXCEPTION.because(
+            "the connection is closed, because its producer has sent such a request on a newer one",
+        ));
+    }
+    Ok(lock)
+}
+
+fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
+    let catalog = lock.catalog();
+    match (sender, catalog.transaction(id)) {
+        (Sender::Running(producer), _) => Ok(catalog.check_producer(id, producer).map(drop)?),
+        (Sender::Starting(Some(named)), Some(state))
+            if named != state.producer && Some(named) != state.previous =>
+        {
+            Err(TransactionError::Fenced.into())
+        }
+        (Sender::Starting(_), _) => Ok(()),
+    }
+}
+
+/// Returns the number that a producer's open transaction has in a log, for a batch. The id is locked only meanwhile,
+/// because the log checks again during the append that the number is open.
+pub(super) async fn number_for_batch(
+    call: &Call<'_>,
+    (id, producer): (&str, ProducerEpoch),
+    (name, log): (&LogName, &LogHandle),
+) -> Result<u64, Failure> {
+    let lock = lock(call, ApiKey::Produce, (id, Sender::Running(producer)), Failure::from).await?;
+    if let Ok(number) = lock.number_in(producer, name, log.id) {
+        return Ok(number);
+    }
+    // The log may have joined at a newer leader.
+    call.catalog().await?;
+    Ok(lock.number_in(producer, name, log.id)?)
+}

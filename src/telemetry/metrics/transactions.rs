@@ -1,0 +1,61 @@
+//! The series of a server's transactions.
+
+use std::fmt;
+
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::MetricType;
+
+use super::collectors::gauge;
+use super::log_set::family;
+
+/// How a transaction has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransactionEnd {
+    Commit,
+    /// Its producer aborted it.
+    Abort,
+    /// Its producer started again, or another one started with the same id.
+    Restart,
+    Timeout,
+    Operator,
+}
+
+/// The transactions of a server at one moment.
+#[derive(Debug)]
+pub(crate) struct TransactionStats {
+    pub(crate) n_ids: u64,
+    pub(crate) n_open: u64,
+    /// The age of the oldest open transaction; 0 if none is open.
+    pub(crate) oldest_seconds: f64,
+    pub(crate) n_ended: Vec<(TransactionEnd, u64)>,
+}
+
+impl TransactionEnd {
+    pub(crate) const ALL: [TransactionEnd; 5] =
+        [Self::Commit, Self::Abort, Self::Restart, Self::Timeout, Self::Operator];
+
+    fn labels(self) -> Vec<(&'static str, &'static str)> {
+        let (outcome, cause) = match self {
+            TransactionEnd::Commit => ("commit", "producer"),
+            TransactionEnd::Abort => ("abort", "producer"),
+            TransactionEnd::Restart => ("abort", "restart"),
+            TransactionEnd::Timeout => ("abort", "timeout"),
+            TransactionEnd::Operator => ("abort", "operator"),
+        };
+        vec![("outcome", outcome), ("cause", cause)]
+    }
+}
+
+impl TransactionStats {
+    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Transactional ids in the catalog";
+        gauge(encoder, "proglog_transactional_ids", help, self.n_ids as f64)?;
+        gauge(encoder, "proglog_open_transactions", "Open transactions", self.n_open as f64)?;
+        let help = "The age of the oldest open transaction, or 0";
+        gauge(encoder, "proglog_oldest_transaction_age_seconds", help, self.oldest_seconds)?;
+        let ended = Vec::from_iter(self.n_ended.iter().map(|(end, count)| (end.labels(), *count)));
+        let series = ended.iter().map(|(labels, count)| (labels, *count));
+        let described = ("proglog_transactions", "Transactions that this server has ended");
+        family(encoder, described, series, MetricType::Counter)
+    }
+}

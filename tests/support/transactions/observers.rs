@@ -1,0 +1,122 @@
+//! The clients beside the workers: a plain producer, the consumers of the outputs, and the last check of a run.
+
+use std::collections::BTreeMap;
+
+use super::Workload;
+use super::client::{Client, Network};
+use super::ledger::{N_WORKERS, Output, PLAIN, Reading, value_of};
+use super::requests::{self, Producer, record};
+use crate::kafka::{EARLIEST, LATEST, LONG_TIMEOUT_MS, Outcome, code};
+use crate::random::Random;
+
+/// The most failed requests of the last check, and its most fetches of one output.
+const MAX_RETRIES: u32 = 2000;
+
+/// Appends records without a transaction, between those of the workers.
+pub(super) async fn append_plainly(mut client: Client<'_, impl Network>, mut random: Random) {
+    loop {
+        let output = Output::BOTH[random.within(0..=1) as usize];
+        let request = requests::append(output.topic(), &[record("plain", &value_of(PLAIN))]);
+        match client.call(&request).await {
+            // In the compacted topic, a retry may supersede the record.
+            Ok(offset) if client.workload.plan.keeps_plain_appends && output == Output::Results => {
+                client.workload.ledger().acknowledge(output, offset, PLAIN, "");
+            }
+            Ok(_) => {}
+            Err(code) => return client.report_error("a plain append", code),
+        }
+        client.pause(&mut random).await;
+    }
+}
+
+/// Reads an output as it grows, at both isolation levels, and sometimes again from its start.
+pub(super) async fn follow(
+    output: Output,
+    mut client: Client<'_, impl Network>,
+    mut random: Random,
+) {
+    let mut position = 0;
+    loop {
+        let next = match read(&mut client, output, position, random.happens(50)).await {
+            Ok(next) if !random.happens(3) => Ok(next),
+            Ok(_) | Err(code::OFFSET_OUT_OF_RANGE) => {
+                client.call(&requests::list_offset(output.topic(), EARLIEST)).await
+            }
+            failed => failed,
+        };
+        match next {
+            Ok(next) => position = next,
+            Err(code) => return client.report_error("a consumer", code),
+        }
+        client.pause(&mut random).await;
+    }
+}
+
+/// Checks one fetch, and returns the consumer's next position.
+async fn read(
+    client: &mut Client<'_, impl Network>,
+    output: Output,
+    from: u64,
+    is_read_committed: bool,
+) -> Outcome<u64> {
+    let since = client.workload.ledger().n_acknowledged();
+    let fetched = client.call(&requests::fetch(output.topic(), from, is_read_committed)).await?;
+    let next = fetched.next.max(from);
+    let mut ledger = client.workload.ledger();
+    if fetched.lowest > fetched.stable || fetched.next > fetched.stable {
+        ledger.report(format!(
+            "WRONG: {output:?} starts at {} and was read up to {}, but its stable offset is {}",
+            fetched.lowest, fetched.next, fetched.stable
+        ));
+    }
+    let reader = "a consumer".to_owned();
+    ledger.see(&Reading { reader, output, since, offsets: from..next, values: fetched.values });
+    Ok(next)
+}
+
+/// Aborts what the ended workload has left open, and checks all offsets and records. Returns the ends of the outputs.
+pub(crate) async fn conclude(
+    workload: &Workload,
+    network: impl Network,
+) -> Result<[u64; 2], String> {
+    let mut client = Client::new(network, workload);
+    client.retries_left = Some(MAX_RETRIES);
+    let ends = async {
+        for worker in 0..N_WORKERS {
+            client.call(&Producer::of(worker).init(LONG_TIMEOUT_MS)).await?;
+            let offset = client.call(&requests::fetch_offset(worker, true)).await?;
+            workload.ledger().see_offset(worker, offset, true);
+        }
+        let results = read_all(&mut client, Output::Results).await?;
+        Ok([results, read_all(&mut client, Output::Totals).await?])
+    };
+    let ends: Outcome<_> = ends.await;
+    workload.ledger().check()?;
+    ends.map_err(|code| format!("NO PROGRESS: the last check has ended with the error code {code}"))
+}
+
+/// Reads an output up to its end, beyond which no committed record may have been acknowledged.
+async fn read_all(client: &mut Client<'_, impl Network>, output: Output) -> Outcome<u64> {
+    let since = client.workload.ledger().n_acknowledged();
+    let end = client.call(&requests::list_offset(output.topic(), LATEST)).await?;
+    let mut position = 0;
+    for _ in 0..MAX_RETRIES {
+        if position >= end {
+            break;
+        }
+        position = match read(client, output, position, true).await {
+            Err(code::OFFSET_OUT_OF_RANGE) => {
+                client.call(&requests::list_offset(output.topic(), EARLIEST)).await?
+            }
+            next => next?,
+        };
+    }
+    let mut ledger = client.workload.ledger();
+    if position < end {
+        ledger
+            .report(format!("STUCK: nothing is open, but {output:?} stops at {position} of {end}"));
+    }
+    let reader = "the last check".to_owned();
+    ledger.see(&Reading { reader, output, since, offsets: end..u64::MAX, values: BTreeMap::new() });
+    Ok(end)
+}

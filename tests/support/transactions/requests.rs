@@ -1,0 +1,197 @@
+//! The requests of the workload, as values that can be retried and delayed. Each topic has one partition.
+
+use std::collections::BTreeMap;
+
+use super::ledger::Output;
+use crate::kafka::{self, Batch, Fields, Outcome, Record, Response, TRANSACTIONAL, api, code};
+
+pub(super) const GROUP: &str = "workers";
+
+const TIMEOUT_MS: i32 = 30_000;
+const MAX_FETCH_BYTES: i32 = 16 << 10;
+
+pub(super) fn input_of(worker: usize) -> String {
+    format!("input{worker}")
+}
+
+/// A request with its length, and the parser of its response.
+pub(super) struct Request<T> {
+    pub(super) frame: Vec<u8>,
+    pub(super) parse: fn(&mut Response) -> Outcome<T>,
+}
+
+fn request<T>(
+    (api, version): (i16, i16),
+    body: &Fields,
+    parse: fn(&mut Response) -> Outcome<T>,
+) -> Request<T> {
+    Request { frame: Fields::default().bytes(&kafka::request(api, version, body)).0, parse }
+}
+
+fn outcome(response: &mut Response) -> Outcome<()> {
+    response.skip_throttle_time().outcome()
+}
+
+fn outcome_of_partition(response: &mut Response) -> Outcome<()> {
+    response.skip_throttle_time().skip_partition().outcome()
+}
+
+pub(super) fn api_versions() -> Request<()> {
+    request((api::API_VERSIONS, 0), &Fields::default(), Response::outcome)
+}
+
+/// Creates a topic with small segments, unless it exists.
+pub(super) fn create_topic(topic: &str) -> Request<()> {
+    let limit = match topic == Output::Totals.topic() {
+        true => vec![("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")],
+        false => vec![("retention.bytes", "65536")],
+    };
+    let configs = [limit, vec![("segment.bytes", "8192")]].concat();
+    let head = Fields::default().i32(1).string(topic).i32(1).i16(-1).i32(0);
+    let topics = head.array(&configs, |out, (name, value)| out.string(name).string(value));
+    request((api::CREATE_TOPICS, 4), &topics.i32(TIMEOUT_MS).i8(0), |response| {
+        response.skip_throttle_time().skip(4).string();
+        response.outcome().or_else(|it| (it == code::TOPIC_ALREADY_EXISTS).then_some(()).ok_or(it))
+    })
+}
+
+pub(super) fn record(key: &str, value: &str) -> Record {
+    Record { key: Some(key.into()), ..Record::of(value.as_bytes()) }
+}
+
+fn produce(id: Option<&str>, topic: &str, batch: &Batch) -> Request<u64> {
+    let head = Fields::default().nullable_string(id).i16(-1).i32(TIMEOUT_MS);
+    request((api::PRODUCE, 8), &head.partition(topic, 0).bytes(&batch.encode()), |response| {
+        response.skip_partition().outcome().map(|()| response.i64().cast_unsigned())
+    })
+}
+
+/// The response has the offset of the first record.
+pub(super) fn append(topic: &str, records: &[Record]) -> Request<u64> {
+    produce(None, topic, &Batch::of(records))
+}
+
+/// The response to a fetch.
+pub(super) struct Fetched {
+    pub(super) lowest: u64,
+    pub(super) stable: u64,
+    /// Where a consumer continues; 0 if there was no batch.
+    pub(super) next: u64,
+    pub(super) values: BTreeMap<u64, String>,
+}
+
+pub(super) fn fetch(topic: &str, offset: u64, is_read_committed: bool) -> Request<Fetched> {
+    let limits = Fields::default().i32(-1).i32(0).i32(1).i32(MAX_FETCH_BYTES);
+    let no_session = limits.i8(is_read_committed.into()).i32(0).i32(-1);
+    let wanted = no_session.partition(topic, 0).i32(-1).i64(offset.cast_signed()).i64(-1);
+    request((api::FETCH, 11), &wanted.i32(MAX_FETCH_BYTES).i32(0).string(""), |response| {
+        outcome(response)?;
+        outcome_of_partition(response)?;
+        let [_end, stable, lowest] = [(); 3].map(|()| response.i64().cast_unsigned());
+        let batches = response.skip(4 + 4).bytes();
+        let value = |(offset, record): (i64, Record)| {
+            let value = String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned();
+            (offset.cast_unsigned(), value)
+        };
+        let values = kafka::decode(&batches).into_iter().map(value).collect();
+        Ok(Fetched { lowest, stable, next: end_of(batches), values })
+    })
+}
+
+/// The offset after the last batch, which may be a marker without records.
+fn end_of(batches: Vec<u8>) -> u64 {
+    let mut rest = Response(batches.into());
+    let mut end = 0;
+    while !rest.0.is_empty() {
+        let base_offset = rest.i64();
+        let last_delta = Response(rest.bytes().into()).skip(4 + 1 + 4 + 2).i32();
+        end = base_offset + i64::from(last_delta) + 1;
+    }
+    end.cast_unsigned()
+}
+
+/// `timestamp` is `EARLIEST` or `LATEST`. The latter gives the end, and not the stable offset.
+pub(super) fn list_offset(topic: &str, timestamp: i64) -> Request<u64> {
+    let body = Fields::default().i32(-1).i8(0).partition(topic, 0).i32(-1).i64(timestamp);
+    request((api::LIST_OFFSETS, 5), &body, |response| {
+        outcome_of_partition(response).map(|()| response.skip(8).i64().cast_unsigned())
+    })
+}
+
+/// The group's offset in a worker's input, or 0 if it has none.
+pub(super) fn fetch_offset(worker: usize, requires_stable: bool) -> Request<u64> {
+    let topics = Fields::default().i8(0).compact(GROUP).i8(2).compact(&input_of(worker));
+    let body = topics.i8(2).i32(0).raw(&[0, requires_stable.into(), 0]);
+    request((api::OFFSET_FETCH, 7), &body, |response| {
+        // After an error of the group, the list of topics is empty.
+        if response.skip(1 + 4).0[0] == 1 {
+            return response.skip(1).outcome().map(|()| 0);
+        }
+        let name_bytes = usize::from(response.skip(1).0[0]);
+        let offset = response.skip(name_bytes + 1 + 4).i64();
+        let metadata_bytes = usize::from(response.skip(4).0[0]).max(1);
+        response.skip(metadata_bytes).outcome().map(|()| offset.max(0).cast_unsigned())
+    })
+}
+
+/// One instance of a worker's producer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Producer {
+    pub(super) worker: usize,
+    /// The producer id and the epoch.
+    pub(super) epoch: (i64, i16),
+    /// The next sequence in each output.
+    pub(super) sequences: [i32; 2],
+    /// Its newest transaction, and the offset to which that moves the group.
+    pub(super) transaction: u64,
+    pub(super) next_offset: u64,
+}
+
+impl Producer {
+    pub(super) fn of(worker: usize) -> Producer {
+        Producer { worker, ..Producer::default() }
+    }
+
+    fn id(&self) -> String {
+        format!("worker{}", self.worker)
+    }
+
+    fn claim(&self) -> Fields {
+        Fields::default().string(&self.id()).i64(self.epoch.0).i16(self.epoch.1)
+    }
+
+    pub(super) fn init(&self, timeout_ms: i32) -> Request<(i64, i16)> {
+        let body = Fields::default().string(&self.id()).i32(timeout_ms);
+        request((api::INIT_PRODUCER_ID, 1), &body, |response| {
+            outcome(response).map(|()| (response.i64(), response.i16()))
+        })
+    }
+
+    pub(super) fn add(&self, output: Output) -> Request<()> {
+        let body = self.claim().partition(output.topic(), 0);
+        request((api::ADD_PARTITIONS_TO_TXN, 2), &body, outcome_of_partition)
+    }
+
+    /// Uses up the records' sequences. The response has the offset of the first record.
+    pub(super) fn produce(&mut self, output: Output, records: &[Record]) -> Request<u64> {
+        let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
+        let batch = Batch { attributes: TRANSACTIONAL, producer, ..Batch::of(records) };
+        self.sequences[output as usize] += batch.n_records;
+        produce(Some(&self.id()), output.topic(), &batch)
+    }
+
+    pub(super) fn add_offsets(&self) -> Request<()> {
+        request((api::ADD_OFFSETS_TO_TXN, 2), &self.claim().string(GROUP), outcome)
+    }
+
+    pub(super) fn commit_offset(&self) -> Request<()> {
+        let ids = Fields::default().string(&self.id()).string(GROUP);
+        let input = ids.i64(self.epoch.0).i16(self.epoch.1).partition(&input_of(self.worker), 0);
+        let body = input.i64(self.next_offset.cast_signed()).i32(-1).string("");
+        request((api::TXN_OFFSET_COMMIT, 2), &body, outcome_of_partition)
+    }
+
+    pub(super) fn end(&self, is_commit: bool) -> Request<()> {
+        request((api::END_TXN, 2), &self.claim().i8(is_commit.into()), outcome)
+    }
+}
