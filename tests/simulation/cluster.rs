@@ -229,6 +229,9 @@ impl Cluster {
     /// Stops the clients, and compares all logs with each other and with what the clients were told.
     pub(crate) fn conclude(mut self) -> Outcome {
         self.demand_progress();
+        if self.world.state().transacting.is_some() {
+            note(&self.conclude_transactions()?);
+        }
         self.world.state().is_busy = false;
         // The longest that a call waits for a leader or a response.
         self.run_for(Duration::from_secs(15));

@@ -3,6 +3,7 @@
 //!
 //! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
+//! - `transacting`: transactions through Kafka's protocol, in a case of their own and amid the random faults
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
@@ -25,6 +26,9 @@ mod healing;
 #[path = "../support/history/mod.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod history;
+#[path = "../support/kafka/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "only `transactions` needs a part of it")]
+mod kafka;
 #[path = "../support/key_updates.rs"]
 mod key_updates;
 #[path = "../support/log_owner.rs"]
@@ -40,4 +44,8 @@ mod random_faults;
 mod runs;
 mod server;
 mod standstills;
+mod transacting;
+#[path = "../support/transactions/mod.rs"]
+#[allow(dead_code, reason = "a simulation runs no program")]
+mod transactions;
 mod world;

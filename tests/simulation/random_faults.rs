@@ -108,6 +108,7 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     }
     cluster.heal();
     cluster.run_until_appended(5);
+    cluster.demand_commits(1);
     cluster.complete();
     if !is_removing {
         cluster.demand_catching_up();
@@ -158,6 +159,7 @@ pub(crate) fn live(seed: u64) -> Outcome {
     let names: &[&str] =
         if seed.is_multiple_of(4) { &["a", "b", "c", "d", "e"] } else { &["a", "b", "c"] };
     let mut cluster = Cluster::new(seed, names);
+    cluster.start_transactions(400);
     cluster.run_until_appended(5);
     let mut is_removing = false;
     for _ in 0..N_ROUNDS {

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
-use crate::{cases, random_faults, standstills};
+use crate::{cases, random_faults, standstills, transacting};
 
 /// A summary of what the clients of a cluster were told, or what was wrong.
 pub(crate) type Outcome = Result<String, String>;
@@ -14,7 +14,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 15] = [
+const SIMULATIONS: [(&str, Simulation); 16] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -30,6 +30,7 @@ const SIMULATIONS: [(&str, Simulation); 15] = [
     ("lost large packets", standstills::lost_large_packets),
     ("blocked follower", standstills::blocked_follower),
     ("blocked leader", standstills::blocked_leader),
+    ("transactions", transacting::failovers_and_snapshots),
 ];
 
 /// The environment variables by which a test tells another process what to simulate.

@@ -19,7 +19,7 @@ use crate::firewall::Filtered;
 use crate::history::{Batch, Records};
 use crate::runs::note;
 use crate::world::{Order, World, now};
-use crate::{clients, compaction};
+use crate::{clients, compaction, transacting};
 
 const PORT: u16 = 8401;
 
@@ -110,6 +110,7 @@ pub(crate) async fn run(
     let owners = world.state().owners.clone();
     tokio::spawn(owners.call(node.logs(), world.clone()));
     tokio::spawn(compaction::run(node.logs(), world.clone()));
+    transacting::serve(name, &node, world.clone()).await?;
     follow_orders(name, &node, &world).await
 }
 

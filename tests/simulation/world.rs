@@ -11,6 +11,7 @@ use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
 use crate::memory_disk::MemoryDisk;
 use crate::owners::Owners;
 use crate::random::Random;
+use crate::transacting::Transacting;
 
 /// The longest time that a call takes which may wait for an intact disk.
 pub(crate) const DISK_WAIT: Duration = Duration::from_millis(2);
@@ -29,6 +30,8 @@ pub(crate) struct State {
     pub(crate) is_busy: bool,
     pub(crate) n_acknowledged: u64,
     pub(crate) owners: Owners,
+    /// `None` in a simulation without transactions.
+    pub(crate) transacting: Option<Transacting>,
     history: History,
     /// What any node has returned at any time.
     records: Records,
@@ -96,6 +99,7 @@ impl World {
             is_busy: true,
             n_acknowledged: 0,
             owners: Owners::new(),
+            transacting: None,
             history: History::default(),
             records: Records::new(),
             contradiction: None,

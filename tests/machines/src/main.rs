@@ -1,7 +1,7 @@
 //! Runs the `proglog` binary as a cluster of three nodes, each on a machine and a disk of its own, and lets them
 //! fail: kills, power cuts, partitions, lost large packets, one-way blocks, disks that hang, fail or are full, old WALs,
 //! wrong clocks. The cluster has to make progress whenever it has a healthy quorum. What clients were told is compared
-//! with the log in the end, and each of 20 named logs with what its only client knows.
+//! with the log in the end, and each of 20 named logs with what its only client knows. Transactions run beside them.
 //!
 //! A machine is a network namespace, and a disk a file system of this program's own (FUSE), which tracks what has been
 //! synced. `PROGLOG_MACHINES_SECONDS` is how long it runs, `PROGLOG_SEED` repeats the choices of an earlier run,
@@ -20,6 +20,9 @@ mod fuse;
 #[path = "../../support/history/mod.rs"]
 mod history;
 mod http;
+#[path = "../../support/kafka/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "only `transactions` needs a part of it")]
+mod kafka;
 #[path = "../../support/key_updates.rs"]
 mod key_updates;
 mod liveness;
@@ -32,10 +35,16 @@ mod numbers;
 mod old_wal;
 mod owners;
 mod progress;
+#[path = "../../support/random.rs"]
+mod random;
 mod response;
 mod rounds;
 mod run;
 mod server;
+mod transacting;
+#[path = "../../support/transactions/mod.rs"]
+#[allow(dead_code, reason = "this harness needs only a part of it")]
+mod transactions;
 
 use std::fs;
 use std::process::ExitCode;

@@ -14,7 +14,7 @@ use crate::numbers::Numbers;
 use crate::owners::{self, Owners};
 use crate::rounds::Rounds;
 use crate::server::Server;
-use crate::{compaction, liveness};
+use crate::{compaction, liveness, transacting};
 
 /// Checks the harness itself: what disks that only pretend to sync lose with the power has to be found.
 pub(crate) fn check_harness(dir: &Path, seed: u64) -> Result<(), String> {
@@ -52,16 +52,19 @@ fn run_cluster(
     let progress = Arc::clone(&clients.progress);
     let owners = Owners::start(&progress, seed);
     let updater = compaction::start(&progress);
+    let workload = transacting::start(seed);
     let mut rounds = Rounds::new(dir, Arc::clone(&progress), seed)?;
     let mut result = progress.wait_for_append(Duration::ZERO, TIMEOUT);
     while result.is_ok() && progress.check_responses().is_ok() && progress.now() < time {
         result = rounds.run_one(kinds, cluster);
+        result = result.and_then(|()| transacting::check_round(&workload, cluster));
     }
     let history = clients.end();
     let owners = owners.end();
     updater.join().expect("no client panics");
     result.and_then(|()| rounds.check_links())?;
     liveness::all_catch_up(progress.end())?;
+    let transacted = transacting::check_all(workload, cluster, dir)?;
     let records = cluster.records(rounds.take_archive())?;
     let summary = history.check(&records).inspect_err(|_| keep(dir, &history, &records))?;
     progress.check_responses()?;
@@ -72,7 +75,8 @@ fn run_cluster(
     let n_snapshots: usize = cluster.servers.iter().map(Server::n_snapshots).sum();
     let longest = progress.longest_pause().as_secs_f64();
     Ok(format!(
-        "{rounds}: {summary}, longest pause {longest:.1} s; {named}; {compacted}; {n_snapshots} snapshots; 0 lost, 0 wrong"
+        "{rounds}: {summary}, longest pause {longest:.1} s; {named}; {compacted}; {transacted}; \
+         {n_snapshots} snapshots; 0 lost, 0 wrong"
     ))
 }
 

@@ -15,6 +15,7 @@ use crate::fuse;
 use crate::needs;
 use crate::network::{NAMES, address};
 use crate::numbers::Numbers;
+use crate::transacting;
 
 /// A node, which runs or doesn't, and its mounted disk.
 pub(crate) struct Server {
@@ -82,6 +83,7 @@ impl Server {
         command.args(["--initial-nodes", &list.collect::<Vec<_>>().join(",")]);
         command.args(["--http-addr", &format!("{}:8080", self.address)]);
         command.args(["--grpc-addr", &format!("{}:8400", self.address)]);
+        command.args(["--kafka-addr", &format!("{}:{}", self.address, transacting::PORT)]);
         if let (Some(clock), Some(library)) = (clock, needs::clock_library()) {
             command.env("LD_PRELOAD", library).env("FAKETIME", clock);
             command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");

@@ -37,17 +37,21 @@ impl CutPlan {
     pub(crate) const NEVER: CutPlan = CutPlan { after_ops: None, late_writes: true };
 }
 
-#[derive(Debug)]
+/// A state of the disk.
+type Condition = Box<dyn Fn(&Disk) -> bool + Send>;
+
 struct State {
     disk: Disk,
     plan: CutPlan,
+    /// No operation is counted until this holds.
+    awaited: Option<Condition>,
     n_ops: u64,
     is_cut: bool,
     is_over: bool,
 }
 
 /// A disk that the file system's thread and the test share.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Device {
     state: Arc<(Mutex<State>, Condvar)>,
 }
@@ -65,7 +69,14 @@ impl Device {
     pub(crate) const N_THREADS: usize = 1;
 
     pub(crate) fn new(disk: Disk) -> Device {
-        let state = State { disk, plan: CutPlan::NEVER, n_ops: 0, is_cut: false, is_over: false };
+        let state = State {
+            disk,
+            plan: CutPlan::NEVER,
+            awaited: None,
+            n_ops: 0,
+            is_cut: false,
+            is_over: false,
+        };
         Device { state: Arc::new((Mutex::new(state), Condvar::new())) }
     }
 
@@ -79,6 +90,12 @@ impl Device {
         state.plan = plan;
         state.n_ops = 0;
         state.is_over = false;
+    }
+
+    /// Like [`Device::arm`], but the count starts only once the disk meets a condition.
+    pub(crate) fn arm_when(&self, plan: CutPlan, is_so: impl Fn(&Disk) -> bool + Send + 'static) {
+        self.state().awaited = Some(Box::new(is_so));
+        self.arm(plan);
     }
 
     pub(crate) fn read<T>(&self, look: impl FnOnce(&Disk) -> T) -> T {
@@ -136,6 +153,10 @@ impl Device {
 
     /// Counts an operation, and returns whether the power is off.
     fn count(&self, state: &mut State) -> bool {
+        if state.awaited.as_ref().is_some_and(|is_so| !is_so(&state.disk)) {
+            return false;
+        }
+        state.awaited = None;
         state.n_ops += 1;
         if state.plan.after_ops.is_some_and(|after| state.n_ops > after) {
             state.is_cut = true;

@@ -4,6 +4,7 @@
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
 //! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs, and with a compacted one.
+//! About a fifth as many come amid transactions.
 //! `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
 //! The same seed makes the same choices, but the program's threads are scheduled by the system. So a failure of `serve`
@@ -15,6 +16,9 @@ mod connection;
 mod device;
 mod disk;
 mod fuse;
+#[path = "../../support/kafka/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "only `transactions` needs a part of it")]
+mod kafka;
 #[path = "../../support/key_lines.rs"]
 mod key_lines;
 #[path = "../../support/key_updates.rs"]
@@ -23,8 +27,14 @@ mod many_logs;
 mod model;
 mod numbers;
 mod program;
+#[path = "../../support/random.rs"]
+mod random;
 mod round;
 mod serve;
+mod transacting;
+#[path = "../../support/transactions/mod.rs"]
+#[allow(dead_code, reason = "this harness needs only a part of it")]
+mod transactions;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -114,7 +124,8 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
         return Err("nothing was ever acknowledged, so nothing was tested".to_owned());
     }
     many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
-    compaction::cut_often(mount.path(), n_cuts / 3, &mut numbers)
+    compaction::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
+    transacting::cut_often(mount.path(), n_cuts / 5, &mut numbers)
 }
 
 fn explain(error: String, number: u64, round: &Round) -> String {

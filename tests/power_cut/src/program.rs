@@ -9,7 +9,7 @@ use crate::device::{Device, WaitEnd};
 /// The binary, and the log's directory on the mounted device.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
-    binary: OsString,
+    pub(crate) binary: OsString,
     pub(crate) dir: PathBuf,
 }
 

@@ -1,0 +1,224 @@
+//! The workload of `transactions` in a simulated cluster. Its clients run on a machine of their own, which never fails
+//! and reaches every node. Each node also reads, packs and truncates its own copy of the outputs.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proglog::cli::simulation::serve_kafka;
+use proglog::cluster::simulation::pack;
+use proglog::cluster::{ClusterLog, ClusterLogSet, Node};
+use proglog::log::{LogName, PackOptions};
+use proglog::service::{CommitLog, Offset, ScanLimits, ServiceError};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::task::{JoinSet, spawn_local};
+use tokio::time::{sleep, timeout};
+use turmoil::net::{TcpListener, TcpStream};
+
+use crate::cases::{THREE, begin, run};
+use crate::cluster::Cluster;
+use crate::memory_disk::End;
+use crate::runs::Outcome;
+use crate::transactions::{self, Ledger, N_TASKS, Network, Output, Plan, Reading, Workload};
+use crate::world::World;
+
+const PORT: u16 = 9092;
+
+/// The offsets that a truncation leaves of the output that isn't compacted.
+const KEPT_OFFSETS: u64 = 200;
+
+/// What the clients, the nodes and the test share.
+pub(crate) struct Transacting {
+    workload: Arc<Workload>,
+    /// The ends of the outputs after the last check, or its fault.
+    ends: Option<Result<[u64; 2], String>>,
+    /// How far each node has read each output.
+    reached: BTreeMap<&'static str, [u64; 2]>,
+}
+
+#[derive(Clone)]
+struct Simulated(Vec<&'static str>);
+
+impl Network for Simulated {
+    type Connection = TcpStream;
+
+    async fn connect(&self, server: usize) -> io::Result<TcpStream> {
+        timeout(Simulated::TIMEOUT, TcpStream::connect((self.0[server % self.0.len()], PORT)))
+            .await?
+    }
+
+    async fn exchange(stream: &mut TcpStream, frame: &[u8]) -> io::Result<Vec<u8>> {
+        let exchange = async {
+            stream.write_all(frame).await?;
+            let mut response = vec![0; stream.read_u32().await? as usize];
+            stream.read_exact(&mut response).await.map(|_| response)
+        };
+        timeout(Simulated::TIMEOUT, exchange).await?
+    }
+
+    async fn sleep(time: Duration) {
+        sleep(time).await;
+    }
+}
+
+/// Runs the workload until it is ended, and then its last check.
+async fn run_clients(world: World, workload: Arc<Workload>, network: Simulated) -> turmoil::Result {
+    let mut tasks = JoinSet::new();
+    for task in 0..N_TASKS {
+        let (workload, network) = (Arc::clone(&workload), network.clone());
+        tasks.spawn_local(async move { workload.run(task, network).await });
+    }
+    tasks.join_all().await;
+    let ends = transactions::conclude(&workload, network).await;
+    world.state().transacting.as_mut().expect("a workload").ends = Some(ends);
+    std::future::pending().await
+}
+
+/// Serves Kafka's protocol on a node and looks after its outputs, once there is a workload.
+pub(crate) async fn serve(name: &'static str, node: &Node, world: World) -> io::Result<()> {
+    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
+    let (served, logs) = (serve_kafka(node, listener), node.logs());
+    spawn_local(async move {
+        let started = || world.state().transacting.as_ref().map(|it| Arc::clone(&it.workload));
+        let workload = loop {
+            match started() {
+                Some(workload) => break workload,
+                None => sleep(Duration::from_secs(1)).await,
+            }
+        };
+        spawn_local(served);
+        look_after(name, &logs, &world, &workload).await;
+    });
+    Ok(())
+}
+
+async fn look_after(name: &'static str, logs: &ClusterLogSet, world: &World, workload: &Workload) {
+    loop {
+        sleep(Duration::from_secs(1)).await;
+        for output in Output::BOTH {
+            let shrinks = world.state().random.happens(25);
+            let step = step(name, logs, output, shrinks, workload);
+            // Any call may fail.
+            if let Ok(Ok(end)) = timeout(Duration::from_secs(2), step).await {
+                let mut state = world.state();
+                let reached = &mut state.transacting.as_mut().expect("a workload").reached;
+                reached.entry(name).or_default()[output as usize] = end;
+            }
+        }
+    }
+}
+
+/// Does the work of a server's packer or retention if `shrinks`. Then reads the output, and returns how far it got.
+async fn step(
+    name: &str,
+    logs: &ClusterLogSet,
+    output: Output,
+    shrinks: bool,
+    workload: &Workload,
+) -> Result<u64, ServiceError> {
+    let log = logs.get(&LogName::new(output.topic()).expect("a name"), None).await?;
+    if shrinks && output == Output::Totals {
+        let mut options = PackOptions::default();
+        options.compact = true;
+        options.memory_bytes = 1 << 16;
+        pack(logs, log.id(), options).await?;
+    } else if shrinks {
+        log.truncate_before(Offset(log.append_offset().0.saturating_sub(KEPT_OFFSETS))).await?;
+    }
+    read(name, &log, output, workload).await
+}
+
+async fn read(
+    name: &str,
+    log: &ClusterLog,
+    output: Output,
+    workload: &Workload,
+) -> Result<u64, ServiceError> {
+    let limits =
+        ScanLimits { end: None, max_records: 1 << 20, max_bytes: 1 << 30, skips_corrupt: false };
+    let (since, from) = (workload.ledger().n_acknowledged(), log.info().lowest);
+    let chunk = log.scan(from, limits).await?;
+    let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
+    let values = chunk.records.iter().map(|it| (it.offset.0, text(&it.value))).collect();
+    let (reader, offsets) = (format!("node {name}"), from.0..chunk.next.0);
+    workload.ledger().see(&Reading { reader, output, since, offsets, values });
+    Ok(chunk.next.0)
+}
+
+impl Cluster {
+    pub(crate) fn start_transactions(&mut self, max_pause_ms: u64) {
+        let seed = self.random.number();
+        let plan = Plan { seed, max_pause_ms, abort_percent: 50, keeps_plain_appends: true };
+        let workload = Workload::new(plan, Ledger::default());
+        self.world.state().transacting = Some(Transacting {
+            workload: Arc::clone(&workload),
+            ends: None,
+            reached: BTreeMap::new(),
+        });
+        let (world, network) = (self.world.clone(), Simulated(self.names.clone()));
+        let clients = move || run_clients(world.clone(), Arc::clone(&workload), network.clone());
+        self.sim.host("clients", clients);
+    }
+
+    fn transacting<T>(&self, look: impl FnOnce(&Transacting) -> T) -> T {
+        look(self.world.state().transacting.as_ref().expect("a workload"))
+    }
+
+    /// Lets time pass until so many more transactions are committed.
+    pub(crate) fn demand_commits(&mut self, n_commits: u64) {
+        let workload = self.transacting(|it| Arc::clone(&it.workload));
+        let enough = workload.ledger().counts.n_committed + n_commits;
+        self.run_until("STANDSTILL: transactions are committed", |_| {
+            let ledger = workload.ledger();
+            ledger.check().unwrap_or_else(|fault| panic!("{fault}"));
+            ledger.counts.n_committed >= enough
+        });
+    }
+
+    /// Ends the workload in a healthy cluster, and checks it through the leader and on each node.
+    pub(crate) fn conclude_transactions(&mut self) -> Outcome {
+        self.demand_commits(3);
+        let workload = self.transacting(|it| Arc::clone(&it.workload));
+        workload.end();
+        self.run_until("the last check of transactions", |it| {
+            it.transacting(|it| it.ends.is_some())
+        });
+        let ends = self.transacting(|it| it.ends.clone()).expect("a last check")?;
+        let has_all = |reached: &[u64; 2]| reached[0] >= ends[0] && reached[1] >= ends[1];
+        self.run_until("STANDSTILL: each node reads all transactions", |cluster| {
+            let names = &cluster.names;
+            cluster.transacting(|it| {
+                names.iter().all(|name| it.reached.get(name).is_some_and(has_all))
+            })
+        });
+        let ledger = workload.ledger();
+        ledger.check().map(|()| ledger.counts.to_string())
+    }
+}
+
+/// The leader is cut off amid transactions. A node then misses enough aborts for a save of the file `outcomes`, and
+/// needs a snapshot. Another one starts with an empty disk, and in the end all lose their power.
+pub(crate) fn failovers_and_snapshots(seed: u64) -> Outcome {
+    let (mut cluster, leader, others) = begin(seed, &THREE);
+    cluster.start_transactions(20);
+    cluster.demand_commits(10);
+    cluster.isolate(leader);
+    cluster.demand_commits(10);
+    cluster.heal();
+    cluster.crash(others[0], End::PowerCut);
+    cluster.demand_commits(50);
+    cluster.heal();
+    cluster.demand_catching_up();
+    cluster.lose_disk(others[1]);
+    cluster.demand_progress();
+    THREE.into_iter().for_each(|name| cluster.crash(name, End::PowerCut));
+    cluster.heal();
+    cluster.conclude()
+}
+
+#[test]
+fn transactions_stay_whole_through_failovers_and_snapshots() {
+    run("transactions");
+}
