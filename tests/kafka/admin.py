@@ -17,7 +17,7 @@ from broker import (
     produce,
     result,
     server,
-    settings,
+    transactional_producer,
 )
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 from programs import GRPC, KAFKA, run
@@ -117,8 +117,10 @@ def check_what_is_unsupported_fails_at_once() -> None:
 
     with server("--max-record-bytes 1000 --no-kafka-auto-create --max-timestamp-ahead 1h"):
         admin = admin_client()
-        transactional = ck.Producer(settings({"transactional_id": "one"}))
-        expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional.init_transactions(WAIT))
+        # The default of --transaction-max-timeout is an hour.
+        transactional_producer("one", transaction_timeout_ms=3_600_000)
+        too_long = {"transaction_timeout_ms": 3_600_001}
+        expect_error("INVALID_TRANSACTION_TIMEOUT", lambda: transactional_producer("one", **too_long))
         expect_error("INVALID_CONFIG", create("a", 1, **{"cleanup.policy": "shred"}), "use delete, compact or both")
         expect_error("INVALID_CONFIG", create("a", 1, **{"flush.us": "1"}), "flush.us")
         expect_error("INVALID_REPLICATION_FACTOR", create("a", 1, 3))

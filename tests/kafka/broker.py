@@ -10,13 +10,19 @@ from pathlib import Path
 import confluent_kafka as ck
 import programs
 from confluent_kafka.admin import AdminClient
-from nodes import cluster, wait_until
+from nodes import Nodes, cluster, wait_until
 from programs import KAFKA
 
 ROOT = Path(__file__).resolve().parents[2]
 SHARED = Path(os.environ.get("PROGLOG_SHARED", ROOT.parent / "shared"))
 NODE_FLAGS = ["--kafka-addr={kafka}", "--election-timeout=600ms"]
 WAIT = 60
+WITH_NODE_MODULES = f"timeout {WAIT} env NODE_PATH={ROOT}/target/node/node_modules"
+KAFKAJS = f"{WITH_NODE_MODULES} node {ROOT}/tests/kafka/kafkajs.cjs"
+PLATFORMATIC = f"{WITH_NODE_MODULES} {ROOT}/target/node24/bin/node {ROOT}/tests/kafka/platformatic.cjs"
+ISOLATION_LEVELS = ["read_committed", "read_uncommitted"]
+# With these settings, a client of librdkafka doesn't pause for long when a server has gone or asks it to retry.
+QUICK = {"reconnect_backoff_max_ms": 200, "retry_backoff_ms": 20, "retry_backoff_max_ms": 100}
 
 
 def server(flags: str = "") -> contextlib.AbstractContextManager[subprocess.Popen[bytes]]:
@@ -32,6 +38,14 @@ def on_one_server_and_three_nodes(check: Callable[[str], None]) -> None:
         check(nodes.address(next(name for name in nodes.processes if name != leader), "kafka"))
 
 
+def kill_leader(nodes: Nodes, flags: list[str]) -> None:
+    """Starts the node again once another one leads."""
+    leader = nodes.leader()
+    nodes.stop(leader, 9)
+    nodes.leader()
+    nodes.start(leader, "proglog", *flags)
+
+
 def settings(more: dict[str, object]) -> dict[str, object]:
     """Keyword arguments have `_` for `.`."""
     named = {name if name.endswith("_cb") else name.replace("_", "."): value for name, value in more.items()}
@@ -44,6 +58,14 @@ def admin_client(**more: object) -> AdminClient:
 
 def consumer(group: str, **more: object) -> contextlib.closing[ck.Consumer]:
     return contextlib.closing(ck.Consumer(settings({"group_id": group, "auto_offset_reset": "earliest", **more})))
+
+
+def transactional_producer(name: str, **more: object) -> ck.Producer:
+    producer = ck.Producer(settings({"transactional_id": name, **QUICK, **more}))
+    # Without this request, librdkafka looks for the coordinator only after half a second.
+    producer.list_topics(timeout=WAIT)
+    producer.init_transactions(WAIT)
+    return producer
 
 
 def produce(topic: str, records: list[dict[str, object]], **more: object) -> list[int]:

@@ -7,7 +7,7 @@ import re
 
 import aiokafka
 import kafka
-from broker import ROOT, WAIT, admin_client, consume, produce, result, server
+from broker import KAFKAJS, PLATFORMATIC, WAIT, admin_client, consume, produce, result, server
 from confluent_kafka.admin import NewTopic
 from programs import KAFKA, get, run
 
@@ -43,10 +43,8 @@ def read_with_all_clients(codec: str) -> None:
     assert run(f"{kcat} -X client.software.name=plain").split() == VALUES
     assert kafka_python_reads() == VALUES
     assert asyncio.run(asyncio.wait_for(aiokafka_reads(), WAIT)) == VALUES
-    env = f"timeout {WAIT} env NODE_PATH={ROOT}/target/node/node_modules"
-    values = json.dumps(VALUES)
-    run(f'{env} node {ROOT}/tests/kafka/kafkajs.cjs {KAFKA} afterCompaction "$(cat)"', values)
-    run(f'{env} {ROOT}/target/node24/bin/node {ROOT}/tests/kafka/platformatic.cjs {KAFKA} "$(cat)"', values)
+    for client in KAFKAJS, PLATFORMATIC:
+        run(f'{client} {KAFKA} afterCompaction "$(cat)"', json.dumps(VALUES))
     assert n_cached_records() == n_before + 2 * len(COMPRESSED), "the others get plain records"
 
 

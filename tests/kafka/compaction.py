@@ -6,7 +6,20 @@ import json
 
 import aiokafka
 import kafka
-from broker import NODE_FLAGS, ROOT, WAIT, admin_client, consumer, expect_error, produce, result, server, take
+from broker import (
+    KAFKAJS,
+    NODE_FLAGS,
+    PLATFORMATIC,
+    ROOT,
+    WAIT,
+    admin_client,
+    consumer,
+    expect_error,
+    produce,
+    result,
+    server,
+    take,
+)
 from confluent_kafka.admin import NewTopic
 from nodes import cluster, wait_until
 from programs import GRPC, KAFKA, run
@@ -63,9 +76,8 @@ def check_clients_read_a_compacted_topic() -> None:
         assert run(kcat) == "7 297 299 300 "
         assert run(f"{kcat} -o 8") == "297 299 300 "
         values = json.dumps([value and value.decode() for _, value in LEFT])
-        env = f"timeout {WAIT} env NODE_PATH={ROOT}/target/node/node_modules"
-        run(f"{env} node {ROOT}/tests/kafka/kafkajs.cjs {KAFKA} afterCompaction '{values}'")
-        run(f"{env} {ROOT}/target/node24/bin/node {ROOT}/tests/kafka/platformatic.cjs {KAFKA} '{values}'")
+        for client in KAFKAJS, PLATFORMATIC:
+            run(f"{client} {KAFKA} afterCompaction '{values}'")
         cursors = run(f"proglog --log orders cursors list --output json --server {GRPC}").splitlines()
         committed = {cursor["name"]: cursor["offset"] for cursor in map(json.loads, cursors)}
         assert committed == {"confluent": END, "mailer": END, "orders": END}, committed

@@ -5,7 +5,7 @@ import threading
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import confluent_kafka as ck
-from broker import NODE_FLAGS, WAIT, admin_client, consumer, result, settings
+from broker import NODE_FLAGS, WAIT, admin_client, consumer, kill_leader, result, settings
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, cluster, wait_until
 from programs import run
@@ -49,10 +49,7 @@ def kill_leaders(nodes: Nodes, producer: Future[list[int]]) -> None:
     for _ in range(N_KILLS):
         if wait([producer], timeout=5).done:
             return
-        leader = nodes.leader()
-        nodes.stop(leader, 9)
-        nodes.leader()
-        nodes.start(leader, "proglog", *NODE_FLAGS)
+        kill_leader(nodes, NODE_FLAGS)
 
 
 def check_failover() -> None:

@@ -70,9 +70,29 @@ async function afterCompaction() {
   assert.deepStrictEqual(await consume(expected.length, impatient), expected);
 }
 
+// Writes the transactions in the argument, which tests/kafka/transactions.py describes, and reads them.
+async function transactions() {
+  const plan = JSON.parse(process.argv[4]);
+  const writer = kafka.producer({ transactionalId: "kafkajs", idempotent: true, maxInFlightRequests: 1 });
+  await writer.connect();
+  for (const [values, offset, isCommitted] of plan) {
+    const transaction = await writer.transaction();
+    await transaction.send({ topic, messages: values.map((value) => ({ value })) });
+    const topics = [{ topic: "input", partitions: [{ partition: 0, offset: `${offset}` }] }];
+    await transaction.sendOffsets({ consumerGroupId: "workers", topics });
+    await (isCommitted ? transaction.commit() : transaction.abort());
+  }
+  await writer.disconnect();
+  const expected = plan.flatMap(([values, , isCommitted]) => (isCommitted ? values : []));
+  for (const readUncommitted of [false, true]) {
+    const options = { ...impatient, groupId: `uncommitted-${readUncommitted}`, readUncommitted };
+    assert.deepStrictEqual(await consume(expected.length, options), expected);
+  }
+}
+
 async function main() {
   await Promise.all([admin.connect(), producer.connect()]);
-  await { basics, afterRetention, afterRepair, afterCompaction }[process.argv[3] ?? "basics"]();
+  await { basics, afterRetention, afterRepair, afterCompaction, transactions }[process.argv[3] ?? "basics"]();
   await Promise.all([admin.disconnect(), producer.disconnect()]);
 }
 

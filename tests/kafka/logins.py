@@ -6,7 +6,7 @@ from pathlib import Path
 
 import confluent_kafka as ck
 import kafka
-from broker import WAIT, admin_client, consume, expect_error, produce, result, server, settings
+from broker import WAIT, admin_client, consume, expect_error, produce, result, server, settings, transactional_producer
 from confluent_kafka.admin import NewTopic
 from nodes import wait_until
 from programs import KAFKA, run
@@ -16,6 +16,7 @@ p, root, *, admin
 p, root, *, produce
 p, root, *, consume
 p, shop, orders, produce
+p, shop, transaction:checkout, produce
 p, mailer, orders, consume
 p, mailer, group:mailer, consume
 """
@@ -55,6 +56,8 @@ def expect_the_policy(root: dict[str, str], shop: dict[str, str], mailer: dict[s
     expect_error("TOPIC_AUTHORIZATION_FAILED", lambda: consume("secrets", 1, "mailer", **mailer))
     expect_error("TOPIC_AUTHORIZATION_FAILED", lambda: result(limited.delete_topics(["orders"])))
     expect_error("GROUP_AUTHORIZATION_FAILED", lambda: consume("orders", 1, "other", **mailer))
+    transactional_producer("checkout", **shop)
+    expect_error("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", lambda: transactional_producer("other", **shop))
 
 
 def expect_no_login(words: str, **options: object) -> None:

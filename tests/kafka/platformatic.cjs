@@ -1,4 +1,4 @@
-// @platformatic/kafka, which speaks only the versions of Kafka 3. Usage: platformatic.cjs BROKER [VALUES]
+// @platformatic/kafka, which speaks only the versions of Kafka 3. Usage: platformatic.cjs BROKER [CHECK JSON]
 const assert = require("node:assert");
 const { Admin, Consumer, Producer, stringDeserializers, stringSerializers } = require("@platformatic/kafka");
 
@@ -7,12 +7,13 @@ const admin = new Admin(common);
 const producer = new Producer({ ...common, serializers: stringSerializers, autocreateTopics: true });
 
 // Consumes and commits `count` values. Closing waits for the fetch in flight.
-async function consume(topic, count) {
-  const consumer = new Consumer({ ...common, groupId: topic, deserializers: stringDeserializers, maxWaitTime: 200 });
+async function consume(topic, count, more = {}, commit = (message) => message.commit()) {
+  const settings = { groupId: topic, deserializers: stringDeserializers, maxWaitTime: 200, ...more };
+  const consumer = new Consumer({ ...common, ...settings });
   const options = { topics: [topic], mode: "committed", fallbackMode: "earliest", autocommit: false };
   const values = [];
   for await (const message of await consumer.consume(options)) {
-    await message.commit();
+    await commit(message, consumer);
     if (values.push(message.value) === count) break;
   }
   await consumer.close(true);
@@ -42,8 +43,28 @@ async function afterCompaction(values) {
   assert.deepStrictEqual(await consume("orders", expected.length), expected);
 }
 
+// Writes the transactions that tests/kafka/transactions.py describes, one for each record of `input`, and reads them.
+async function transactions(plan) {
+  const transactional = { idempotent: true, transactionalId: "platformatic" };
+  const writer = new Producer({ ...common, serializers: stringSerializers, ...transactional });
+  await consume("input", plan.length, { groupId: "workers" }, async (message, consumer) => {
+    const [values, , isCommitted] = plan[Number(message.offset)];
+    const transaction = await writer.beginTransaction();
+    await transaction.send({ messages: values.map((value) => ({ topic: "orders", value })) });
+    await transaction.addConsumer(consumer);
+    await transaction.addOffset(message);
+    await (isCommitted ? transaction.commit() : transaction.abort());
+  });
+  await writer.close();
+  const expected = plan.flatMap(([values, , isCommitted]) => (isCommitted ? values : []));
+  for (const isolationLevel of [1, 0]) {
+    const settings = { groupId: `level-${isolationLevel}`, isolationLevel };
+    assert.deepStrictEqual(await consume("orders", expected.length, settings), expected);
+  }
+}
+
 async function main() {
-  await (process.argv[3] ? afterCompaction(JSON.parse(process.argv[3])) : basics());
+  await { basics, afterCompaction, transactions }[process.argv[3] ?? "basics"](JSON.parse(process.argv[4] ?? "null"));
   await Promise.all([admin.close(), producer.close()]);
 }
 

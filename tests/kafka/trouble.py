@@ -9,12 +9,9 @@ from unittest import mock
 import aiokafka
 import confluent_kafka as ck
 import kafka
-from broker import ROOT, WAIT, consume, consumer, expect_error, produce, server, take
+from broker import ISOLATION_LEVELS, KAFKAJS, WAIT, consume, consumer, expect_error, produce, server, take
 from nodes import cluster, wait_until
 from programs import KAFKA, run
-
-KAFKAJS = f"NODE_PATH={ROOT}/target/node/node_modules node {ROOT}/tests/kafka/kafkajs.cjs"
-ISOLATION_LEVELS = ["read_committed", "read_uncommitted"]
 
 
 def discard_the_last_records() -> None:
