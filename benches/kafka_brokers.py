@@ -9,7 +9,7 @@ import tempfile
 import time
 import uuid
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from struct import pack, unpack_from
@@ -120,7 +120,26 @@ class Brokers:
         return sum(content_bytes(Path(at, name)) for top in folders for at, _, names in os.walk(top) for name in names)
 
 
+def broker(text: str) -> tuple[int, Path]:
+    pid, _, folder = text.partition(":")
+    if not (pid.isdigit() and Path("/proc", pid).exists() and folder and Path(folder).is_dir()):
+        sys.exit(f"{text} isn't PID:DIR, a running broker's process id and the directory of its log.dirs")
+    return int(pid), Path(folder).resolve()
+
+
+def kafka_at(address: str, *brokers: str) -> Brokers:
+    pids, folders = zip(*map(broker, brokers), strict=True)
+    kafka = Brokers(address, list(pids), list(folders))
+    if (n_brokers := len(kafka.metadata()["brokers"])) != len(brokers):
+        sys.exit(f"the number of brokers at {address} is {n_brokers}, not {len(brokers)}")
+    return kafka
+
+
 class Proglog(Brokers):
+    def grpc_address(self) -> str:
+        host, port = self.address.split(":")
+        return f"{host}:{int(port) - PROTOCOLS.index('kafka') + PROTOCOLS.index('grpc')}"
+
     def folders_of(self, topic: str) -> list[Path]:
         """Each server has only one topic, so all its files count, also the WAL."""
         return self.folders
@@ -157,6 +176,13 @@ class Servers(Nodes):
     def is_ready(self, name: str) -> bool:
         assert self.processes[name].poll() is None, "proglog has exited"
         return self.call(name, "GET", "/readyz")[0] == 200
+
+
+def enter_scratch_directory(stack: ExitStack) -> None:
+    """Makes a temporary directory in PROGLOG_BENCH_DIR the current one, and the place of all servers."""
+    folder = os.path.realpath(os.environ.get("PROGLOG_BENCH_DIR", tempfile.gettempdir()))
+    os.environ["PROGLOG_BENCH_DIR"] = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
+    os.chdir(os.environ["PROGLOG_BENCH_DIR"])
 
 
 @contextmanager

@@ -14,7 +14,11 @@ def by_turns(n_rounds: int, runs: Sequence[Callable[[], Result]]) -> list[list[R
 
 def compare(what: str, n_rounds: int, ours: Callable[[], float], other: Callable[[], float]) -> float:
     """Runs both by turns, and prints the medians, and the median of the rounds' ratios, which it returns."""
-    rounds = by_turns(n_rounds, (ours, other))
+    return print_ratio(what, by_turns(n_rounds, (ours, other)))
+
+
+def print_ratio(what: str, rounds: Sequence[Sequence[float]]) -> float:
+    """Does the same for pairs that are measured already."""
     first, second = (statistics.median(each) for each in zip(*rounds, strict=True))
     ratios = sorted(one / two for one, two in rounds)
     spread = f"{ratios[0]:.2f} to {ratios[-1]:.2f}"
