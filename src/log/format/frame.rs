@@ -19,7 +19,7 @@ pub(in crate::log) use decode::{
 };
 pub(in crate::log) use encode::{BatchFields, Stamp, encode, encode_again, encode_into};
 pub(in crate::log) use head::{
-    HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, may_be_tombstone,
+    HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, has_value, may_be_tombstone,
     may_start_with,
 };
 pub(in crate::log) use layout::{

@@ -24,7 +24,7 @@ pub(super) enum Step {
     Lend,
     /// The scan has moved on, or has to load the stable offset again.
     Repeat,
-    /// The scan has skipped as much as it may.
+    /// The scan has reached the end of the visible records, or has skipped as much as it may.
     Pause,
 }
 
@@ -37,6 +37,13 @@ impl Gate {
         skipped_bytes: 0,
         unknown: None,
     };
+
+    /// Whether the end of a frame shows that it may be returned.
+    #[inline(always)]
+    pub(super) fn passes_at_a_glance(&self, frame: &[u8]) -> bool {
+        let hint = TransactionHint::of(frame);
+        hint == TransactionHint::NONE || hint == self.passed
+    }
 
     /// Forgets the last transaction. The next segment may belong to another log.
     pub(super) const fn reset(&mut self) {

@@ -139,30 +139,10 @@ impl Scan {
     #[inline(always)]
     pub fn next_record(&mut self) -> Option<Result<RecordRef<'_>, LogError>> {
         let held = loop {
-            self.drop_stale_buffer();
-            let ready = match &self.current {
-                Some(current) => self.at < current.until,
-                None => false,
-            };
-            if !ready {
-                match self.advance() {
-                    // `advance` may have read ahead into a tail that has been truncated since.
-                    Ok(true) if self.view.n_truncations() != self.n_truncations => continue,
-                    Ok(true) => {}
-                    Ok(false) => return None,
-                    // The tail was truncated meanwhile, and others may have their offsets by now.
-                    Err(_) if self.view.n_truncations() != self.n_truncations => continue,
-                    Err(error) => return Some(Err(error)),
-                }
+            if let Some(n_bytes) = self.lendable_len() {
+                break Some(n_bytes);
             }
-            let held = self.held_record_len();
-            if held.is_none() && (!self.reads_before_any_truncation() || self.skip_tombstone()) {
-                continue;
-            }
-            if self.passes_at_a_glance(held) {
-                break held;
-            }
-            match self.apply_rule() {
+            match self.prepare() {
                 Ok(Step::Lend) => break None,
                 Ok(Step::Repeat) => {}
                 Ok(Step::Pause) => return None,
@@ -170,6 +150,39 @@ impl Scan {
             }
         };
         self.lend(held)
+    }
+
+    /// The length of the next frame, if its record can be returned at once: it is visible and in memory, and neither a
+    /// tombstone nor the first of a transaction. Nearly all records are.
+    #[inline(always)]
+    fn lendable_len(&self) -> Option<u64> {
+        let current = self.current.as_ref()?;
+        if self.at >= current.until || self.view.n_truncations() != self.n_truncations {
+            return None;
+        }
+        let frame = current.cursor.held_record(current.end)?;
+        self.gate.passes_at_a_glance(frame).then_some(frame.len() as u64)
+    }
+
+    /// Does what any other record needs before it is returned. This isn't inlined, so that the caller's loop is short.
+    #[inline(never)]
+    fn prepare(&mut self) -> Result<Step, LogError> {
+        self.drop_stale_buffer();
+        if self.current.as_ref().is_none_or(|current| self.at >= current.until) {
+            match self.advance() {
+                // The tail was truncated meanwhile, and other records may have the offsets that `advance` has read.
+                Ok(true) | Err(_) if self.view.n_truncations() != self.n_truncations => {
+                    return Ok(Step::Repeat);
+                }
+                Ok(true) => {}
+                Ok(false) => return Ok(Step::Pause),
+                Err(error) => return Err(error),
+            }
+        }
+        if !self.reads_before_any_truncation() || self.skip_tombstone() {
+            return Ok(Step::Repeat);
+        }
+        self.apply_rule()
     }
 
     /// The frame of the record that was returned last, which takes `n_bytes`.
@@ -184,12 +197,6 @@ impl Scan {
         let Some(current) = &mut self.current else { return true };
         current.cursor.holds_or_reads(current.end)
             || self.view.n_truncations() == self.n_truncations
-    }
-
-    /// Length of the next frame, unless it has to be read first or may be a tombstone.
-    #[inline]
-    fn held_record_len(&self) -> Option<u64> {
-        self.current.as_ref().and_then(|current| current.cursor.held_record_len(current.end))
     }
 
     /// Inlined, since returning a record from one function to the next takes about as long as decoding it.

@@ -87,12 +87,10 @@ impl FrameCursor {
         self.reader.held(self.position)
     }
 
-    /// The next frame, unchecked, if it is in memory. `n_bytes` is its length, if that is known.
-    #[inline(always)]
-    pub(in crate::log) fn held_frame(&self, n_bytes: Option<u64>) -> Option<&[u8]> {
+    /// The next frame, unchecked, if it is in memory.
+    pub(in crate::log) fn held_frame(&self) -> Option<&[u8]> {
         let held = self.reader.held(self.position);
-        let n_bytes = n_bytes.or_else(|| frame::frame_len(*held.first_chunk()?).ok())?;
-        held.get(..n_bytes as usize)
+        held.get(..frame::frame_len(*held.first_chunk()?).ok()? as usize)
     }
 
     /// Reads the next record, and stays before it.
@@ -114,11 +112,12 @@ impl FrameCursor {
         self.next_of_len(None, end)
     }
 
-    /// Length of the next frame, if the buffer holds it and it is too long for a tombstone.
+    /// The next frame, unchecked, if the buffer holds it and it can't be a tombstone.
     #[inline(always)]
-    pub(in crate::log) fn held_record_len(&self, end: u64) -> Option<u64> {
-        let held = self.reader.held_frame_len(self.position, end);
-        held.filter(|n_bytes| *n_bytes > MAX_TOMBSTONE_BYTES)
+    pub(in crate::log) fn held_record(&self, end: u64) -> Option<&[u8]> {
+        let n_bytes = self.reader.held_frame_len(self.position, end)?;
+        let held = self.reader.held(self.position).get(..n_bytes as usize)?;
+        (n_bytes > MAX_TOMBSTONE_BYTES || frame::has_value(held)).then_some(held)
     }
 
     /// [`FrameCursor::next`] for a caller that may know the length of the frame, which the buffer holds then.

@@ -238,20 +238,26 @@ fn parse_headers<'a>(fields: &mut Fields<'a>) -> Result<Headers<'a>, CorruptReas
         fields.rest = &run[2..];
         return Ok(Headers::encoded(&run[..2]));
     }
-    if let [TAG_MORE, 1, TAG_TRANSACTION, rest @ ..] = run {
-        // In a transaction they have its number, too.
-        let mut after = Fields { rest };
-        if after.number_not_zero().is_ok() && after.rest.first() == Some(&TAG_CRC) {
-            fields.rest = after.rest;
-            return Ok(Headers::encoded(&run[..run.len() - after.rest.len()]));
-        }
-    }
-    check_headers(fields)?;
+    fields.rest = skip_headers(run)?;
     Ok(Headers::encoded(&run[..run.len() - fields.rest.len()]))
 }
 
-/// Checks whichever header fields and batch fields are present.
+/// Returns the bytes after the header fields and the batch fields. Taking a slice lets the caller keep its own position
+/// in registers.
 #[inline(never)]
+fn skip_headers(run: &[u8]) -> Result<&[u8], CorruptReason> {
+    if let [TAG_MORE, 1, TAG_TRANSACTION, rest @ ..] = run {
+        // Fast path: most records of a transaction have only this flag and its number.
+        let mut after = Fields { rest };
+        if after.number_not_zero().is_ok() && after.rest.first() == Some(&TAG_CRC) {
+            return Ok(after.rest);
+        }
+    }
+    let mut fields = Fields { rest: run };
+    check_headers(&mut fields).map(|()| fields.rest)
+}
+
+/// Checks whichever header fields and batch fields are present.
 fn check_headers(fields: &mut Fields<'_>) -> Result<(), CorruptReason> {
     while fields.take_tag(TAG_HEADER) {
         headers::check(fields.bytes()?)?;

@@ -56,3 +56,9 @@ pub(in crate::log) fn end_of_value(head: &[u8]) -> Option<u64> {
 
 /// Bytes that [`end_of_value`] needs: the length prefix, and tag and length of the value.
 pub(in crate::log) const VALUE_HEAD_BYTES: usize = PREFIX_BYTES as usize + 1 + 10;
+
+/// Whether a frame has a value, which a tombstone never has.
+#[inline(always)]
+pub(in crate::log) fn has_value(frame: &[u8]) -> bool {
+    frame.get(PREFIX_BYTES as usize) == Some(&TAG_VALUE)
+}

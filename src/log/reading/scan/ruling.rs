@@ -35,21 +35,15 @@ impl Scan {
         if self.gate.is_raw { self.view.next() } else { self.view.stable() }
     }
 
-    /// Whether the end of the next frame shows that it may be returned. `held` is its length, if that is known.
-    #[inline(always)]
-    pub(super) fn passes_at_a_glance(&self, held: Option<u64>) -> bool {
-        let Some(current) = &self.current else { return true };
-        let hint = current.hint(held);
-        hint == TransactionHint::NONE || hint == self.gate.passed
-    }
-
     /// Decides about the next record, and steps over it if it is aborted.
-    #[inline(never)]
     pub(super) fn apply_rule(&mut self) -> Result<Step, LogError> {
         let Scan { view, at, gate, current: Some(current), .. } = self else {
             return Ok(Step::Lend);
         };
-        let hint = current.hint(None);
+        let hint = current.hint();
+        if hint == TransactionHint::NONE {
+            return Ok(Step::Lend);
+        }
         if gate.is_raw {
             return Ok(gate.pass(hint));
         }
@@ -96,14 +90,13 @@ impl Scan {
 }
 
 impl ScanPosition {
-    #[inline(always)]
-    fn hint(&self, held: Option<u64>) -> TransactionHint {
-        self.cursor.held_frame(held).map_or(TransactionHint::UNKNOWN, TransactionHint::of)
+    fn hint(&self) -> TransactionHint {
+        self.cursor.held_frame().map_or(TransactionHint::UNKNOWN, TransactionHint::of)
     }
 
     /// The number in the next frame. Its checksum may not have been verified yet.
     fn next_number(&mut self) -> Result<u64, FrameError> {
-        match self.cursor.held_frame(None).map(|bytes| frame::decode_with(bytes, true)) {
+        match self.cursor.held_frame().map(|bytes| frame::decode_with(bytes, true)) {
             Some(Ok(record)) => Ok(record.transaction()),
             _ => self.cursor.peek(self.end).map(|record| record.transaction()),
         }
