@@ -4,7 +4,7 @@
 //! changed the state publishes it here.
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
-mod transactions;
+pub(in crate::service) mod transactions;
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -13,14 +13,12 @@ use std::sync::atomic::AtomicBool;
 
 use tokio::sync::watch;
 
-pub(in crate::service) use self::transactions::Joining;
-use self::transactions::StableLimits;
 use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers, Offset, PackOptions,
-    PackStatus, SegmentInfo, TimeRules,
+    PackStatus, SegmentInfo, StableHold, TimeRules,
 };
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
@@ -85,6 +83,17 @@ pub(super) struct LogState {
     files: Files,
     durability: Durability,
     max_record_bytes: u64,
+}
+
+/// What keeps the stable offset of a log below its end.
+#[derive(Debug, Default)]
+struct StableLimits {
+    /// Where the oldest open transaction begins.
+    open_from: Option<Offset>,
+    /// The ends at which the log is about to join transactions.
+    joining_at: Vec<Offset>,
+    /// Applies `joining_at` to the open log. It is taken again if the log is reopened during a join.
+    hold: Option<StableHold>,
 }
 
 impl AsRef<LogFiles> for Slot {

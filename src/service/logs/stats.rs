@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
-use super::transactions::TransactionCoordinator;
+use super::transactions::coordinator::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
 use crate::telemetry::{
     CursorStats, GroupStats, LogFigures, LogSetStats, Metrics, NamedLogStats, TransactionStats,

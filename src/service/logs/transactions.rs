@@ -4,67 +4,23 @@
 //! (`id_table`, `id_lock`), and ends the transactions and ids that their producers have abandoned (`clock`).
 
 mod clock;
+pub(in crate::service) mod coordinator;
 mod id_lock;
 mod id_table;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::sync::watch;
 
 #[cfg(test)]
 pub(in crate::service) use self::clock::TransactionClock;
 pub(crate) use self::id_lock::IdLock;
-use self::id_table::IdTable;
 use super::service::Logs;
-use crate::locks::Mutex;
 use crate::log::{Catalog, LogError, TransactionChange};
 use crate::service::ServiceError;
 use crate::telemetry::TransactionEnd;
-
-/// The default of `--transaction-max-timeout`. Flink asks for that much by default.
-const DEFAULT_MAX_TIMEOUT_MS: u32 = 3_600_000;
-
-/// The coordinator's state in memory. Everything durable is in the catalog.
-#[derive(Debug)]
-pub(crate) struct TransactionCoordinator {
-    ids: IdTable,
-    max_timeout_ms: AtomicU32,
-    /// The last term in which this server has passed a read barrier as the leader.
-    caught_up_term: Mutex<Option<u64>>,
-    /// Wakes the clock when a transaction may have been opened.
-    opened: watch::Sender<()>,
-    has_clock: AtomicBool,
-    /// The number of transactions that this server has ended, for each [`TransactionEnd`].
-    n_ended: [AtomicU64; TransactionEnd::ALL.len()],
-}
-
-impl Default for TransactionCoordinator {
-    fn default() -> TransactionCoordinator {
-        TransactionCoordinator {
-            ids: IdTable::default(),
-            max_timeout_ms: AtomicU32::new(DEFAULT_MAX_TIMEOUT_MS),
-            caught_up_term: Mutex::default(),
-            opened: watch::Sender::default(),
-            has_clock: AtomicBool::new(false),
-            n_ended: Default::default(),
-        }
-    }
-}
-
-impl TransactionCoordinator {
-    fn count(&self, end: TransactionEnd) {
-        self.n_ended[end as usize].fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// The number of transactions that this server has ended since it started.
-    pub(super) fn n_ended(&self) -> Vec<(TransactionEnd, u64)> {
-        let count = |end| (end, self.n_ended[end as usize].load(Ordering::Relaxed));
-        TransactionEnd::ALL.map(count).into()
-    }
-}
 
 impl Logs {
     /// Waits until no other request has the lock of this id. Fails with `no_leader` unless this server leads.

@@ -4,7 +4,7 @@ use std::fmt::{self, Debug, Formatter};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -99,3 +99,28 @@ macro_rules! debug_by_name {
 }
 
 debug_by_name!(DenialCollector, CertificateCollector);
+
+pub(super) type Labels<'a> = Vec<(&'static str, &'a str)>;
+
+/// Writes a family, unless it has no series.
+pub(super) fn family<'a>(
+    encoder: &mut DescriptorEncoder<'_>,
+    (name, help): (&str, &str),
+    series: impl Iterator<Item = (&'a Labels<'a>, u64)>,
+    kind: MetricType,
+) -> fmt::Result {
+    let mut series = series.peekable();
+    let help = format!("{help}.");
+    if series.peek().is_none() {
+        return Ok(());
+    }
+    let mut encoder = encoder.encode_descriptor(name, &help, None, kind)?;
+    let write = |encoder: &mut MetricEncoder<'_>, value: u64| match kind {
+        MetricType::Counter => encoder.encode_counter::<NoLabelSet, _, u64>(&value, None),
+        _ => encoder.encode_gauge(&(value as f64)),
+    };
+    series.try_for_each(|(labels, value)| match labels.is_empty() {
+        true => write(&mut encoder, value),
+        false => write(&mut encoder.encode_family(labels)?, value),
+    })
+}

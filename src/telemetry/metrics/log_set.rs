@@ -5,10 +5,10 @@ use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::collectors::{LogFigures, Probe, gauge};
+use super::collectors::{Labels, LogFigures, Probe, family, gauge};
 use super::log::{LogMetrics, PackFigures};
 use super::transactions::TransactionStats;
 use crate::locks::Mutex;
@@ -76,7 +76,6 @@ pub(super) struct LogCollector {
     pub(super) probes: Arc<Mutex<LogProbes>>,
 }
 
-type Labels<'a> = Vec<(&'static str, &'a str)>;
 type Family<T, Value = u64> = (&'static str, &'static str, fn(&T) -> Value);
 
 const COUNTERS: [Family<LogMetrics>; 5] = [
@@ -247,27 +246,4 @@ fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> 
     let members = BTreeMap::from_iter(members);
     let series = members.iter().map(|(labels, n_members)| (labels, *n_members));
     family(encoder, ("proglog_group_members", "Members of a group"), series, MetricType::Gauge)
-}
-
-/// Writes a family, unless it has no series.
-pub(super) fn family<'a>(
-    encoder: &mut DescriptorEncoder<'_>,
-    (name, help): (&str, &str),
-    series: impl Iterator<Item = (&'a Labels<'a>, u64)>,
-    kind: MetricType,
-) -> fmt::Result {
-    let mut series = series.peekable();
-    let help = format!("{help}.");
-    if series.peek().is_none() {
-        return Ok(());
-    }
-    let mut encoder = encoder.encode_descriptor(name, &help, None, kind)?;
-    let write = |encoder: &mut MetricEncoder<'_>, value: u64| match kind {
-        MetricType::Counter => encoder.encode_counter::<NoLabelSet, _, u64>(&value, None),
-        _ => encoder.encode_gauge(&(value as f64)),
-    };
-    series.try_for_each(|(labels, value)| match labels.is_empty() {
-        true => write(&mut encoder, value),
-        false => write(&mut encoder.encode_family(labels)?, value),
-    })
 }

@@ -19,7 +19,6 @@ use std::path::Path;
 
 use indicatif::ProgressBar;
 
-use self::copy::Finished;
 use super::outcome::{Copied, Outcome, is_of_one_log};
 use super::session::{Options, Session};
 use super::{mismatch, source};
@@ -41,6 +40,26 @@ pub(super) struct BackupPass<'a> {
     pub(super) options: &'a Options,
     pub(super) context: &'a Context,
     pub(super) stop: &'a Stop,
+}
+
+/// A log whose new records are copied and synced, as far as that has succeeded.
+pub(super) struct Finished {
+    /// The log's entry for the backup's catalog.
+    entry: LogEntry,
+    /// The offset up to which the source had compacted the new frames.
+    compacted_to: Offset,
+    /// Whether the copy has stopped before a transaction that began after the source's outcomes were read.
+    has_stopped: bool,
+    /// Whether the copy has to be packed once the backup's catalog has its transactions.
+    needs_packing: bool,
+}
+
+impl Finished {
+    fn unchanged(log: &LogEntry) -> Finished {
+        let mut entry = log.clone();
+        entry.numbers = log.numbers.without_aborts();
+        Finished { entry, compacted_to: Offset(0), has_stopped: false, needs_packing: false }
+    }
 }
 
 /// A log that has passed the check against its source, and may be copied.

@@ -7,18 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::{LogState, Slot};
-use crate::log::{Log, LogError, Numbers, Offset, StableHold};
-
-/// What keeps the stable offset of a log below its end.
-#[derive(Debug, Default)]
-pub(super) struct StableLimits {
-    /// Where the oldest open transaction begins.
-    open_from: Option<Offset>,
-    /// The ends at which the log is about to join transactions.
-    joining_at: Vec<Offset>,
-    /// Applies `joining_at` to the open log. It is taken again if the log is reopened during a join.
-    hold: Option<StableHold>,
-}
+use crate::log::{Log, LogError, Numbers, Offset};
 
 /// Keeps the stable offset at the end that a log had when it began to join, until the catalog has that join. Otherwise
 /// other appends could raise the stable offset meanwhile, and the join would lower it again.

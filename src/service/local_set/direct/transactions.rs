@@ -10,7 +10,8 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Direct;
 use crate::log::{Catalog, Change, LogId, LogName, Offset, ProducerEpoch, TransactionChange};
-use crate::service::local::slot::{Joining, Slot};
+use crate::service::local::slot::Slot;
+use crate::service::local::slot::transactions::Joining;
 use crate::service::{Backend, ServiceError};
 
 /// The most logs that one join syncs or saves at a time.

@@ -8,31 +8,11 @@ use indicatif::ProgressBar;
 
 use super::super::mismatch;
 use super::super::outcome::{Copied, Outcome};
-use super::{BackupPass, Checked};
+use super::{BackupPass, Checked, Finished};
 use crate::cli::reporting::failure::Failure;
 use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
-
-/// A log whose new records are copied and synced, as far as that has succeeded.
-pub(in crate::cli::commands::backup) struct Finished {
-    /// The log's entry for the backup's catalog.
-    pub(super) entry: LogEntry,
-    /// The offset up to which the source had compacted the new frames.
-    pub(super) compacted_to: Offset,
-    /// Whether the copy has stopped before a transaction that began after the source's outcomes were read.
-    pub(super) has_stopped: bool,
-    /// Whether the copy has to be packed once the backup's catalog has its transactions.
-    pub(super) needs_packing: bool,
-}
-
-impl Finished {
-    fn unchanged(log: &LogEntry) -> Finished {
-        let mut entry = log.clone();
-        entry.numbers = log.numbers.without_aborts();
-        Finished { entry, compacted_to: Offset(0), has_stopped: false, needs_packing: false }
-    }
-}
 
 impl BackupPass<'_> {
     /// Copies a log's new records, and syncs them. Returns `None` if its copy couldn't be opened or created.

@@ -6,9 +6,8 @@
 
 use super::super::mismatch;
 use super::super::outcome::Outcome;
-use super::BackupPass;
-use super::copy::Finished;
-use crate::cli::commands::backup::session::LOST_OUTCOMES;
+use super::super::session::LOST_OUTCOMES;
+use super::{BackupPass, Finished};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
