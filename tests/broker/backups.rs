@@ -125,7 +125,7 @@ fn a_backup_of_a_server_of_its_directory_or_of_a_backup_is_a_cut() {
     let mismatch = back_up(&copies[0].with_extension("restored"), &copies[0]);
     assert_eq!(mismatch.exit, Some(5), "{}", mismatch.stderr);
     assert!(mismatch.stderr.contains("the other has aborted it"), "{}", mismatch.stderr);
-    assert!(mismatch.stderr.contains("but not in this one"), "{}", mismatch.stderr);
+    assert!(mismatch.stderr.contains("transactions in this log"), "{}", mismatch.stderr);
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn a_copy_through_kafkas_protocol_has_the_committed_records_below_the_stable_off
 
 #[test]
 fn a_backup_of_a_cluster_or_of_a_nodes_directory_is_a_cut() {
-    let (mut servers, leader) = start_cluster(&[]);
+    let (mut servers, leader) = start_cluster(&["--election-timeout=4s"]);
     let follower = (leader + 1) % servers.grpc.len();
     let mut slow = fill(&servers.kafka[leader]);
     let copies = tempfile::tempdir().expect("a place");

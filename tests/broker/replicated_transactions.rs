@@ -11,6 +11,9 @@ use crate::broker::support::{Broker, GROUP, TOPIC, block_on, until};
 use crate::kafka::{Commit, Connection, Member, Record, Transactional, code};
 use crate::servers::{NAMES, Servers, proglog};
 
+/// Keeps a busy machine from causing an election, which would close the producer's connection.
+const STEADY: &str = "--election-timeout=4s";
+
 fn others(leader: usize) -> [usize; 2] {
     [1, 2].map(|step| (leader + step) % NAMES.len())
 }
@@ -51,7 +54,7 @@ fn abort_until_saved(servers: &Servers, number: usize, producer: &mut Transactio
 
 #[test]
 fn an_open_transaction_is_committed_at_the_next_leader() {
-    let (mut servers, old) = start_cluster(&[]);
+    let (mut servers, old) = start_cluster(&[STEADY]);
     let mut producer = Transactional::start(&servers.kafka[old], "app");
     run(&mut producer, "aborted", false);
     run(&mut producer, "first", true);
@@ -78,7 +81,7 @@ fn an_open_transaction_is_committed_at_the_next_leader() {
 
 #[test]
 fn a_connection_from_an_earlier_leadership_ends_no_transaction() {
-    let (servers, first) = start_cluster(&[]);
+    let (servers, first) = start_cluster(&[STEADY]);
     let mut stale = Transactional::start(&servers.kafka[first], "app");
     stale.send(TOPIC, 0, &["aborted"]).expect("an append");
     for leader in [others(first)[0], first] {
@@ -93,7 +96,7 @@ fn a_connection_from_an_earlier_leadership_ends_no_transaction() {
 
 #[test]
 fn a_follower_forwards_the_abort_of_an_operator() {
-    let (servers, leader) = start_cluster(&[]);
+    let (servers, leader) = start_cluster(&[STEADY]);
     let [follower, _] = others(leader);
     let mut producer = Transactional::start(&servers.kafka[leader], "app");
     let offset = producer.send(TOPIC, 0, &["aborted"]).expect("an append");
@@ -106,7 +109,7 @@ fn a_follower_forwards_the_abort_of_an_operator() {
 
 #[test]
 fn a_snapshot_brings_the_saved_aborts_and_the_open_transaction() {
-    let (mut servers, leader) = start_cluster(&["--wal-bytes=32KiB"]);
+    let (mut servers, leader) = start_cluster(&[STEADY, "--wal-bytes=32KiB"]);
     let [late, _] = others(leader);
     let mut producer = Transactional::start(&servers.kafka[leader], "app");
     servers.end(late, Signal::TERM);
@@ -129,7 +132,7 @@ fn a_snapshot_brings_the_saved_aborts_and_the_open_transaction() {
 
     servers.start_one(late);
     assert_eq!(read(&servers, late), "first");
-    assert!(servers.said(late).contains("a snapshot was installed"));
+    until("a snapshot", || servers.said(late).contains("a snapshot was installed").then_some(()));
     assert_eq!(producer.commit(), Ok(()));
     assert_eq!(read(&servers, late), "first second");
 }
@@ -151,7 +154,7 @@ fn flip_value(dir: &Path, value: &str) {
 /// Damages an aborted and a committed record on a follower, and returns its response for the aborted one.
 fn read_damaged(is_compacted: bool) -> String {
     // A pass would remove the aborted record.
-    let (servers, leader) = start_cluster(&["--compact-delay=1h"]);
+    let (servers, leader) = start_cluster(&[STEADY, "--compact-delay=1h"]);
     let [hurt, _] = others(leader);
     let set = format!("logs set {TOPIC} --compact={is_compacted}");
     block_on(servers.run(leader, &set)).expect("a setting");
@@ -183,7 +186,7 @@ fn the_copied_frames_of_a_compacted_log_pass_the_rule_for_reading() {
 
 #[test]
 fn a_node_that_has_lost_its_outcomes_shows_no_aborted_record() {
-    let (mut servers, leader) = start_cluster(&[]);
+    let (mut servers, leader) = start_cluster(&[STEADY]);
     let [hurt, _] = others(leader);
     let mut producer = Transactional::start(&servers.kafka[leader], "app");
     abort_until_saved(&servers, hurt, &mut producer);

@@ -228,7 +228,7 @@ fn a_bad_batch_is_rejected_in_bounded_memory() {
     for (bad, code) in [
         (damaged, 2),
         (old, 43),
-        (batch(0x10, None, &record(b'a')), 87),
+        (batch(0x10, None, &record(b'a')), 53),
         (batch(0, None, &record(b'a').repeat(2)), 87),
         (batch(1, None, &gzip.finish().expect("compressed").repeat(1000)), 10),
         (batch(2, None, b"\xFF\xFF\xFF\xFF\x07"), 10),
@@ -255,7 +255,7 @@ fn a_newer_client_learns_the_versions() {
     let place = Place::new();
     let serving = serve(&place);
     let response = Client::of(&serving).send(&request(API_VERSIONS, 5, b"\0")).response();
-    assert!(response.starts_with(b"\0\x23\0\0\0\x21\0\0\0\0\0\x0b"), "{response:?}");
+    assert!(response.starts_with(b"\0\x23\0\0\0\x28\0\0\0\0\0\x0b"), "{response:?}");
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn a_caller_sees_and_aborts_only_its_own_ids() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_lists_and_aborts_and_its_directory_does_not() {
-    let servers = Servers::with_kafka(3, &[]).await;
+    let servers = Servers::with_kafka(3, &["--election-timeout=4s"]).await;
     let leader = servers.leader().await;
     let follower = (leader + 1) % 3;
     servers.run(leader, "topics create t").await.expect("a topic");

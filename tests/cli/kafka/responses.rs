@@ -202,7 +202,7 @@ fn rejections_are_logged_with_their_reasons_up_to_a_rate() {
     };
     assert_eq!(n_lines(["topic u", "flush.us=1"]), 10, "{said}");
     assert_eq!(n_lines(["topic log", "--log-name"]), 1, "{said}");
-    assert_eq!(n_lines(["transactional id billing", "no transactions"]), 1, "{said}");
+    assert_eq!(n_lines(["transactional id billing", "transaction.timeout.ms"]), 1, "{said}");
     assert!(!said.contains("absent"), "{said}");
 }
 

@@ -121,6 +121,10 @@ mod tests {
         assert_eq!((after.next, after.appended.records), (2, 2));
         assert!(after.appended.bytes > before.appended.bytes, "{after:?}");
         drop(log);
-        assert_eq!(source.sample().expect("a look").health.word, "clean");
+        // A process that another test is just starting shares the lock for a moment.
+        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+        while source.sample().expect("a look").health.word != "clean" {
+            assert!(std::time::Instant::now() < deadline, "the log still has a writer");
+        }
     }
 }

@@ -222,7 +222,8 @@ fn a_copy_never_gets_beyond_an_abort_that_it_does_not_know() {
     let source = Arc::new(TestSource::new());
     let open = source.begin(&["a"], "aborted");
     let disk = MemoryDisk::new(true);
-    let (changed, once) = (Arc::clone(&source), std::sync::Once::new());
+    let changed = Arc::clone(&source);
+    let once = std::sync::Once::new();
     // The source moves on while the pass saves the outcomes that it has read.
     disk.intercept(move |call, path| {
         if call == Call::Sync && path.to_string_lossy().contains("outcomes") {
