@@ -67,7 +67,7 @@ mod topics;
 mod transaction_files;
 mod transaction_readers;
 mod transaction_upkeep;
-mod transactions;
+pub(crate) mod transactions;
 mod truncate;
 mod users;
 

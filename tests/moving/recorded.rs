@@ -15,9 +15,6 @@ use crate::kafka::{EARLIEST, Fields, Record, api};
 
 const FETCH_VERSION: i16 = 12;
 
-/// The key of an abort marker. A server sends one if a partition ends with a gap, and no client delivers it.
-const ABORT_KEY: [u8; 4] = [0; 4];
-
 fn recording(topic: &str, extension: &str) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/kafka-fetches");
     fs::read(folder.join(topic).with_extension(extension)).expect("a recording")
@@ -77,8 +74,7 @@ fn a_server_on_the_copy_has_what_a_read_committed_consumer_saw_in_kafka() {
         moving.backup("").success();
         assert_says(&moving.backup("").success(), "0 records copied");
         let mut copy = moving.serve(&[]);
-        let mut records = consume(&mut copy, topic);
-        records.retain(|(_, record)| record.key.as_deref() != Some(&ABORT_KEY));
+        let records = consume(&mut copy, topic);
         let [_, end] = bounds(&mut copy, topic);
         let seen = String::from_iter(records.iter().map(line)) + format!("end {end}\n").as_str();
         let expected = String::from_utf8(recording(topic, "txt")).expect("text");

@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use crate::broker::support::block_on;
 use crate::cli::support::RunOutput;
-use crate::kafka::{Batch, Commit, Connection, EARLIEST, LATEST, Member, Record};
+use crate::kafka::{
+    Batch, Commit, Connection, EARLIEST, LATEST, Member, Record, decode, position_after,
+};
 use crate::servers::{Servers, program};
 
 pub(super) struct Move {
@@ -133,8 +135,10 @@ pub(super) fn consume(kafka: &mut Connection, topic: &str) -> Vec<(i64, Record)>
     let [mut next, end] = bounds(kafka, topic);
     let mut records = Vec::new();
     while next < end {
-        records.extend(kafka.fetch(topic, next).expect("fetched"));
-        let reached = records.last().map_or(next, |(offset, _)| offset + 1);
+        kafka.send_fetch(topic, next, 0);
+        let batches = kafka.fetched_batches().expect("fetched");
+        records.extend(decode(&batches));
+        let reached = position_after(&batches).unwrap_or(next);
         assert!(reached > next, "{topic} has no record from {next} on");
         next = reached;
     }

@@ -15,6 +15,7 @@ mod traces;
 
 use std::collections::BTreeSet;
 
+use crate::cli::transactions::Scene;
 use crate::nodes::Nodes;
 use names::{mentioned_in, shown_in};
 use support::{Server, scrape};
@@ -23,12 +24,15 @@ const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../deploy/helm/proglog/files/dashboard.json");
 const DOCUMENTATION: &str = include_str!("../../docs/metrics.md");
 
-/// Returns all metrics of a server after one request of each kind, and those of a cluster node.
+/// Returns all metrics of a server after one request of each kind, those of a server with transactions, and those of a
+/// cluster node.
 async fn all_shown() -> BTreeSet<String> {
     let server = Server::start().await;
     server.use_all().await;
     let mut shown = shown_in(&scrape(server.http, "*/*").await.text);
     server.stop().await;
+    let scene = Scene::new();
+    shown.extend(shown_in(&scrape(scene.server.http, "*/*").await.text));
     let nodes = Nodes::bootstrap(&["a"]).await;
     nodes.leader().await;
     shown.extend(shown_in(&nodes.scrape(0)));

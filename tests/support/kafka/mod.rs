@@ -17,7 +17,9 @@ use std::time::Duration;
 
 pub(crate) use self::fields::{Fields, Response};
 pub(crate) use self::groups::{Commit, Join, Joined, Member};
-pub(crate) use self::records::{Batch, CONTROL, HEADER_BYTES, Record, decode, put_varint};
+pub(crate) use self::records::{
+    Batch, CONTROL, HEADER_BYTES, Record, decode, position_after, put_varint,
+};
 pub(crate) use self::topics::{EARLIEST, LATEST};
 pub(crate) use self::transactions::{LONG_TIMEOUT_MS, TRANSACTIONAL, Transactional};
 

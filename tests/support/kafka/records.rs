@@ -80,6 +80,17 @@ fn put_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     out.extend_from_slice(bytes.unwrap_or_default());
 }
 
+/// The offset at which a client goes on after these batches. Control batches count.
+pub(crate) fn position_after(mut batches: &[u8]) -> Option<i64> {
+    let mut position = None;
+    while !batches.is_empty() {
+        let last_delta = (&batches[CHECKSUMMED_AT + 2..]).get_i32();
+        position = Some((&batches[..]).get_i64() + i64::from(last_delta) + 1);
+        batches.advance(12 + (&batches[8..]).get_u32() as usize);
+    }
+    position
+}
+
 /// Decodes fetched batches, which have no compression, into records with their offsets. Like a client, it drops
 /// control batches.
 pub(crate) fn decode(mut batches: &[u8]) -> Vec<(i64, Record)> {

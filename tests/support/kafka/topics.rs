@@ -32,12 +32,16 @@ impl Connection {
     }
 
     pub(crate) fn fetched(&mut self) -> Outcome<Vec<(i64, Record)>> {
+        self.fetched_batches().map(|batches| records::decode(&batches))
+    }
+
+    pub(crate) fn fetched_batches(&mut self) -> Outcome<Vec<u8>> {
         let mut response = self.receive();
         response.skip_throttle_time().outcome()?;
         let _session = response.i32();
         response.skip_partition().outcome()?;
         // Three offsets, no aborted transactions, and no preferred replica.
-        Ok(records::decode(&response.skip(3 * 8 + 4 + 4).bytes()))
+        Ok(response.skip(3 * 8 + 4 + 4).bytes())
     }
 
     pub(crate) fn fetch(&mut self, topic: &str, offset: i64) -> Outcome<Vec<(i64, Record)>> {
