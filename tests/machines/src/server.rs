@@ -175,8 +175,9 @@ impl Server {
         let messages =
             messages.map_err(|error| format!("no messages of {}: {error}", self.name))?;
         let is_wrong = |(number, line): &(usize, &str)| {
-            line.contains("panicked")
-                || line.contains("is fenced") && *number >= self.n_excused_lines
+            // The workload fences producers on purpose.
+            let fences_node = line.contains("is fenced") && !line.contains("producer is fenced");
+            line.contains("panicked") || fences_node && *number >= self.n_excused_lines
         };
         match messages.lines().enumerate().find(is_wrong) {
             Some((_, line)) => Err(format!("{} says: {line}", self.name)),
