@@ -130,4 +130,5 @@ def check_acl_calls_say_that_security_is_disabled() -> None:
         # librdkafka ignores the error code of this response.
         assert admin.describe_acls(anything).result(WAIT) == []
         expect_error("SECURITY_DISABLED", lambda: result(admin.delete_acls([anything])))
-    assert "rejected" not in Path("served").read_text()
+    # Clients of an earlier check may still try to log in at this address, so other rejections don't count.
+    assert "Acls" not in Path("served").read_text()
