@@ -152,8 +152,8 @@ impl Scan {
         self.lend(held)
     }
 
-    /// The length of the next frame, if its record can be returned at once: it is visible and in memory, and neither a
-    /// tombstone nor the first of a transaction. Nearly all records are.
+    /// The length of the next frame, if its record can be returned at once: it is visible and in memory, isn't a
+    /// tombstone, and belongs to no transaction or to the one that passed last. That holds for nearly all records.
     #[inline(always)]
     fn lendable_len(&self) -> Option<u64> {
         let current = self.current.as_ref()?;
