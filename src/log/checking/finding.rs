@@ -56,7 +56,7 @@ pub enum FindingKind {
     StrayFile,
     /// The directory is a first backup or a restore that hasn't finished, so records, logs and cursors may be missing.
     IncompleteCopy,
-    /// It isn't known which of the log's transactions were aborted: the file `outcomes` is missing or damaged, or it
+    /// The log can't tell which of its transactions were aborted: the file `outcomes` is missing or damaged, or it
     /// doesn't fit the catalog or the records.
     UnknownOutcomes,
 }

@@ -11,9 +11,9 @@ use super::collectors::{family, gauge};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransactionEnd {
     Commit,
-    /// Its producer aborted it.
+    /// The producer aborted its transaction.
     Abort,
-    /// Its producer started again, or another one started with the same id.
+    /// The producer started again, or another one started with the same transactional id.
     Restart,
     Timeout,
     Operator,
