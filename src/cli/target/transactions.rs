@@ -2,6 +2,7 @@
 
 use super::Target;
 use crate::cli::reporting::failure::Failure;
+use crate::log::replica::Ballast;
 use crate::log::{Change, TransactionChange};
 use crate::text::transaction_summary::TransactionSummary;
 
@@ -27,7 +28,13 @@ impl Target {
                 dir.standalone_catalog()?;
                 let change = Change::Transaction(id.to_owned(), TransactionChange::abort_any());
                 // The lock keeps a server out, whose logs wouldn't learn of the abort.
-                dir.change(None, |logs| logs.catalog().file.change(change).map(drop))
+                dir.change(None, |logs| {
+                    let file = &logs.catalog().file;
+                    // On a full disk, the server's ballast makes room for the change.
+                    Ballast::of_catalog(file)
+                        .retry_keeping(0, || file.change(change.clone()))
+                        .map(drop)
+                })
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.abort_transaction(id)),

@@ -2,6 +2,7 @@
 //! the entries of an index.
 
 mod all_segments;
+mod catalog_entry;
 pub(in crate::log) mod dump;
 pub(in crate::log) mod dump_blocks;
 mod entries;

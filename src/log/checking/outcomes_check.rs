@@ -1,5 +1,6 @@
 //! Checks a log's file `outcomes` against the catalog, and both against the numbers in the frames.
 
+use super::catalog_entry::CatalogEntry;
 use super::finding::{Finding, FindingKind};
 use super::replacement;
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
@@ -44,6 +45,13 @@ pub(super) fn finding(
         let finding = Finding::of_node(kind, lowest_offset, message);
         return Ok((!is_being_replaced(dir)?).then_some(finding));
     }
+    if let Some((number, offset)) = find_ownerless(dir, &sources)? {
+        let message = format!(
+            "transaction {number} of this log is open, but has no transactional id that could end it: the catalog \
+             seems to be that of a backup"
+        );
+        return Ok(Some(Finding::of_node(kind, offset, message)));
+    }
     let Some(NumberedRecord { number, segment, offset, position }) = highest else {
         return Ok(None);
     };
@@ -56,6 +64,17 @@ pub(super) fn finding(
         path.display()
     );
     Ok(Some(Finding { kind, segment, offset, position, message }))
+}
+
+/// An open transaction that nothing can end. In a backup that is normal, because a restore aborts it.
+fn find_ownerless(
+    dir: &LogDir,
+    sources: &OutcomeSources,
+) -> Result<Option<(u64, Offset)>, LogError> {
+    if sources.stable_limit().is_none() || sources.file.as_ref().is_some_and(Outcomes::is_backup) {
+        return Ok(None);
+    }
+    Ok(CatalogEntry::find(dir)?.and_then(|log| log.find_ownerless()))
 }
 
 /// The first number that no frame may have. A backup's file is newer than its catalog. Without a catalog, frames may be

@@ -7,14 +7,12 @@
 
 use std::ops::Range;
 
+use super::catalog_entry::CatalogEntry;
 use super::outcomes_check::{self, NumberedRecord};
 use super::quarantine::Quarantine;
 use super::repair_plan::RepairStep;
-use crate::log::catalog::{
-    CatalogFile, Change, LogEntry, LogsFolder, OutcomeWatch, TransactionChange,
-};
-use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
-use crate::log::system::fs::Access;
+use crate::log::catalog::{Change, OutcomeWatch, TransactionChange};
+use crate::log::system::dir::LogDir;
 use crate::log::transactions::{NumberEdit, Numbers, OUTCOMES_FILE, Outcomes, TransactionOutcome};
 use crate::log::types::{LogError, Offset};
 
@@ -95,7 +93,8 @@ fn renumber(
         // The catalog is outdated, so what it calls open may have been committed since.
         let next = catalog.next().max(file.numbers().next()).max(highest.saturating_add(1));
         let n_aborts = catalog.n_aborts().max(file.numbers().n_aborts());
-        return Numbers::new(next, [], catalog.unsaved_aborts(), n_aborts);
+        let aborts = catalog.unsaved_aborts().filter(|number| !file.has_committed(*number));
+        return Numbers::new(next, [], aborts, n_aborts);
     }
     // No producer can end a transaction that has no id, as in a backup.
     let open = catalog.open().map(|(number, _)| number);
@@ -104,39 +103,4 @@ fn renumber(
         catalog.apply(&NumberEdit::Close { number, outcome: TransactionOutcome::Abort });
     }
     catalog
-}
-
-/// A log's entry in the catalog of a standalone directory.
-struct CatalogEntry {
-    file: CatalogFile,
-    entry: LogEntry,
-    /// The transactional ids whose open transactions the log has joined, each with its number.
-    owners: Vec<(String, u64)>,
-    /// Whether `backup` has written the directory, and no transactional producer has used it since.
-    is_backup: bool,
-}
-
-impl CatalogEntry {
-    /// `None` unless a readable catalog that can be changed lists the log.
-    fn find(dir: &LogDir) -> Result<Option<CatalogEntry>, LogError> {
-        let Some((root, log_id)) = dir.as_named() else { return Ok(None) };
-        if OutcomeWatch::new(dir, None).is_on_node()? {
-            return Ok(None);
-        }
-        let file = CatalogFile::new(LogsFolder::of(&root));
-        let catalog = match file.load() {
-            Err(LogError::Catalog(_)) => return Ok(None),
-            loaded => loaded?,
-        };
-        let Some(entry) = catalog.logs().find(|log| log.id == log_id).cloned() else {
-            return Ok(None);
-        };
-        let owners = catalog.open_transactions().filter_map(|(id, state)| {
-            let (_, number) = state.open.as_ref()?.logs.get(&entry.name)?;
-            Some((id.to_owned(), *number))
-        });
-        let is_backup = catalog.n_transactional_ids() == 0
-            && root.open_file(&root.path.join(BACKUP_ID_FILE), Access::Read).is_ok();
-        Ok(Some(CatalogEntry { owners: owners.collect(), file, entry, is_backup }))
-    }
 }

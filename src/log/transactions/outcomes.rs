@@ -109,6 +109,13 @@ impl Outcomes {
         self.numbers.next() > catalog.next()
             || self.numbers.n_aborts() > catalog.n_aborts()
             || catalog.open().any(|(number, _)| self.fate(number) != Fate::Undecided)
+            // A timeout aborts what an old catalog calls open, even if it has been committed since.
+            || catalog.unsaved_aborts().any(|number| self.has_committed(number))
+    }
+
+    /// Whether a transaction is known to have committed. A lower number may be an abort that was dropped.
+    pub(in crate::log) fn has_committed(&self, number: u64) -> bool {
+        number >= self.complete_from_number && self.fate(number) == Fate::Committed
     }
 
     /// These outcomes as they are saved for a log with these offsets: the aborts that wait get the log's end, and those

@@ -129,6 +129,9 @@ impl BackupPass<'_> {
         if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
             return Err(mismatch::no_catalog(&log.entry.name));
         }
+        if is_first && is_first_attempt {
+            self.note_stopped(&finished);
+        }
         let cut = &cut.unwrap_or_default();
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));

@@ -117,6 +117,17 @@ impl BackupPass<'_> {
         Ok(())
     }
 
+    /// Names the logs whose newest records were left for the next run. A node's directory may lag by a minute.
+    pub(super) fn note_stopped(&self, logs: &[Finished]) {
+        for log in logs.iter().filter(|log| log.has_stopped).take(MAX_NAMED_LOGS) {
+            self.context.note(&format!(
+                "the copy of {} ends before a transaction that is newer than the source's catalog; the next run \
+                 continues there",
+                log.entry.name
+            ));
+        }
+    }
+
     /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
     pub(super) fn note_left_out(&self, excluded: &[LogEntry]) {
         let names = excluded.iter().take(MAX_NAMED_LOGS).map(|log| log.name.to_string());

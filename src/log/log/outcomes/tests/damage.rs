@@ -119,3 +119,33 @@ fn an_unfinished_file_is_no_finding_and_is_removed() {
     let _scene = scene.reopen(|| ());
     assert!(!path.exists());
 }
+
+#[test]
+fn an_abort_by_an_old_catalog_does_not_hide_that_it_is_old() {
+    let scene = Scene::new();
+    scene.append(0);
+    let number = scene.join("worker");
+    (0..4).for_each(|_| scene.append(number));
+    scene.append(0);
+    let catalog = scene.catalog_path();
+    let old = fs::read(&catalog).unwrap();
+    scene.end("worker", COMMIT);
+    scene.save();
+    let scene = scene.reopen(|| fs::write(catalog, old).unwrap());
+    scene.end("worker", crate::log::TransactionOutcome::Abort);
+    assert_damaged(&scene.reopen(|| ()));
+}
+
+#[test]
+fn verify_finds_an_open_transaction_that_no_id_can_end() {
+    let scene = Scene::new();
+    scene.append(0);
+    let number = scene.join("worker");
+    scene.append(number);
+    assert_eq!(findings(&scene), []);
+    let root = scene.log.dir().root();
+    let file = crate::log::CatalogFile::new(crate::log::catalog::LogsFolder::of(&root));
+    file.update(|catalog| catalog.put(crate::log::Edit::SetTransaction("worker".to_owned(), None)))
+        .unwrap();
+    assert_eq!(findings(&scene), [(FindingKind::UnknownOutcomes, 1)]);
+}
