@@ -105,6 +105,9 @@ const ADDED_METHODS: &[&str] = &[
     "DeleteGroupOffsets",
     "ListTransactions",
     "AbortTransaction",
+    "GetBucket",
+    "FlushBucket",
+    "TakeOverBucket",
 ];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.

@@ -48,6 +48,8 @@
 #[cfg(test)]
 extern crate self as proglog;
 
+#[cfg(feature = "program")]
+mod bucket;
 #[cfg(feature = "directory")]
 #[cfg_attr(
     not(feature = "program"),

@@ -21,6 +21,8 @@ mod playback;
 mod template;
 
 pub use crate::log::fuzzing::frame;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+pub use crate::log::fuzzing_bucket::bucket;
 pub use crate::log::fuzzing_catalog::catalog;
 pub use crate::log::fuzzing_outcomes::outcomes;
 pub use crate::log::fuzzing_pack::pack;

@@ -48,6 +48,12 @@ fn catalogs() {
     play_back("catalog", super::catalog);
 }
 
+#[cfg(feature = "program")]
+#[test]
+fn objects_of_a_bucket() {
+    play_back("bucket", super::bucket);
+}
+
 #[test]
 fn files_of_outcomes() {
     play_back("outcomes", super::outcomes);

@@ -132,8 +132,12 @@ fn complete(
         args.server.server.take_if(|_| log_dir::is_standalone(&cli.global.context().root));
     }
     let name = matches.subcommand_name().unwrap_or_default();
-    if !LOG_COMMANDS.contains(&name) {
-        if matches.value_source("log") == Some(ValueSource::CommandLine) {
+    let is_log_typed = matches.value_source("log") == Some(ValueSource::CommandLine);
+    if let Command::Restore(args) = &mut cli.command {
+        // As for a backup, a default must not leave logs out.
+        args.only = cli.global.log.take().filter(|_| is_log_typed);
+    } else if !LOG_COMMANDS.contains(&name) {
+        if is_log_typed {
             let hint = format!("it is for {}", LOG_COMMANDS.join(", "));
             return Err(Failure::usage(format!("`{name}` doesn't take --log")).hint(hint).into());
         }
@@ -150,11 +154,12 @@ fn complete(
     }
     if let Command::Backup(args) = &mut cli.command {
         // A default for other commands, from the environment or a file, must not leave logs out of a backup.
-        cli.global.log.take_if(|_| matches.value_source("log") != Some(ValueSource::CommandLine));
+        cli.global.log.take_if(|_| !is_log_typed);
         args.only.clone_from(&cli.global.log);
         #[cfg(feature = "program")]
         args.check_source(matches)?;
     }
+
     if let Command::Pack(args) = &mut cli.command {
         args.only.clone_from(&cli.global.log);
     }

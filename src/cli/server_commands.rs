@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::{ArgMatches, Command, Subcommand};
 
 use super::commands::acl::{self, AclArgs};
+use super::commands::bucket::{self, BucketArgs};
 use super::commands::certs::{self, CertsArgs};
 use super::commands::cluster::{self, ClusterArgs};
 use super::commands::serve::{self, ServeArgs};
@@ -27,6 +28,7 @@ pub(crate) enum WatchCommand {
 pub(crate) enum ServerCommand {
     Serve(Box<ServeArgs>),
     Cluster(ClusterArgs),
+    Bucket(BucketArgs),
     Users(UsersArgs),
     Token(TokenArgs),
     Acl(AclArgs),
@@ -70,6 +72,7 @@ impl ServerCommand {
         match self {
             ServerCommand::Serve(args) => serve::run(*args, context, out),
             ServerCommand::Cluster(args) => cluster::run(args, context, out),
+            ServerCommand::Bucket(args) => bucket::run(args, context, out),
             ServerCommand::Users(args) => users::run(args, context, out),
             ServerCommand::Token(args) => token::run(args, context, out),
             ServerCommand::Acl(args) => acl::run(args, context, out),

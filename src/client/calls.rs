@@ -93,6 +93,13 @@ impl Client {
         Client { shared: Arc::new(shared) }
     }
 
+    /// Returns a client that shares this connection, and waits this long for a response.
+    pub(super) fn with_call_timeout(&self, timeout: Duration) -> Client {
+        let mut shared = Shared::clone(&self.shared);
+        shared.config.call_timeout = timeout;
+        Client { shared: Arc::new(shared) }
+    }
+
     /// Returns a client of this log for each known node of the cluster. They don't retry.
     pub(super) fn each_node(&self) -> impl Iterator<Item = Client> {
         self.shared.servers.each_node().into_iter().map(|servers| {

@@ -37,6 +37,7 @@ mod appender;
 mod attempt;
 mod backoff;
 mod binding;
+mod bucket;
 mod calls;
 mod cluster;
 mod config;

@@ -220,7 +220,8 @@ impl TopicProducer {
             if check.is_done() {
                 break;
             }
-            let Some(offsets) = check.offsets_to_read(log.lowest..log.next) else { continue };
+            // An append never waits for the bucket.
+            let Some(offsets) = check.offsets_to_read(log.first_local..log.next) else { continue };
             let options = RecordsOptions { end: Some(offsets.end), ..RecordsOptions::default() };
             let mut records = client.records(offsets.start, options);
             loop {

@@ -22,6 +22,7 @@ use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::log::{LogError, LogId, LogName};
 use crate::service::KafkaAddresses;
+use crate::service::ServedBucket;
 use crate::telemetry::Metrics;
 
 /// How often certificate files are checked for changes.
@@ -59,7 +60,7 @@ impl Node {
         limits: NodeLimits,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, limits, KafkaAddresses::default(), metrics).await
+        Node::start_on(listener, config, limits, (KafkaAddresses::default(), None), metrics).await
     }
 
     /// Like [`Node::start`], also in a simulation. Its peers learn `kafka` before it can lead.
@@ -67,13 +68,14 @@ impl Node {
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
-        kafka: KafkaAddresses,
+        (kafka, bucket): (KafkaAddresses, Option<Arc<ServedBucket>>),
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
         let state = Arc::new(NodeState::new(config, limits, kafka, thread));
+        bucket.map(|bucket| state.bucket.set(bucket));
         state.peer_table.load(&state.peer_table_file());
         // The peer port is served only afterwards, or peers would take this node for an empty one.
         if let Some(replica) = state.open_replica().await? {

@@ -17,6 +17,7 @@ use super::peers::protocol::{INCOMPATIBLE, TOPICS_PROTOCOL, WAL_PROTOCOL, is_com
 use super::raft::{ChangeError, boundary_checkpoint};
 use super::requests::forwarded;
 use super::runtime::machine::{now_us, spawn_blocking};
+use crate::cluster::requests::bucket;
 use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{Log, LogError, LogId, Offset};
 use crate::service::{Record, ServiceError};
@@ -266,10 +267,13 @@ impl Peers for PeersService {
         if consensus.visible().borrow().next_index < snapshot_next_index {
             return Err(Status::unavailable("it hasn't applied the snapshot's entry"));
         }
-        let outcomes = match self.read(route, log, Log::export_outcomes).await {
-            Err(_) if consensus.replica().log(LogId(log)).is_none() => None,
-            exported => Some(exported?.into()),
-        };
+        let replica = Arc::clone(consensus.replica());
+        let name = replica.log(LogId(log)).map(|log| log.name.clone()).unwrap_or_default();
+        let outcomes =
+            match self.read(route, log, move |open| replica.export_outcomes(&name, open)).await {
+                Err(_) if consensus.replica().log(LogId(log)).is_none() => None,
+                exported => Some(exported?.into()),
+            };
         Ok(Response::new(peers::Outcomes { outcomes }))
     }
 
@@ -330,6 +334,15 @@ impl Peers for PeersService {
         let index = member.consensus.read_index().await;
         let index = index.map_err(|_| Status::unavailable("it isn't the leader"))?;
         Ok(Response::new(peers::ReadIndex { index }))
+    }
+
+    async fn ask_bucket(
+        &self,
+        request: Request<peers::BucketRequest>,
+    ) -> Result<Response<peers::BucketResponse>, Status> {
+        let request = request.into_inner();
+        self.member(request.route)?;
+        Ok(Response::new(bucket::respond(&self.state, &request).await))
     }
 
     async fn truncate(

@@ -1,19 +1,27 @@
 //! Nodes in a deterministic simulation, for the project's own tests.
 
+use std::future::pending;
 use std::io;
 use std::ops::ControlFlow;
+use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::ClusterLogSet;
+use super::bootstrap::offline::beginning;
 use super::member::config::{NodeConfig, NodeLimits};
 use super::node::Node;
 use super::runtime::machine::{Listener, now_us, spawn_blocking};
 pub use super::runtime::simulated_machine::Machine;
+pub use crate::bucket::memory::{Fault, MemoryBucket};
+use crate::bucket::{Restore, Scope};
+use crate::log::fs::FileSystem;
+use crate::log::replica::Replica;
 use crate::log::{LogError, LogId, Offset, PackOptions, Packed};
-use crate::service::KafkaAddresses;
+use crate::service::{BucketAction, BucketSettings, KafkaAddresses, ServedBucket, ServiceError};
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
 /// checkpoints, snapshots and compressed rounds, and logs are often closed.
@@ -33,14 +41,87 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
     config: NodeConfig,
 ) -> Result<Node, LogError> {
-    let limits = NodeLimits {
+    Node::start_on(
+        Filtered(listener, filter),
+        config,
+        limits(),
+        (KafkaAddresses::default(), None),
+        None,
+    )
+    .await
+}
+
+/// Like [`start_node_behind`], with a bucket. The node uploads small packs each second, evicts all that it may, and saves
+/// older manifests for `keep`. Its uploads end with its machine.
+///
+/// # Errors
+/// The errors of [`Node::start`].
+pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+    listener: TcpListener,
+    filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
+    config: NodeConfig,
+    (bucket, keep): (MemoryBucket, Duration),
+) -> Result<Node, LogError> {
+    let settings = BucketSettings {
+        interval: Duration::from_secs(1),
+        keep,
+        local_age: Some(Duration::ZERO),
+        pack_bytes: 2 << 10,
+        ..BucketSettings::default()
+    };
+    let served = (KafkaAddresses::default(), Some(ServedBucket::new(bucket.client(), settings)));
+    let node = Node::start_on(Filtered(listener, filter), config, limits(), served, None).await?;
+    let uploads = node.logs().service().start_bucket();
+    tokio::spawn(async move {
+        let _uploads = uploads;
+        pending::<()>().await;
+    });
+    Ok(node)
+}
+
+/// Lets the leader pack all logs, commit, sweep and evict, as `proglog bucket flush` does. Returns the problems that its
+/// status names afterwards.
+///
+/// # Errors
+/// There is no leader, it is fenced, or its cycle has failed.
+pub async fn flush_bucket(logs: &ClusterLogSet) -> Result<Vec<String>, ServiceError> {
+    Ok(logs.service().backend.ask_bucket(BucketAction::Flush).await?.problems)
+}
+
+/// The offset of the first record that a node has on its disk; `None` if it lacks the log.
+#[must_use]
+pub fn first_local(logs: &ClusterLogSet, id: LogId) -> Option<Offset> {
+    Some(logs.0.member.consensus.replica().log(id)?.extent().lowest)
+}
+
+/// Restores the newest backup up to a time, or the newest of all, into `dir`.
+///
+/// With the name of a `successor`, this is `proglog restore --take-over` and then `proglog cluster init`: it fences the
+/// bucket's writer, and makes `dir` the only node of a new cluster.
+///
+/// # Errors
+/// The bucket has no such backup, or a request has failed.
+pub async fn restore(
+    bucket: &MemoryBucket,
+    at_us: Option<u64>,
+    (files, dir): (Arc<dyn FileSystem>, &Path),
+    successor: Option<&str>,
+) -> Result<(), LogError> {
+    let scope = if successor.is_some() { Scope::TakeOver } else { Scope::All };
+    let restore = Restore::prepare(bucket.client(), scope, at_us, dir).await?;
+    restore.run((Arc::clone(&files), dir), false, &|_| {}).await?;
+    let Some(name) = successor else { return Ok(()) };
+    let (ids, boundary) = beginning(dir, name, Offset(0))?;
+    Replica::adopt(files, dir, ids, boundary)?.close()
+}
+
+fn limits() -> NodeLimits {
+    NodeLimits {
         wal_bytes: Some(32 << 10),
         max_open_logs: 8,
         min_compressed_bytes: 400,
         ..NodeLimits::default()
-    };
-    Node::start_on(Filtered(listener, filter), config, limits, KafkaAddresses::default(), None)
-        .await
+    }
 }
 
 /// Seals a node's log and packs it, as the thread of a server would.
@@ -53,7 +134,11 @@ pub async fn pack(
     options: PackOptions,
 ) -> Result<Packed, LogError> {
     let replica = Arc::clone(logs.0.member.consensus.replica());
+    let served = logs.0.state.bucket.get().cloned();
     let pass = spawn_blocking(move || {
+        if options.compact && served.is_some_and(|served| served.pauses_compaction()) {
+            return Ok(Packed::default());
+        }
         let Some(log) = replica.log(id) else { return Ok(Packed::default()) };
         replica.seal(&log)?;
         let may_checkpoint = &mut true;

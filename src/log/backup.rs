@@ -9,6 +9,8 @@
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
 
 #[cfg(feature = "program")]
+mod bucket_copy;
+#[cfg(feature = "program")]
 pub(crate) mod kafka_copy;
 #[cfg(feature = "program")]
 pub(crate) mod kafka_record;

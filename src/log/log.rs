@@ -21,10 +21,12 @@ pub use self::committed_log::CommittedLog;
 #[cfg(feature = "program")]
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
+use crate::log::catalog::EvictionWatch;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::time_search::stable_offset_at_time;
+use crate::log::reading::view::LogStart;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::system::dir::LogDir;
 use crate::log::system::threading::{Mutex, MutexGuard};
@@ -174,18 +176,22 @@ impl Log {
     ///
     /// # Errors
     /// `OutOfRange`, also from the [stable offset](Log::stable_offset) on; `Corrupt` if its bytes aren't what was
-    /// written, `Lost` if a repair discarded the record, `Compacted`, `Aborted`, or a failed read.
+    /// written, `Lost` if a repair discarded the record, `Compacted`, `Aborted`, `Evicted`, or a failed read.
     pub fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        self.view.read_stable(offset)
+        self.view.read_stable(offset).map_err(|error| self.unless_evicted(error))
     }
 
     /// Reads records in order, starting at `from`, which may be the next offset. The scan skips the records of aborted
     /// transactions, and waits at the [stable offset](Log::stable_offset).
     ///
     /// # Errors
-    /// `OutOfRange`.
+    /// `OutOfRange`, or `Evicted`.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
-        Scan::stable(&self.view, from)
+        Scan::stable(&self.view, from).map_err(|error| self.unless_evicted(error))
+    }
+
+    fn unless_evicted(&self, error: LogError) -> LogError {
+        EvictionWatch::new(&self.dir, None).explain(error)
     }
 
     #[cfg(feature = "program")]
@@ -193,7 +199,7 @@ impl Log {
         self.view.revision()
     }
 
-    /// The log start offset: the first offset that is still kept.
+    /// The first offset that is still on the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
         self.view.lowest()

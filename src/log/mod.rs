@@ -19,6 +19,7 @@
 //! packing    compression and compaction of sealed segments
 //! catalog    named logs, their settings, and cursors; a node's checkpoint
 //! checking   verify, repair, dump
+//! bucket     the objects in a server's bucket, in memory
 //! ```
 //!
 //! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `receiver.rs`, `open_logs.rs`, `producers`,
@@ -34,6 +35,9 @@
 
 #[cfg(feature = "directory")]
 pub(crate) mod backup;
+#[cfg(any(feature = "program", feature = "fuzzing"))]
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "the fuzzer only decodes"))]
+pub(crate) mod bucket;
 mod catalog;
 mod catalog_reader;
 mod checking;
@@ -68,6 +72,9 @@ mod writing;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/frame.rs"]
 pub(crate) mod fuzzing;
+#[cfg(any(all(test, feature = "program"), feature = "fuzzing"))]
+#[path = "../../fuzz/properties/bucket.rs"]
+pub(crate) mod fuzzing_bucket;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/catalog.rs"]
 pub(crate) mod fuzzing_catalog;
@@ -82,7 +89,7 @@ pub(crate) mod fuzzing_pack;
 pub(crate) use catalog::BatchCodec;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    Change, Destination, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
+    Change, Destination, Eviction, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
     TimeRules, TopicAction, TopicChange, TopicCompression, describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
@@ -92,10 +99,12 @@ pub(crate) use format::reserved_headers::Reserved;
 #[cfg(feature = "program")]
 pub(crate) use {
     catalog::members::{GENERATION_FLOOR, StoredGroup},
+    catalog::{BucketState, ObjectId},
     catalog::{
         CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition, DefinitionChange,
         Edit, MAX_PARTITIONS, OffsetUpdate, count_partitions,
     },
+    format::pack::ONLY_GAPS,
     format::producer::ProducerStamp,
     writing::batch::check_batch,
     writing::writer::WriteBuffer,

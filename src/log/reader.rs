@@ -21,6 +21,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
+use crate::log::catalog::EvictionWatch;
 use crate::log::catalog::{OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
@@ -108,6 +109,7 @@ impl LogReader {
     ) -> Result<LogReader, LogError> {
         let mut view = View::new(&dir.path, Vec::new(), Offset(0), Offset(0));
         view.is_reopened = true;
+        view.start = Some(Box::new(EvictionWatch::new(dir, catalog)));
         let watch = OutcomeWatch::new(dir, catalog);
         let reader = LogReader {
             view: Arc::new(view),
@@ -175,7 +177,14 @@ impl LogReader {
         crate::log::producers::transfer::export(&self.dir, &self.view)
     }
 
-    /// The log start offset: the first offset that is still kept.
+    /// The first offset that is still kept, on the disk or in a server's bucket.
+    #[cfg(feature = "text")]
+    pub(crate) fn log_start(&self) -> Result<Offset, LogError> {
+        let first_local = self.view.lowest();
+        self.view.start.as_ref().map_or(Ok(first_local), |start| start.log_start(first_local))
+    }
+
+    /// The first offset that is still on the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
         self.view.lowest()
@@ -223,6 +232,18 @@ impl LogReader {
     /// A failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         stable_offset_at_time(&self.view, timestamp_us)
+    }
+
+    /// Like [`LogReader::offset_at_time`], but fails if the offset may be that of an evicted record. A truncation at the
+    /// first local offset would remove all evicted records, however new they are.
+    #[cfg(feature = "text")]
+    pub(crate) fn exact_offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        let found = self.offset_at_time(timestamp_us)?;
+        let first_local = self.view.lowest();
+        if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_local) {
+            start.check_time(first_local, timestamp_us)?;
+        }
+        Ok(found)
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.

@@ -245,6 +245,12 @@ impl Caller {
         guard.allows(subject, object(guard, log), action)
     }
 
+    /// Checks a permission on `*`, for requests that concern all logs.
+    pub(super) fn require_for_all(&self, action: Action) -> Result<(), Refusal> {
+        let Some((guard, subject)) = &self.identity else { return Ok(()) };
+        guard.require_allowed(subject, "*", action)
+    }
+
     /// Checks the permission to use a consumer group.
     pub(super) fn require_group(&self, group: &str) -> Result<(), Refusal> {
         let Some((guard, subject)) = &self.identity else { return Ok(()) };

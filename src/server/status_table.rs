@@ -63,6 +63,12 @@ pub(super) const fn status_row(error: &ServiceError) -> StatusRow {
         ServiceError::Failed(LogError::TakesNoPart { .. } | LogError::Removed) => {
             row(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable)
         }
+        ServiceError::Failed(LogError::BucketUnavailable { .. }) => {
+            temporary(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, 5)
+        }
+        ServiceError::Failed(LogError::BucketRejected { .. }) => {
+            row(StatusCode::CONFLICT, Code::FailedPrecondition)
+        }
         ServiceError::Failed(LogError::Catalog(error)) => catalog_row(error),
         ServiceError::Failed(LogError::Producer(ProducerError::Invalid(_))) => {
             row(StatusCode::BAD_REQUEST, Code::InvalidArgument)

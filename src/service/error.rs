@@ -171,6 +171,9 @@ impl ServiceError {
                 | LogError::Producer(_)
                 | LogError::KeyRequired { .. }
                 | LogError::Compacted { .. }
+                | LogError::BucketUnavailable { .. }
+                | LogError::BucketDamaged { .. }
+                | LogError::BucketRejected { .. }
                 | LogError::Aborted { .. }
                 | LogError::UpgradeNeeded),
             ) => error.code(),

@@ -31,6 +31,7 @@ use super::{
 use crate::log::open_logs::LogFiles;
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{CommittedLog, Frames, Log, LogError, Offset, Revision, TimeRules};
+use crate::service::Evicted;
 use crate::telemetry::Metrics;
 use crate::text::time::now_us;
 use crate::text::time_rules;
@@ -177,6 +178,10 @@ impl LocalCopy for LocalLog {
         AsRef::<LogFiles>::as_ref(&*self.slot).has_committed(number)
     }
 
+    fn evicted(&self) -> Result<Option<Evicted>, LogError> {
+        self.slot.evicted()
+    }
+
     async fn with_records<T: Send + 'static>(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
@@ -208,7 +213,9 @@ impl CommitLog for LocalLog {
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         // A backup takes only committed records, also from a log whose owner commits them itself.
-        self.with_log(move |log| log.committed().frames(range)).await
+        let wanted = range.clone();
+        let local = self.with_log(move |log| log.committed().frames(wanted)).await;
+        reads::frames(self, range, local).await
     }
 
     async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {
@@ -216,7 +223,8 @@ impl CommitLog for LocalLog {
     }
 
     async fn outcomes(&self) -> Result<Vec<u8>, ServiceError> {
-        self.with_log(Log::export_outcomes).await
+        let kept_from = self.slot.aborts_kept_from();
+        self.with_log(move |log| log.export_outcomes(kept_from)).await
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
@@ -261,7 +269,10 @@ impl CommitLog for LocalLog {
     }
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {
-        self.with_log(|log| Ok(LogDetails::of(log.ends()?, &log.segments(), log.recovery()))).await
+        let local = self
+            .with_log(|log| Ok(LogDetails::of(log.ends()?, &log.segments(), log.recovery())))
+            .await?;
+        Ok(reads::details(self, local))
     }
 }
 

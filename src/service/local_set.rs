@@ -31,6 +31,7 @@ use crate::log::{
     CursorStatus, CursorUpdate, Expected, Log, LogError, LogId, LogName, LogSet, LogSettings,
     LogSummary, SyncPolicy,
 };
+use crate::service::ServedBucket;
 use crate::telemetry::Metrics;
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
@@ -109,6 +110,11 @@ impl LocalLogSet {
     /// first topic is created. Blocks.
     pub(crate) fn create_catalog(&self) -> Result<(), ServiceError> {
         Ok(self.direct.slots.directory.logs.catalog().file.create()?)
+    }
+
+    /// Gives the logs their bucket, before they are served. [`Logs::start_bucket`] begins the uploads.
+    pub(crate) fn set_bucket(&self, served: Arc<ServedBucket>) {
+        let _ = self.direct.slots.directory.bucket.set(served);
     }
 
     /// Lets a server serve these logs.

@@ -38,6 +38,9 @@ pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
+pub(crate) use logs::bucket::evicted::{Attempt as ColdAttempt, Evicted};
+pub(crate) use logs::bucket::served::{BucketAction, BucketSettings, ServedBucket};
+pub(crate) use logs::bucket::task::BucketTask;
 pub use logs::commit_log::CommitLog;
 pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
@@ -69,4 +72,6 @@ pub use types::record::{Batch, BatchSize, NewRecord, Record};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};
 
+pub(crate) use crate::bucket::Arrival;
+pub(crate) use crate::text::bucket_status::BucketStatus;
 pub(crate) use crate::text::time_rules;

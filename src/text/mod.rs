@@ -44,3 +44,5 @@ pub(crate) mod unix_time;
 pub(crate) mod values;
 
 pub use new_record::{NewRecord, TopicRecord};
+#[cfg(feature = "program")]
+pub(crate) mod bucket_status;

@@ -13,6 +13,11 @@ pub(crate) trait Extent {
     fn end(&self) -> Offset {
         self.next()
     }
+    /// The log start offset. The records from there up to `lowest` are only in a server's bucket.
+    fn start(&self) -> Result<Offset, LogError> {
+        Ok(self.lowest())
+    }
+
     /// Finds the first offset at or after this time.
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError>;
 }
@@ -30,8 +35,12 @@ impl Extent for LogReader {
         self.append_offset()
     }
 
+    fn start(&self) -> Result<Offset, LogError> {
+        self.log_start()
+    }
+
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        self.offset_at_time(timestamp_us)
+        self.exact_offset_at_time(timestamp_us)
     }
 }
 
@@ -59,6 +68,8 @@ pub(crate) fn resolve(
         let may_start = offset < end || (follow && offset == end);
         if offset >= lowest && may_start {
             Ok(offset)
+        } else if offset < lowest && log.start()? <= offset {
+            Err(LogError::Evicted { offset, first_local: lowest })
         } else {
             Err(LogError::OutOfRange { offset, lowest, next })
         }

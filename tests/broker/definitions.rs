@@ -49,7 +49,8 @@ const SETTINGS: [(&str, &str, &str, bool); 36] = [
     ("preallocate", "false", "true", true),
     ("remote.log.copy.disable", "false", "true", true),
     ("remote.log.delete.on.disable", "false", "true", true),
-    ("remote.storage.enable", "false", "true", false),
+    // `true` is accepted, too, but reads back only from a server that evicts.
+    ("remote.storage.enable", "false", "FALSE", true),
     ("retention.bytes", "-1", "5000000000", true),
     ("retention.ms", "604800000", "0", true),
     ("segment.bytes", "1073741824", "52428800", true),

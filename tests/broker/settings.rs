@@ -65,7 +65,7 @@ fn a_rejected_setting_is_named_and_nothing_changes() {
         ("message.timestamp.after.max.ms", "-1"),
         ("min.insync.replicas", "2"),
         ("unclean.leader.election.enable", "true"),
-        ("remote.storage.enable", "true"),
+        ("remote.storage.enable", "perhaps"),
         ("segment.ms", "soon"),
         ("no.such.setting", "1"),
     ] {

@@ -65,6 +65,9 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
             LogError::KeyRequired { record: 1 },
             LogError::Compacted { offset },
             LogError::Aborted { offset },
+            LogError::BucketUnavailable { reason: name() },
+            LogError::BucketDamaged { path: "root".into(), reason: "" },
+            LogError::BucketRejected { reason: name() },
         ])
         .map(ServiceError::from)
 }

@@ -36,6 +36,8 @@ fn every_path_takes_exactly_the_methods_that_are_described() {
         "/openapi.json",
         "/readyz",
         "/startupz",
+        "/v1/bucket",
+        "/v1/bucket/flush",
         "/v1/groups",
         "/v1/groups/{group}",
         "/v1/groups/{group}/reset",

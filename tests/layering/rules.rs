@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 15] = [
+const LAYERS: [(&str, &[&str]); 16] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -14,8 +14,9 @@ const LAYERS: [(&str, &[&str]); 15] = [
     ("wire", &["text", "log", "zstd"]),
     ("security", &["encoding", "net"]),
     ("telemetry", &[]),
-    ("service", &["log", "text", "wire", "security", "telemetry"]),
-    ("cluster", &["service", "log", "wire", "security", "telemetry", "net"]),
+    ("bucket", &["log", "text"]),
+    ("service", &["bucket", "log", "text", "wire", "security", "telemetry"]),
+    ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
     ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
     (
@@ -25,6 +26,7 @@ const LAYERS: [(&str, &[&str]); 15] = [
             "client",
             "cluster",
             "service",
+            "bucket",
             "log",
             "text",
             "wire",

@@ -12,7 +12,7 @@ use crate::security::server::{Caller, Mode, Server, basic};
 
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\np, root, log, admin\n\
                       p, root, log, metrics\np, reader, log, consume\np, gone, *, consume\n\
-                      p, root, transaction:, admin\n";
+                      p, root, transaction:, admin\np, root, *, admin\n";
 
 /// The permission that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ enum Permission {
 }
 
 /// All operations over HTTP.
-const ROUTES: [(&str, &str, Permission); 58] = [
+const ROUTES: [(&str, &str, Permission); 61] = [
     ("POST", "/", Permission::Produce),
     ("GET", "/", Permission::Consume),
     ("POST", "/v1/records", Permission::Produce),
@@ -77,6 +77,9 @@ const ROUTES: [(&str, &str, Permission); 58] = [
     ("HEAD", "/v1/groups/{group}", Permission::Group),
     ("DELETE", "/v1/groups/{group}", Permission::Group),
     ("POST", "/v1/groups/{group}/reset", Permission::Group),
+    ("GET", "/v1/bucket", Permission::Metrics),
+    ("HEAD", "/v1/bucket", Permission::Metrics),
+    ("POST", "/v1/bucket/flush", Permission::Admin),
     ("GET", "/v1/servers", Permission::Authenticated),
     ("HEAD", "/v1/servers", Permission::Authenticated),
     ("GET", "/metrics", Permission::Metrics),
@@ -99,7 +102,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 45] = [
+const METHODS: [(&str, Permission); 48] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -140,6 +143,9 @@ const METHODS: [(&str, Permission); 45] = [
     ("/log.v1.Logs/DeleteGroupOffsets", Permission::Group),
     ("/log.v1.Logs/ListTransactions", Permission::Authenticated),
     ("/log.v1.Logs/AbortTransaction", Permission::Admin),
+    ("/log.v1.Logs/GetBucket", Permission::Metrics),
+    ("/log.v1.Logs/FlushBucket", Permission::Admin),
+    ("/log.v1.Logs/TakeOverBucket", Permission::Admin),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),

@@ -155,13 +155,8 @@ pub(super) fn restore(
     let stop = &Stop::watch()?;
     let path = &context.root;
     destination::check_local(from)?;
-    destination::check_local(path)?;
     destination::check_apart(from, path)?;
-    if backup::has_files(path) && !backup::is_incomplete(path) {
-        let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
-        let hint = "stop its server and move its files aside, or name a new directory with --dir";
-        return Err(Failure::new(Exit::Precondition, "not_empty", message).hint(hint).into());
-    }
+    prepare_restore(path)?;
     source::check_node(from, context, false)?;
     let source = &Target::directory(from);
     let options = &Options { compresses, is_restore: true, ..Options::default() };
@@ -173,6 +168,18 @@ pub(super) fn restore(
         if outcome.failures.is_empty() { pass.session().own(backup.settle()) } else { Ok(()) }
     };
     pass.session().repeat(restore, false, out)
+}
+
+/// Checks that a directory is new or empty, or holds an unfinished copy. What is restored will be private.
+pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
+    destination::check_local(path)?;
+    session::make_files_private();
+    if backup::has_files(path) && !backup::is_incomplete(path) {
+        let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
+        let hint = "stop its server and move its files aside, or name a new directory with --dir";
+        return Err(Failure::new(Exit::Precondition, "not_empty", message).hint(hint));
+    }
+    Ok(())
 }
 
 /// Opens the destination. It is created only if the source has something to copy.

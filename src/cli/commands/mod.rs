@@ -28,6 +28,8 @@ pub(super) mod verify;
 #[cfg(feature = "program")]
 pub(super) mod acl;
 #[cfg(feature = "program")]
+pub(super) mod bucket;
+#[cfg(feature = "program")]
 pub(super) mod certs;
 #[cfg(feature = "program")]
 pub(super) mod cluster;

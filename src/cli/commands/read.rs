@@ -28,7 +28,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
-use crate::log::{LogEntry, LogReader, RecordRef};
+use crate::log::{CatalogReader, LogEntry, LogReader, RecordRef};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::resolve;
@@ -48,6 +48,9 @@ pub(crate) fn run(
     if args.latest && (args.cursor.is_some() || !matches!(args.offset, OffsetSpec::Start)) {
         let hint = "leave out --offset and --cursor; `--offset -1` is the newest record";
         return Err(Failure::usage("--latest reads the whole log").hint(hint).into());
+    }
+    if args.server.server.is_none() {
+        note_evicted(&args, context);
     }
     if let Some(name) = &args.cursor {
         if let Some(topic) = &args.topic {
@@ -72,6 +75,34 @@ pub(crate) fn run(
         return print(args, format, context, &mut ChompWriter::new(out, delimiter));
     }
     print(args, format, context, out)
+}
+
+/// Says that a directory lacks a log's oldest records, if a read without an offset would leave them out silently.
+fn note_evicted(args: &ReadArgs, context: &Context) {
+    let has_start = matches!(
+        args.offset,
+        OffsetSpec::End
+            | OffsetSpec::From(_)
+            | OffsetSpec::Range { from: Some(_), .. }
+            | OffsetSpec::Times { from: Some(_), .. }
+    );
+    // Such a read fails if it needs an evicted record.
+    if has_start || args.cursor.is_some() {
+        return;
+    }
+    // Reading the log reports whatever is wrong with the directory.
+    let Ok(catalog) = CatalogReader::open(&context.root).and_then(|reader| reader.load()) else {
+        return;
+    };
+    let is_read = |log: &&LogEntry| {
+        args.topic.as_ref().map_or(log.name == context.log, |topic| topic.covers(&log.name))
+    };
+    if let Some(log) = catalog.logs().filter(is_read).find(|log| log.eviction.has_records()) {
+        context.note(&format!(
+            "the records of {} before offset {} are only in the server's bucket; --server reads them, too",
+            log.name, log.eviction.end
+        ));
+    }
 }
 
 /// Rejects `--delimiter` and `--chomp` for formats that print no delimiter. With `--format raw`, `--chomp` would remove

@@ -1,16 +1,22 @@
 //! `proglog restore`: copies a backup into a new directory, or says how to use one.
 
+#[cfg(feature = "program")]
+mod bucket;
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use super::backup;
+#[cfg(feature = "program")]
+use crate::bucket::BucketUrl;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::log::LogName;
 use crate::log::backup::is_incomplete;
 
 const DETAILS: &str = "\
@@ -21,19 +27,29 @@ Without BACKUP it changes nothing, and exits with 2.
 
 Examples:
   proglog -d /var/lib/proglog restore /backup/proglog
+  proglog -d drill restore s3://backups/proglog --at -2h --log orders
+  proglog -d /var/lib/proglog restore s3://backups/proglog --take-over --yes
   proglog restore                                       the other ways to use a backup";
 
 /// Copy a backup into a new or empty directory
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct RestoreArgs {
-    /// The directory of the backup
+    /// The directory of the backup, or its URL in a bucket: s3://NAME/PREFIX
     #[arg(value_name = "BACKUP")]
     backup: Option<PathBuf>,
 
     /// Compress the sealed segments of the default log, and of named logs without a setting of their own
     #[arg(long)]
     compress: bool,
+
+    #[cfg(feature = "program")]
+    #[command(flatten)]
+    bucket: bucket::BucketArgs,
+
+    /// The log that `--log` names, which may be the default one.
+    #[arg(skip)]
+    pub(crate) only: Option<LogName>,
 
     /// The directory to restore it to, instead of --dir
     #[arg(value_name = "DIR")]
@@ -45,7 +61,22 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let from = &home::directory(args.backup.as_ref().ok_or_else(advice)?);
+    let from = args.backup.as_ref().ok_or_else(advice)?;
+    #[cfg(feature = "program")]
+    match from.to_str().filter(|text| BucketUrl::is_meant(text)) {
+        Some(url) => {
+            args.bucket.restore(url, (args.only.as_ref(), args.compress), context, out)?;
+            return Ok(Exit::Done);
+        }
+        None => args.bucket.check_unused()?,
+    }
+    if args.only.is_some() {
+        let failure = Failure::usage("--log is for a restore from a bucket");
+        return Err(failure
+            .hint("`proglog -d BACKUP backup DIR --log NAME` copies one log of a directory")
+            .into());
+    }
+    let from = &home::directory(from);
     backup::restore(from, args.compress, context, out).map_err(|error| match error.downcast() {
         Ok(failure) => explain(failure, from, &context.root).into(),
         Err(error) => error,

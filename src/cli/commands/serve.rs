@@ -3,6 +3,7 @@
 mod address;
 mod advertised_address;
 mod bound_addresses;
+mod bucket_args;
 mod check_config;
 mod cluster_args;
 mod disk_args;
@@ -31,6 +32,7 @@ use clap::Args;
 use tokio::net::TcpListener;
 
 use self::bound_addresses::BoundAddresses;
+use self::bucket_args::BucketArgs;
 use self::cluster_args::{ClusterArgs, ClusterNode};
 use self::disk_args::DiskArgs;
 use self::interface::{Exposure, Interface};
@@ -56,7 +58,9 @@ use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig};
+use crate::service::BucketTask;
 use crate::service::LocalLogSetConfig;
+use crate::service::ServedBucket;
 use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
@@ -67,6 +71,7 @@ Examples:
   proglog serve --http-addr localhost:0           any free port, which is printed
   proglog -v serve --fsync interval:1s            with one line per request on standard error
   proglog serve --retain-age 30d --retain-bytes 100GiB
+  proglog serve --bucket s3://backups/proglog     with a backup that is at most a minute old
   proglog --config proglog.toml serve --check-config
   proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
   proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
@@ -117,6 +122,9 @@ pub(crate) struct ServeArgs {
     retention: RetentionArgs,
 
     #[command(flatten)]
+    bucket: BucketArgs,
+
+    #[command(flatten)]
     packer: PackerArgs,
 
     #[command(flatten)]
@@ -157,8 +165,10 @@ pub(crate) fn run(
     config.protection = args.security.load()?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
     config.http_host = args.listen.http_host();
-    keep_out_of_core_dumps(&config.protection);
+
     let watermarks = args.disk.to_watermarks()?;
+    let bucket = args.bucket.open(args.disk.disk_low)?;
+    keep_out_of_core_dumps(&config.protection, bucket.is_some());
     let node = args.cluster.to_node(&context.dir, args.log.max_record_bytes)?;
     if node.is_some() && args.log.fsync != SyncPolicy::Always {
         let message = "a cluster always syncs before it acknowledges";
@@ -181,7 +191,7 @@ pub(crate) fn run(
         ports.kafka = kafka.bind()?;
         ports.peers = peers.as_ref().map(Interface::bind).transpose()?;
         let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
-        serve(Startup { ports, config, disk, node }, &args, context, &notifier, out).await
+        serve(Startup { ports, config, disk, node, bucket }, &args, context, &notifier, out).await
     });
     // Don't wait for reads that hang on a stalled disk.
     runtime.shutdown_background();
@@ -195,11 +205,12 @@ struct Startup<'a> {
     disk: DiskWatch,
     /// `None` for a standalone server.
     node: Option<ClusterNode<'a>>,
+    bucket: Option<Arc<ServedBucket>>,
 }
 
 /// Serves from the start. Until the log is open, only probes are served, and other clients are told to retry.
 async fn serve(
-    Startup { mut ports, config, disk, node }: Startup<'_>,
+    Startup { mut ports, config, disk, node, bucket }: Startup<'_>,
     args: &ServeArgs,
     context: &Context,
     notifier: &Notifier,
@@ -220,7 +231,7 @@ async fn serve(
     let addresses = BoundAddresses::of(&ports)?;
     let node = node.zip(ports.peers.take());
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
-    let opener = opening.opener(disk, node);
+    let opener = opening.opener(disk, node, bucket);
     let probes = ports.probes.map(|listener| {
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
@@ -234,9 +245,11 @@ async fn serve(
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!("listening, {addresses}; opening the log");
     let mut open = None;
+    let mut uploads = None;
     let started = tokio::select! {
         opened = opener.run() => opened.and_then(|opened| {
             opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
+            uploads = opened.service().start_bucket();
             open.insert(opened).offer(&logs);
             notifier.status(&addresses);
             notifier.ready();
@@ -250,7 +263,7 @@ async fn serve(
         trigger.request();
     }
     let served = serving.stop(shutdown, open.as_ref(), notifier, args.grace).await;
-    let closed = close(open.as_ref()).await;
+    let closed = close(open.as_ref(), uploads).await;
     if let Some(probes) = probes {
         probes.close().await;
     }
@@ -271,8 +284,14 @@ struct Opening<'a> {
 
 impl Opening<'_> {
     /// Chooses how the logs are opened. `node` has the listener for peers, and is `None` for a standalone server.
-    fn opener(self, disk: DiskWatch, node: Option<(ClusterNode<'_>, TcpListener)>) -> LogOpener {
+    fn opener(
+        self,
+        disk: DiskWatch,
+        node: Option<(ClusterNode<'_>, TcpListener)>,
+        bucket: Option<Arc<ServedBucket>>,
+    ) -> LogOpener {
         let Opening { args, context, ports, metrics, progress } = self;
+        bucket.as_ref().inspect(|bucket| bucket.export(metrics));
         let observer = Some(service::observer(metrics, progress.clone()));
         let log_config = LogConfig { observer, ..args.log.to_config() };
         let dir = context.dir.clone();
@@ -292,15 +311,23 @@ impl Opening<'_> {
                 let limits = NodeLimits::of(&limits, args.logs.wal_bytes);
                 let metrics = Arc::clone(metrics);
                 let kafka = kafka_args::addresses(&ports.kafka);
-                let opener =
-                    ClusterOpener { listener, config, limits, metrics, retention, packing, kafka };
+                let opener = ClusterOpener {
+                    listener,
+                    config,
+                    limits,
+                    metrics,
+                    retention,
+                    packing,
+                    kafka,
+                    bucket,
+                };
                 LogOpener::Cluster(Box::new(opener))
             }
             None => {
                 let config = log_config;
                 let metrics = Arc::clone(metrics);
                 let has_kafka = !ports.kafka.is_empty();
-                let opener = LocalOpener { dir, config, metrics, disk, limits, has_kafka };
+                let opener = LocalOpener { dir, config, metrics, disk, limits, has_kafka, bucket };
                 LogOpener::Local(Box::new(opener))
             }
         }
@@ -323,8 +350,11 @@ fn default_settings(args: &ServeArgs) -> LogSettings {
     }
 }
 
-/// Closes the log, if it was opened.
-async fn close(log: Option<&Opened>) -> Result<(), Failure> {
+/// Uploads the last changes to the bucket, and closes the log, if it was opened.
+async fn close(log: Option<&Opened>, uploads: Option<BucketTask>) -> Result<(), Failure> {
+    if let Some(uploads) = uploads {
+        uploads.finish().await;
+    }
     let Some(log) = log else { return Ok(()) };
     log.close().await.map_err(|error| not_closed(&error))?;
     tracing::info!("stopped; the log is closed");
@@ -332,10 +362,11 @@ async fn close(log: Option<&Opened>) -> Result<(), Failure> {
 }
 
 /// Turns core dumps off if the process has keys in its memory.
-fn keep_out_of_core_dumps(protection: &Protection) {
+fn keep_out_of_core_dumps(protection: &Protection, has_bucket: bool) {
     let guard = protection.guard.as_ref();
-    let has_secrets =
-        protection.tls.is_some() || guard.is_some_and(|guard| guard.demands_identity());
+    let has_secrets = has_bucket
+        || protection.tls.is_some()
+        || guard.is_some_and(|guard| guard.demands_identity());
     if !has_secrets {
         return;
     }

@@ -29,3 +29,5 @@ pub(super) mod no_server_args;
 pub(crate) mod pack_args;
 #[cfg(not(feature = "program"))]
 pub(super) use no_server_args as server_args;
+#[cfg(feature = "program")]
+pub(super) mod bucket_args;

@@ -45,11 +45,12 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         "offset_out_of_range"
         | "lost"
         | "compacted"
+        | "evicted"
         | "aborted"
         | "log_replaced"
         | "no_such_segment" => Exit::NotInLog,
         "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" | "catalog_damaged"
-        | "log_missing" => Exit::Damaged,
+        | "bucket_damaged" | "log_missing" => Exit::Damaged,
         "in_use" => Exit::InUse,
         "offset_mismatch"
         | "committed"
@@ -73,6 +74,7 @@ pub(crate) fn exit_by_code(code: &str) -> Exit {
         | "transaction_not_open"
         | "transaction_open"
         | "too_many_transactions"
+        | "bucket_rejected"
         | "upgrade_needed"
         | "sequence_reused"
         | "producer_unknown"
@@ -99,7 +101,8 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
         "no_such_log" => Some(
             "`proglog logs list` shows the logs, and `proglog logs create NAME` creates one".into(),
         ),
-        "log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
+        "evicted" => Some("only the server reads evicted records: add --server HOST:PORT".into()),
+"log_exists" => Some("`proglog logs set NAME` changes its settings".into()),
         "no_such_topic" => Some(
             "`proglog topics list` shows the topics, and `proglog topics create NAME` creates one"
                 .into(),

@@ -72,6 +72,8 @@ pub(crate) fn start(level: LevelFilter, format: LogFormat, notes_recovery: bool)
 /// The messages that are printed.
 fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
     let mut filter = Targets::new().with_default(level).with_target(SPANS, LevelFilter::OFF);
+    // The crate for S3 logs the bodies of errors, which may repeat keys.
+    filter = filter.with_target("object_store", LevelFilter::OFF);
     if level < LevelFilter::DEBUG {
         filter = filter.with_targets(LIBRARIES.map(|library| (library, LevelFilter::OFF)));
     }

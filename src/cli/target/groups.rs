@@ -83,7 +83,8 @@ impl Directory {
     ) -> Result<T, Failure> {
         let catalog = self.standalone_catalog()?;
         let offsets_of = |log: &LogEntry| {
-            self.refreshed(log).map(|reader| reader.lowest_offset()..reader.append_offset())
+            let reader = self.refreshed(log)?;
+            Ok(log.eviction.log_start(reader.lowest_offset())..reader.append_offset())
         };
         Ok(read(&catalog, GroupReader::new(&catalog, &offsets_of, &|_| true))?)
     }
@@ -102,9 +103,9 @@ impl Directory {
                 ResetTo::End => reader.next_offset(),
                 _ => reader.append_offset(),
             };
-            let offset = match plan.destination(log, reader.lowest_offset()..end) {
+            let offset = match plan.destination(log, reader.log_start()?..end) {
                 Destination::Offset(offset) => offset,
-                Destination::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
+                Destination::Time(timestamp_us) => reader.exact_offset_at_time(timestamp_us)?,
             };
             if !options.dry_run {
                 reader.sync_before(offset)?;

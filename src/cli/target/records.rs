@@ -10,9 +10,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::{reporting::exit::Exit, system::blocking_client::ServerBounds};
 #[cfg(feature = "program")]
 use crate::client::FullStatus;
-use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
+use crate::log::{Frames, LogEntry, LogError, LogReader, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{ReadRange, resolve};
+use crate::text::read_range::{Extent, ReadRange, resolve};
 use crate::text::time::now_us;
 
 /// How long a writer may take to recover the last records after a crash. Readers don't see them meanwhile.
@@ -30,6 +30,30 @@ pub(crate) struct Bounds {
     pub(crate) damage: Option<Failure>,
 }
 
+/// A directory's log from its log start offset on. A cursor may point at an evicted record, and mustn't skip it.
+struct WithEvicted<'a> {
+    start: Offset,
+    reader: &'a LogReader,
+}
+
+impl Extent for WithEvicted<'_> {
+    fn lowest(&self) -> Offset {
+        self.start
+    }
+
+    fn next(&self) -> Offset {
+        self.reader.next_offset()
+    }
+
+    fn end(&self) -> Offset {
+        self.reader.append_offset()
+    }
+
+    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        self.reader.exact_offset_at_time(timestamp_us)
+    }
+}
+
 impl Target {
     /// The offsets that `spec` stands for now.
     pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
@@ -44,7 +68,10 @@ impl Target {
         now_us: u64,
     ) -> Result<ReadRange, Failure> {
         Ok(match self {
-            Target::Directory(dir) => resolve(spec, &*dir.refreshed(log)?, true, now_us)?,
+            Target::Directory(dir) => {
+                let reader = &*dir.refreshed(log)?;
+                resolve(spec, &WithEvicted { start: reader.log_start()?, reader }, true, now_us)?
+            }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let times = spec.times(now_us);
@@ -54,12 +81,13 @@ impl Target {
         })
     }
 
-    /// The offsets of a listed log. A summary only says that a log can't be read, so the log is asked for the failure.
+    /// The readable offsets of a listed log. A summary only says that a log can't be read, so the log is asked for the
+    /// failure.
     pub(crate) fn offsets(&self, log: &LogSummary) -> Result<Range<Offset>, Failure> {
         if log.n_segments == 0 {
             return Ok(self.bounds(&entry_of(log), Offset(0))?.offsets);
         }
-        Ok(log.lowest..log.next)
+        Ok(if self.root().is_some() { log.first_local } else { log.lowest }..log.next)
     }
 
     /// Where and why reading stops before the end of a listed log, if it does.
@@ -104,15 +132,17 @@ impl Target {
     /// Like [`Target::bounds`], but up to the append offset, and without the truncated records that the files of a node
     /// may still have.
     pub(crate) fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
-        let trimmed_to = match self {
-            Target::Directory(dir) => dir.catalog()?.trimmed_to(log)?,
-            #[cfg(feature = "program")]
-            Target::Server(_) => Offset(0),
-        };
         let mut bounds = self.bounds(log, seen)?;
+        // The catalog is read last, since a server changes it before it evicts.
+        let (trimmed_to, eviction) = match self {
+            Target::Directory(dir) => (dir.catalog()?.trimmed_to(log)?, dir.eviction(log)),
+            #[cfg(feature = "program")]
+            Target::Server(_) => Default::default(),
+        };
         let offsets = &mut bounds.offsets;
         offsets.end = bounds.append_offset;
-        offsets.start = offsets.start.max(trimmed_to).min(offsets.end);
+        // Evicted records aren't removed, so a copy must neither skip nor prune them.
+        offsets.start = eviction.log_start(offsets.start.max(trimmed_to).min(offsets.end));
         Ok(bounds)
     }
 

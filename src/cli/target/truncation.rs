@@ -8,6 +8,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::named_log;
+use crate::log::replica::Ballast;
+use crate::log::{Change, Eviction};
 use crate::log::{
     LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo, held_before,
 };
@@ -110,7 +112,13 @@ impl Target {
                 }
                 let segments = dir.reader(log)?.segments();
                 let before = request.unheld(dir, &log.name, &segments, context)?;
-                Ok(Removal::predict(&segments, before))
+                let removal = Removal::predict(&segments, before);
+                let entry = dir.entry(&log.name)?;
+                Ok(removal.with_evicted(
+                    &entry,
+                    evicted_after(&entry, &segments, before),
+                    &segments,
+                ))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
@@ -179,13 +187,23 @@ impl Truncation {
         }
         recovery_notes::print(context, log.recovery());
         let segments = log.segments();
-        let trimmed = self
-            .check(&(log.lowest_offset()..log.next_offset()))
-            .and_then(|()| log.trim(self.unheld(dir, name, &segments, context)?));
+        let trimmed = self.check(&(log.lowest_offset()..log.next_offset())).and_then(|()| {
+            let before = self.unheld(dir, name, &segments, context)?;
+            let entry = dir.entry(name)?;
+            let eviction = evicted_after(&entry, &segments, before);
+            if eviction != entry.eviction {
+                // Without this, the removed records would count as evicted.
+                let file = &dir.catalog()?.file;
+                let change = || file.change(Change::SetEviction(name.clone(), *id, eviction));
+                Ballast::of_catalog(file).retry_keeping(0, change)?;
+            }
+            Ok(Removal::between(&segments, log.trim(before)?)
+                .with_evicted(&entry, eviction, &segments))
+        });
         let closed = log.close();
-        let lowest = trimmed?;
+        let removal = trimmed?;
         closed?;
-        Ok(Removal::between(&segments, lowest))
+        Ok(removal)
     }
 
     /// Adds a hint if a server has the log open, because then only that server can remove segments.
@@ -203,7 +221,31 @@ impl Truncation {
     }
 }
 
+/// What a truncation leaves of a log's evicted records.
+fn evicted_after(entry: &LogEntry, segments: &[SegmentInfo], before: Offset) -> Eviction {
+    let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
+    let removed = first_local..Removal::predict(segments, before).lowest;
+    entry.eviction_after_truncation(before, removed).unwrap_or(entry.eviction)
+}
+
 impl Removal {
+    /// Adds the evicted records that are removed, since the log's entry gets this `eviction`.
+    fn with_evicted(
+        self,
+        entry: &LogEntry,
+        eviction: Eviction,
+        segments: &[SegmentInfo],
+    ) -> Removal {
+        let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
+        let n_evicted =
+            eviction.log_start(first_local).since(entry.eviction.log_start(first_local));
+        Removal {
+            records: self.records + n_evicted,
+            lowest: eviction.log_start(self.lowest),
+            ..self
+        }
+    }
+
     /// The noun for what `records` counts.
     pub(crate) const fn unit(&self) -> &'static str {
         if self.is_compacted { "offset" } else { "record" }

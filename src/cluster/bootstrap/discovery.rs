@@ -51,6 +51,9 @@ impl NodeState {
                     Plan::Join(cluster) => drop(self.create_member(cluster).await?),
                     Plan::Bootstrap if !discovery.may_bootstrap() => {}
                     Plan::Bootstrap => {
+                        if let Some(served) = self.bucket.get() {
+                            served.bucket.check_unused().await?;
+                        }
                         self.create_member(random_id(&self.config.dir)?).await?;
                     }
                     Plan::Wait(reason) => discovery.reporter.report(&reason),

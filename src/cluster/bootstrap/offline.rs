@@ -165,7 +165,11 @@ fn new_ids(dir: &Path) -> Result<(u64, u64), LogError> {
 
 /// The IDs of a new single-node cluster, and its first entry. New nodes get the logs' start from a snapshot, which
 /// needs a last entry.
-fn beginning(dir: &Path, name: &str, first: Offset) -> Result<((u64, u64), Boundary), LogError> {
+pub(in crate::cluster) fn beginning(
+    dir: &Path,
+    name: &str,
+    first: Offset,
+) -> Result<((u64, u64), Boundary), LogError> {
     let (node, cluster) = new_ids(dir)?;
     // The node gossips its address once it runs.
     let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });

@@ -12,6 +12,7 @@ use crate::cluster::health::rejection;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
+use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::log::{
     Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
@@ -21,6 +22,7 @@ use crate::service::{
     Backend, BrokerInfo, BrokerWatch, KafkaAddresses, Limits, LogHandle, LogTable, Reply,
     Retention, ServiceError, TransactionCoordinator,
 };
+use crate::service::{BucketAction, BucketStatus, LogRef};
 use crate::wire::peers;
 
 impl Frontend {
@@ -91,7 +93,9 @@ impl Backend for Frontend {
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(async move { Ok(LogHandle::of_copy(id, ClusterLog::new(self, name, id)?)) })
+        Box::pin(
+            async move { Ok(LogHandle::of_copy(id, Arc::new(ClusterLog::new(self, name, id)?))) },
+        )
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
@@ -135,6 +139,32 @@ impl Backend for Frontend {
     /// In a cluster, all records that can be read are durable.
     fn sync_before<'a>(&'a self, _: &'a LogName, _: LogId, _: Offset) -> Reply<'a, ()> {
         Box::pin(async { Ok(()) })
+    }
+
+    fn evict<'a>(&'a self, term: u64, log: &'a LogRef, before: Offset) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let applied = self.table.applied(&log.0, log.1)?;
+            let segments = Frontend::blocking(move || Ok(applied.segments())).await?;
+            match self
+                .decide_here(Request::Evict { term, log: log.clone(), before, segments })
+                .await
+            {
+                Outcome::Trimmed(_) => Ok(()),
+                other => Err(other.into_error()),
+            }
+        })
+    }
+
+    fn disk_percent(&self) -> Option<u8> {
+        let gossiped =
+            |id| u8::try_from(self.state.peer_table.get(id)?.gossip?.0.disk_used_percent?).ok();
+        let voters =
+            self.member.consensus.status().members.into_iter().filter(|member| member.is_voter);
+        voters.map(|voter| gossiped(voter.id)).fold(self.member.disk.used_percent(), Option::max)
+    }
+
+    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
+        Box::pin(bucket::ask_leader(&self.state, &self.member, action))
     }
 
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {

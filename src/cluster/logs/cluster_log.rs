@@ -11,10 +11,11 @@ use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::open_logs::LogFiles;
-use crate::log::replica::{AppliedLog, Extent};
+use crate::log::replica::AppliedLog;
 use crate::log::{
     CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset, Revision,
 };
+use crate::service::Evicted;
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
@@ -105,6 +106,11 @@ impl ClusterLog {
         true
     }
 
+    /// The log start offset, as far as this node knows.
+    fn log_start(&self) -> Offset {
+        self.frontend.member.consensus.replica().log_start(&self.log.name, self.log.extent().lowest)
+    }
+
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
         let frontend = Arc::clone(&self.frontend);
         wait_for_barrier(async move { frontend.wait_for_read_index().await }).await?;
@@ -158,6 +164,17 @@ impl LocalCopy for ClusterLog {
         AsRef::<LogFiles>::as_ref(&*self.log).has_committed(number)
     }
 
+    fn evicted(&self) -> Result<Option<Evicted>, LogError> {
+        let first_local = self.log.extent().lowest;
+        let catalog = self.frontend.member.consensus.replica().catalog();
+        Ok(Evicted::of(
+            (&self.log.name, self.log.id),
+            first_local,
+            &catalog,
+            self.frontend.state.bucket.get(),
+        ))
+    }
+
     async fn with_records<T: Send + 'static>(
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
@@ -172,7 +189,7 @@ impl LocalCopy for ClusterLog {
     /// "Out of range" names the end of the log, and an open transaction may have ended. So only a record below this
     /// node's stable offset needs no read index.
     async fn read_barrier(&self, offset: Option<Offset>) -> Result<(), ServiceError> {
-        let stable = self.log.extent().lowest..self.log.stable_offset();
+        let stable = self.log_start()..self.log.stable_offset();
         if offset.is_some_and(|offset| stable.contains(&offset)) {
             return Ok(());
         }
@@ -235,7 +252,9 @@ impl CommitLog for ClusterLog {
 
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         self.read_barrier(Some(range.start)).await?;
-        self.with_records(move |log| log.frames(range)).await
+        let wanted = range.clone();
+        let local = self.with_records(move |log| log.frames(wanted)).await;
+        reads::frames(self, range, local).await
     }
 
     async fn saved_producers(&self) -> Result<Vec<u8>, ServiceError> {
@@ -248,7 +267,10 @@ impl CommitLog for ClusterLog {
         self.wait_for_read_index().await?;
         let replica = Arc::clone(self.frontend.member.consensus.replica());
         let log = Arc::clone(&self.log);
-        Frontend::blocking(move || replica.with_log(&log, Log::export_outcomes)).await
+        Frontend::blocking(move || {
+            replica.with_log(&log, |open| replica.export_outcomes(&log.name, open))
+        })
+        .await
     }
 
     fn append_offset(&self) -> Offset {
@@ -279,10 +301,10 @@ impl CommitLog for ClusterLog {
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         self.wait_for_read_index().await?;
-        let Extent { lowest, next, .. } = self.log.extent();
+        let next = self.log.extent().next;
         let member = &self.frontend.member;
         if offset > next {
-            return Err(ServiceError::OutOfRange { offset, lowest, next });
+            return Err(ServiceError::OutOfRange { offset, lowest: self.log_start(), next });
         }
         let leader = member.consensus.leader().ok_or_else(no_leader)?;
         let lowest = truncation::truncate_at(member, leader, &self.log, offset).await?;
@@ -307,7 +329,7 @@ impl CommitLog for ClusterLog {
     }
 
     fn info(&self) -> LogInfo {
-        let lowest = self.log.extent().lowest;
+        let lowest = self.log_start();
         let next = self.log.stable_offset();
         let member = &self.frontend.member;
         let own_limit = member.consensus.replica().settings(&self.log.name).max_record_bytes;
@@ -350,9 +372,9 @@ impl CommitLog for ClusterLog {
 
     async fn details(&self) -> Result<LogDetails, ServiceError> {
         let replica = Arc::clone(self.frontend.member.consensus.replica());
-        self.with_records(move |log| {
+        let local = self.with_records(move |log| {
             Ok(LogDetails::of(log.ends()?, &log.segments(), replica.recovery()))
-        })
-        .await
+        });
+        Ok(reads::details(self, local.await?))
     }
 }

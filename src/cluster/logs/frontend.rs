@@ -61,8 +61,12 @@ impl Frontend {
             tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
             tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
         ];
-        let table =
-            Arc::new(NodeLogs::new(member.clone(), health.subscribe(), Meter::new(metrics)));
+        let table = Arc::new(NodeLogs::new(
+            member.clone(),
+            health.subscribe(),
+            Meter::new(metrics),
+            state.bucket.get().cloned(),
+        ));
         let coordinator = Arc::default();
         if let Some(metrics) = metrics {
             export_logs(&table, &coordinator, metrics);

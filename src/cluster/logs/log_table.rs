@@ -18,21 +18,28 @@ use crate::log::{
     Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, SegmentInfo,
 };
+use crate::service::ServedBucket;
 use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps_of_open};
 
 pub(super) struct NodeLogs {
     member: Member,
     health: watch::Receiver<Health>,
     runtime: Handle,
+    bucket: Option<Arc<ServedBucket>>,
     default_meter: Meter,
     /// The meters of the named logs that have been used.
     meters: Mutex<BTreeMap<LogId, Meter>>,
 }
 
 impl NodeLogs {
-    pub(super) fn new(member: Member, health: watch::Receiver<Health>, meter: Meter) -> NodeLogs {
+    pub(super) fn new(
+        member: Member,
+        health: watch::Receiver<Health>,
+        meter: Meter,
+        bucket: Option<Arc<ServedBucket>>,
+    ) -> NodeLogs {
         let runtime = Handle::current();
-        NodeLogs { member, health, runtime, default_meter: meter, meters: Mutex::default() }
+        NodeLogs { member, health, runtime, bucket, default_meter: meter, meters: Mutex::default() }
     }
 
     fn replica(&self) -> &Replica {
@@ -66,6 +73,10 @@ impl LogTable for NodeLogs {
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
         Ok(Box::new(NodeLog { table: self, log: self.applied(&entry.name, entry.id)? }))
+    }
+
+    fn bucket(&self) -> Option<&Arc<ServedBucket>> {
+        self.bucket.as_ref()
     }
 
     fn n_open(&self) -> usize {
@@ -106,7 +117,11 @@ struct NodeLog<'a> {
 impl ServedLog for NodeLog<'_> {
     fn offsets(&self) -> Range<Offset> {
         let extent = self.log.extent();
-        extent.lowest..extent.next
+        self.table.replica().log_start(&self.log.name, extent.lowest)..extent.next
+    }
+
+    fn first_local(&self) -> Offset {
+        self.log.extent().lowest
     }
 
     fn stable_offset(&self) -> Offset {

@@ -4,10 +4,12 @@
 //! of this decider's later rounds, so their decisions have no effect.
 //!
 //! - `changes`, `transactions`: the requests that change the catalog
+//! - `removal`: truncation and eviction
 //! - `protocols`: what has to wait until all members are upgraded
 
 mod changes;
 mod protocols;
+mod removal;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -24,8 +26,8 @@ use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
-use crate::log::{Catalog, LogError, LogId, Offset, ProducerError, SegmentInfo, check_batch};
-use crate::service::{Batch, LogRef, NewRecord, Producer, kept_for_hold, time_rules};
+use crate::log::{Catalog, LogError, LogId, Offset, ProducerError, check_batch};
+use crate::service::{Batch, LogRef, NewRecord, Producer, time_rules};
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
@@ -111,7 +113,9 @@ impl Decider {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
             Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
-            Request::AsLeader { term, .. } | Request::Transaction { term: Some(term), .. }
+            Request::Evict { term, .. }
+            | Request::AsLeader { term, .. }
+            | Request::Transaction { term: Some(term), .. }
                 if *term != self.term =>
             {
                 Ok(Outcome::NotLeader)
@@ -121,6 +125,7 @@ impl Decider {
             }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
             Request::Trim { log, before, segments } => self.trim(log, *before, segments),
+            Request::Evict { log, before, segments, .. } => self.evict(log, *before, segments),
         };
         decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))
     }
@@ -223,28 +228,5 @@ impl Decider {
     fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
         let Extent { lowest, next, .. } = self.tail(id).extent;
         if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
-    }
-
-    fn trim(
-        &mut self,
-        (name, id): &LogRef,
-        before: Offset,
-        segments: &[SegmentInfo],
-    ) -> Result<Outcome, LogError> {
-        let entry = self.catalog.find(name, Some(*id))?;
-        let hold = entry.hold();
-        let stable_limit = entry.numbers.stable_limit();
-        self.check_range(*id, before)?;
-        let before = stable_limit.map_or(before, |limit| limit.min(before));
-        let before = kept_for_hold(name, segments, before, hold, self.limits.hold_bytes);
-        let ends = segments.iter().map(|segment| segment.next_offset);
-        let cut = ends.take_while(|end| *end <= before).last();
-        let extent = &mut self.tail(*id).extent;
-        let Some(lowest) = cut.filter(|cut| *cut > extent.lowest) else {
-            return Ok(Outcome::Trimmed(extent.lowest));
-        };
-        extent.lowest = lowest;
-        self.round.commands.push((*id, Command::Trim(lowest)));
-        Ok(Outcome::Trimmed(lowest))
     }
 }

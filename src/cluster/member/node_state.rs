@@ -28,6 +28,7 @@ use crate::locks;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
+use crate::service::ServedBucket;
 use crate::service::{DiskUse, KafkaAddresses, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
@@ -39,6 +40,8 @@ pub(crate) const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
     pub(crate) limits: NodeLimits,
+    /// Set before the node starts, if it runs with a bucket.
+    pub(crate) bucket: OnceLock<Arc<ServedBucket>>,
     pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) channels: Arc<Channels>,
     /// Runs Raft and the peer connections.
@@ -78,6 +81,7 @@ impl NodeState {
             removed: AtomicBool::new(false),
             is_stopping: watch::Sender::new(false),
             retention: OnceLock::new(),
+            bucket: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
             inbound: Inbound::default(),

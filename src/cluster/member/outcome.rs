@@ -1,6 +1,7 @@
 //! The outcome of a request, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
+use crate::log::ConfigError;
 use crate::log::{
     CatalogError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError, TransactionError,
 };
@@ -99,18 +100,22 @@ pub(crate) fn from_response(
 
 pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
     let name = match rejection {
-        ServiceError::Failed(LogError::Catalog(
-            CatalogError::NoSuchLog { name }
-            | CatalogError::LogExists { name }
-            | CatalogError::LogReplaced { name }
-            | CatalogError::NoSuchTopic { name }
-            | CatalogError::TopicExists { name }
-            | CatalogError::TopicHasHole { name, .. }
-            | CatalogError::NoSuchCursor { name }
-            | CatalogError::NoSuchGroup { name }
-            | CatalogError::GroupActive { name, .. }
-            | CatalogError::CursorMismatch { name, .. },
-        )) => name.clone(),
+        ServiceError::Failed(
+            LogError::Catalog(
+                CatalogError::NoSuchLog { name }
+                | CatalogError::LogExists { name }
+                | CatalogError::LogReplaced { name }
+                | CatalogError::NoSuchTopic { name }
+                | CatalogError::TopicExists { name }
+                | CatalogError::TopicHasHole { name, .. }
+                | CatalogError::NoSuchCursor { name }
+                | CatalogError::NoSuchGroup { name }
+                | CatalogError::GroupActive { name, .. }
+                | CatalogError::CursorMismatch { name, .. },
+            )
+            | LogError::BucketUnavailable { reason: name }
+            | LogError::BucketRejected { reason: name },
+        ) => name.clone(),
         _ => String::new(),
     };
     let numbers = rejection.numbers();
@@ -204,6 +209,12 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "no_such_group" => CatalogError::NoSuchGroup { name }.into(),
         "group_active" => CatalogError::GroupActive { name, n_members: number }.into(),
         "upgrade_needed" => LogError::UpgradeNeeded,
+        // The other settings were checked before the request was forwarded.
+        "bad_log_settings" => CatalogError::BadLogSettings(ConfigError::CompactedAndEvicted).into(),
+        "bucket_unavailable" => LogError::BucketUnavailable { reason: name },
+        "bucket_rejected" => LogError::BucketRejected { reason: name },
+        "bucket_damaged" => LogError::BucketRejected { reason: message },
+        "no_leader" => LogError::NoLeader,
         "cursor_mismatch" => {
             let expected = optional("expected");
             CatalogError::CursorMismatch { name, expected, actual: optional("actual") }.into()

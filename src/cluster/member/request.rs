@@ -42,6 +42,13 @@ pub(crate) enum Request {
         before: Offset,
         segments: Vec<SegmentInfo>,
     },
+    /// Like `Trim`, but the records stay in the bucket. It counts only in the writer's `term`.
+    Evict {
+        term: u64,
+        log: LogRef,
+        before: Offset,
+        segments: Vec<SegmentInfo>,
+    },
 }
 
 impl Request {
@@ -122,9 +129,10 @@ impl Request {
                 let abort = peers::Abort { id: id.clone(), new_producer_id: *new_producer_id };
                 peers::Proposal { abort: Some(abort), ..peers::Proposal::default() }
             }
-            Request::AsLeader { .. } | Request::Transaction { .. } | Request::Trim { .. } => {
-                peers::Proposal::default()
-            }
+            Request::AsLeader { .. }
+            | Request::Transaction { .. }
+            | Request::Trim { .. }
+            | Request::Evict { .. } => peers::Proposal::default(),
         }
     }
 
@@ -201,6 +209,8 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetGroup(..)
         | Change::All(_)
         | Change::Transaction(..)
+        | Change::SetBucket(_)
+        | Change::SetEviction(..)
         | Change::ForgetAborts(..) => return None,
     })
 }

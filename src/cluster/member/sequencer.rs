@@ -180,6 +180,7 @@ impl Sequencer {
             Request::Change(_)
             | Request::AsLeader { .. }
             | Request::Transaction { .. }
+            | Request::Evict { .. }
             | Request::Trim { .. } => (0, CURSOR_BYTES),
         };
         // The other requests may be what frees space.

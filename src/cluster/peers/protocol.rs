@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
 /// version of one of Kafka's APIs, which is offered only once all nodes have it.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=TRANSACTIONS_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=BUCKET_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
@@ -20,6 +20,9 @@ pub(crate) const COMPRESSION_PROTOCOL: u32 = 5;
 
 /// The first version with transactions.
 pub(crate) const TRANSACTIONS_PROTOCOL: u32 = 6;
+
+/// The first version with a bucket's state and evicted records in the catalog.
+pub(crate) const BUCKET_PROTOCOL: u32 = 7;
 
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =

@@ -7,6 +7,7 @@
 //! - `peer_copy`: reads a damaged record from a peer
 //! - `truncation`: forwards a truncation to the leader
 
+pub(super) mod bucket;
 pub(super) mod change_router;
 pub(super) mod forward;
 pub(super) mod forwarded;

@@ -123,7 +123,7 @@ impl TestSource {
 
     /// Saves a log's outcomes, which drops old aborts, and takes the saved ones out of the catalog.
     pub(crate) fn save(&self, log: &'static str) {
-        let saved = self.log(log).save_outcomes().unwrap();
+        let saved = self.log(log).save_outcomes(None).unwrap();
         self.edit([(log, NumberEdit::Forget(saved))]);
     }
 

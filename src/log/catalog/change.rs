@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
 use super::definition::DefinitionChange;
 use super::members::GENERATION_FLOOR;
@@ -63,6 +64,12 @@ pub(crate) enum Change {
     /// Drops aborts that the log's file has durably.
     #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server saves aborts"))]
     ForgetAborts(LogName, LogId, Vec<u64>),
+    /// Replaces the state of the server's bucket.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a bucket"))]
+    SetBucket(Arc<BucketState>),
+    /// Replaces the range of a log's evicted records.
+    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs evict"))]
+    SetEviction(LogName, LogId, Eviction),
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -98,7 +105,7 @@ pub(crate) enum GroupChange {
     },
 }
 
-/// The result of a change of cursors, groups or transactions.
+/// The result of a change of cursors, groups, transactions or the bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Edit {
     SetCursor(LogName, Cursor),
@@ -106,6 +113,8 @@ pub(crate) enum Edit {
     SetGroup(String, Option<Arc<[u8]>>),
     SetTransaction(String, Option<Arc<TransactionState>>),
     Number(LogName, NumberEdit),
+    SetBucket(Arc<BucketState>),
+    SetEviction(LogName, Eviction),
 }
 
 impl GroupChange {
@@ -134,7 +143,10 @@ impl Change {
             Change::Delete { name, .. } => {
                 reject_default(name, "the default log can't be deleted, only truncated")
             }
-            Change::Forget(_) | Change::ForgetAborts(..) => Ok(()),
+            Change::Forget(_)
+            | Change::ForgetAborts(..)
+            | Change::SetBucket(_)
+            | Change::SetEviction(..) => Ok(()),
             Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),
             Change::All(changes) => changes.iter().try_for_each(Change::validate),
             Change::SetCursors(updates) => {

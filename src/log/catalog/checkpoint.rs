@@ -36,7 +36,7 @@ pub(crate) struct Extent {
     pub(crate) lowest: Offset,
     pub(crate) next: Offset,
     /// No later record has an earlier timestamp.
-    pub(in crate::log) last_timestamp_us: u64,
+    pub(crate) last_timestamp_us: u64,
 }
 
 /// A log in a checkpoint.
@@ -103,6 +103,7 @@ impl Checkpoint {
             message.number(9, self.is_installed.into());
             codec::write_groups(message, 10, &self.catalog);
             codec::transactions::write_states(message, 11, &self.catalog);
+            codec::write_bucket(message, 12, &self.catalog);
         })
     }
 
@@ -161,7 +162,8 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         is_installed: message.flag(9)?,
         catalog: {
             let catalog = codec::read_groups(message, 10, catalog)?;
-            Arc::new(codec::transactions::read_states(message, 11, catalog)?)
+            let catalog = codec::transactions::read_states(message, 11, catalog)?;
+            Arc::new(codec::read_bucket(message, 12, catalog)?)
         },
     })
 }

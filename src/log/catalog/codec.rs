@@ -11,6 +11,7 @@ use self::fields::text;
 pub(in crate::log) use self::fields::{read_name, repeated};
 use self::transactions::{read_states, write_states};
 use super::batch_codec::BatchCodec;
+use super::bucket::{BucketState, Eviction};
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
@@ -29,6 +30,12 @@ const DEFINITION_FIELD: u8 = 13;
 
 /// The field with the numbers of a log's transactions.
 const NUMBERS_FIELD: u8 = 14;
+
+/// The field with a log's evicted records.
+const EVICTION_FIELD: u8 = 15;
+
+/// The field with the state of the server's bucket.
+const BUCKET_FIELD: u8 = 9;
 
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
@@ -67,7 +74,24 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         write_groups(message, 5, catalog);
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
+        write_bucket(message, BUCKET_FIELD, catalog);
     })
+}
+
+pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    if let Some(bucket) = &catalog.bucket {
+        message.message(field, |message| bucket.write(message));
+    }
+}
+
+/// Adds the state of the bucket in a field to the catalog.
+pub(super) fn read_bucket(
+    message: &mut MessageReader<'_>,
+    field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    catalog.bucket = message.message(field, BucketState::read)?.map(Arc::new);
+    Ok(catalog)
 }
 
 pub(super) fn write_groups(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -121,6 +145,9 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
             }
             if !log.numbers.is_unused() {
                 message.message(NUMBERS_FIELD, |message| write_numbers(message, &log.numbers));
+            }
+            if log.eviction != Eviction::default() {
+                message.message(EVICTION_FIELD, |message| log.eviction.write(message));
             }
         });
     }
@@ -180,13 +207,14 @@ pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor)
 }
 
 /// Decodes the message of the first item. Accepts only what [`encode`] can have written.
-pub(super) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
+pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
     item::decode(FileKind::Catalog, message, |message| {
         let logs = read_logs(message)?;
         let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
-        read_states(message, TRANSACTIONS_FIELD, catalog)
+        let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
+        read_bucket(message, BUCKET_FIELD, catalog)
     })
 }
 
@@ -211,12 +239,16 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
             read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
         let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
         let numbers = message.message(NUMBERS_FIELD, read_numbers)?;
+        let eviction = message.message(EVICTION_FIELD, Eviction::read)?;
         let is_valid = name.is_default() == (id == LogId::default())
+            && eviction != Some(Eviction::default())
             && numbers.as_ref().is_none_or(|numbers| !numbers.is_unused())
             && cursors.is_sorted_by(|one, next| one.name < next.name);
         let mut log = LogEntry::new(name, id, settings).with_definition(definition);
         log.numbers = numbers.unwrap_or_default();
-        is_valid.then(|| log.with_cursors(cursors)).ok_or(MALFORMED)
+        let mut log = log.with_cursors(cursors);
+        log.eviction = eviction.unwrap_or_default();
+        is_valid.then_some(log).ok_or(MALFORMED)
     })
 }
 

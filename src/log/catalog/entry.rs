@@ -2,11 +2,13 @@
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
+use super::bucket::Eviction;
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::settings::LogSettings;
 use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
+use std::ops::Range;
 
 /// A log in the [`Catalog`](super::Catalog).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,6 +24,8 @@ pub struct LogEntry {
     pub(crate) definition: Definition,
     /// The numbers of the transactions that the log has joined.
     pub(crate) numbers: Numbers,
+    /// The records that are only in the server's bucket.
+    pub(crate) eviction: Eviction,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -37,7 +41,7 @@ impl LogEntry {
         LogEntry { definition, ..self }
     }
 
-    /// The same log with other cursors.
+    /// The same log with other cursors, as a copy has it: without evicted records.
     pub(crate) fn with_cursors(&self, cursors: impl IntoIterator<Item = Cursor>) -> LogEntry {
         let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
         log.definition = self.definition.clone();
@@ -79,6 +83,26 @@ impl LogEntry {
     #[must_use]
     pub fn hold(&self) -> Option<Offset> {
         self.holds.first().map(|(offset, _)| *offset)
+    }
+
+    /// Whether the log is compacted, or has been.
+    pub(crate) const fn may_be_compacted(&self) -> bool {
+        self.settings.compact || self.eviction.was_compacted
+    }
+
+    /// What a truncation before an offset makes of the evicted records, if it changes them. That has to be durable
+    /// before the local records in `removed` go, which begin at the first local offset and may be none.
+    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs evict"))]
+    pub(crate) fn eviction_after_truncation(
+        &self,
+        before: Offset,
+        removed: Range<Offset>,
+    ) -> Option<Eviction> {
+        // Evicted records take no disk space, so a hold keeps any number of them.
+        let unheld = self.hold().map_or(before, |hold| hold.min(before));
+        let start = if removed.is_empty() { unheld.min(removed.start) } else { removed.end };
+        (self.eviction.has_records() && start > self.eviction.start)
+            .then_some(Eviction { start, ..self.eviction })
     }
 
     pub(super) fn put_cursor(&mut self, cursor: Cursor) {

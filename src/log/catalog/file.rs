@@ -73,7 +73,7 @@ impl CatalogFile {
         }
     }
 
-    fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         self.folder.dir.path.join(FileKind::Catalog.name())
     }
 

@@ -7,6 +7,7 @@
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
 //! - `transaction`: transactional ids and their open transactions
+//! - `bucket`: the server's own manifests, and the evicted records of a log
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
@@ -21,6 +22,8 @@
     allow(dead_code, reason = "only a server meets Kafka's codecs")
 )]
 mod batch_codec;
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a bucket"))]
+mod bucket;
 mod change;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node sends one"))]
 mod checkpoint;
@@ -60,6 +63,8 @@ mod version;
 
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use batch_codec::BatchCodec;
+#[cfg_attr(not(feature = "program"), allow(unused, reason = "only a server has a bucket"))]
+pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 #[cfg(feature = "directory")]
 pub(crate) use change::GroupChange;
 #[cfg(feature = "program")]
@@ -91,7 +96,7 @@ pub use group_status::{
 pub(crate) use hold::DEFAULT_HOLD_BYTES;
 #[cfg(feature = "directory")]
 pub(crate) use hold::held_before;
-pub(in crate::log) use outcome_watch::{OutcomeWatch, SharedCatalog};
+pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
 pub use settings::LogSettings;
 #[cfg(feature = "directory")]
 pub(crate) use settings::SettingKey;

@@ -1,6 +1,8 @@
 //! Finds the outcomes of a log's transactions from outside a server: in the catalog that the log's path leads to, and
 //! in the log's own file.
 //!
+//! The log's evicted records are found in the same way.
+//!
 //! Invariant: the catalog is read before the file. An abort moves from the catalog to the file, so in the other order
 //! it could be missed in both.
 
@@ -8,6 +10,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::bucket::Eviction;
+use super::entry::LogEntry;
 use super::file::CatalogFile;
 use super::folder::LogsFolder;
 use super::state::Catalog;
@@ -15,9 +19,11 @@ use crate::locks::Mutex;
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
 use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::reading::view::LogStart;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{Access, FileId, StorageFile};
 use crate::log::transactions::{Numbers, OUTCOMES_FILE};
+use crate::log::types::Offset;
 use crate::log::types::{LogError, LogId, LogName};
 
 /// The content of a file that is only ever replaced as a whole. It is read again only after that.
@@ -74,13 +80,73 @@ impl SharedCatalog {
     }
 }
 
-/// A named log's place in a catalog.
+/// A log's place in a catalog.
 #[derive(Debug)]
 struct Listed {
     catalog: Arc<SharedCatalog>,
     /// The name in the directory's path, which is cut short if it is very long.
     name: Option<LogName>,
     id: LogId,
+}
+
+impl Listed {
+    /// Reads nothing yet. Without `shared`, the catalog is read for this log alone.
+    fn new(
+        root: &LogDir,
+        name: Option<LogName>,
+        id: LogId,
+        shared: Option<&Arc<SharedCatalog>>,
+    ) -> Listed {
+        let own = || SharedCatalog::of(Arc::new(CatalogFile::new(LogsFolder::of(root))));
+        Listed { catalog: shared.map_or_else(own, Arc::clone), name, id }
+    }
+
+    /// The place of the named log in `dir`.
+    fn of_named(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> Option<Listed> {
+        let (root, id) = dir.as_named()?;
+        Some(Listed::new(&root, dir.name().and_then(|name| LogName::new(name).ok()), id, shared))
+    }
+
+    /// `None` if no readable catalog lists the log.
+    fn entry(&self) -> Result<Option<LogEntry>, LogError> {
+        let Some(catalog) = self.catalog.load()? else { return Ok(None) };
+        let by_name = self.name.as_ref().and_then(|name| catalog.find(name, Some(self.id)).ok());
+        Ok(by_name.or_else(|| catalog.logs().find(|log| log.id == self.id)).cloned())
+    }
+}
+
+/// Looks up the evicted records of one log, which may be the default log.
+#[derive(Debug)]
+pub(in crate::log) struct EvictionWatch(Listed);
+
+impl EvictionWatch {
+    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> EvictionWatch {
+        let of_default = || Listed::new(dir, Some(LogName::default()), LogId::default(), shared);
+        EvictionWatch(Listed::of_named(dir, shared).unwrap_or_else(of_default))
+    }
+
+    pub(in crate::log) fn look(&self) -> Result<Eviction, LogError> {
+        Ok(self.0.entry()?.map(|entry| entry.eviction).unwrap_or_default())
+    }
+}
+
+impl LogStart for EvictionWatch {
+    fn log_start(&self, first_local: Offset) -> Result<Offset, LogError> {
+        if first_local == Offset(0) {
+            Ok(first_local)
+        } else {
+            Ok(self.look()?.log_start(first_local))
+        }
+    }
+
+    #[cfg(feature = "text")]
+    fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError> {
+        let offset = self.log_start(first_local)?;
+        if offset < first_local && timestamp_us <= self.look()?.last_timestamp_us {
+            return Err(LogError::Evicted { offset, first_local });
+        }
+        Ok(())
+    }
 }
 
 /// Looks up the outcomes of one log.
@@ -95,12 +161,7 @@ pub(in crate::log) struct OutcomeWatch {
 impl OutcomeWatch {
     /// Reads nothing yet. Without `shared`, the watch reads the catalog for itself.
     pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> OutcomeWatch {
-        let listed = dir.as_named().map(|(root, id)| {
-            let own = || SharedCatalog::of(Arc::new(CatalogFile::new(LogsFolder::of(&root))));
-            let name = dir.name().and_then(|name| LogName::new(name).ok());
-            Listed { catalog: shared.map_or_else(own, Arc::clone), name, id }
-        });
-        OutcomeWatch { dir: dir.clone(), listed, file: None }
+        OutcomeWatch { dir: dir.clone(), listed: Listed::of_named(dir, shared), file: None }
     }
 
     /// Whether the log's path leads to a catalog. Only such a log can have transactions and no file `outcomes`.
@@ -117,11 +178,8 @@ impl OutcomeWatch {
 
     /// The catalog's part for the log; `None` if no readable catalog lists it.
     pub(in crate::log) fn numbers(&self) -> Result<Option<Numbers>, LogError> {
-        let Some(Listed { catalog, name, id }) = &self.listed else { return Ok(None) };
-        let Some(catalog) = catalog.load()? else { return Ok(None) };
-        let by_name = name.as_ref().and_then(|name| catalog.find(name, Some(*id)).ok());
-        let entry = by_name.or_else(|| catalog.logs().find(|log| log.id == *id));
-        Ok(entry.map(|entry| entry.numbers.clone()))
+        let Some(listed) = &self.listed else { return Ok(None) };
+        Ok(listed.entry()?.map(|entry| entry.numbers))
     }
 
     /// Reads the catalog, and then the file.

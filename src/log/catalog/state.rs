@@ -2,6 +2,8 @@
 //!
 //! All collections are persistent: a copy shares them, and a change copies only the path to what it touches.
 
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a bucket"))]
+mod bucket;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
 mod groups;
 mod marks;
@@ -18,6 +20,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use self::marks::Marks;
 use self::transaction_table::TransactionTable;
+use super::bucket::BucketState;
 use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
 use super::definition::Definition;
@@ -49,6 +52,8 @@ pub struct Catalog {
     /// The id that Kafka's clients know a standalone server by. A node's catalog has none, nor has that of a backup, or
     /// one that a version before 0.1.3 has created.
     pub(crate) cluster_id: Option<u64>,
+    /// The state of the server's bucket, if it has ever written to one.
+    pub(crate) bucket: Option<Arc<BucketState>>,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -79,6 +84,7 @@ impl Catalog {
     ) -> Catalog {
         let mut catalog = Catalog {
             cluster_id: None,
+            bucket: None,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -192,6 +198,7 @@ impl Catalog {
                 let log = self.find(name, Some(*id))?;
                 let first = self.logs.get(&name.topic_name()).unwrap_or(log);
                 let settings = first.definition.settings_after(log.settings, *change);
+                bucket::check_compaction(settings.compact, log.eviction)?;
                 let definition = log.definition.without_outdated(&log.settings, change, &settings);
                 self.put_settings(name, settings);
                 self.put_definition(name, definition);
@@ -230,6 +237,14 @@ impl Catalog {
             Change::ForgetAborts(name, id, saved) => {
                 self.find(name, Some(*id))?;
                 self.edit_numbers(name, &NumberEdit::Forget(saved.clone()));
+            }
+            Change::SetBucket(state) => self.bucket = Some(Arc::clone(state)),
+            Change::SetEviction(name, id, eviction) => {
+                bucket::check_compaction(
+                    self.find(name, Some(*id))?.may_be_compacted(),
+                    *eviction,
+                )?;
+                self.put_eviction(name, *eviction);
             }
         }
         Ok(Vec::new())
@@ -316,6 +331,9 @@ impl Catalog {
 
     pub(in crate::log) fn put_settings(&mut self, name: &LogName, settings: LogSettings) {
         if let Some(log) = self.logs.get_mut(name) {
+            // Without a bucket the mark is left out, so that older versions can still read the catalog.
+            log.eviction.was_compacted |=
+                self.bucket.is_some() && log.settings.compact && !settings.compact;
             log.settings = settings;
         }
     }
@@ -380,6 +398,8 @@ impl Catalog {
             Edit::SetGroup(name, state) => self.put_group(&name, state),
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
+            Edit::SetBucket(state) => self.bucket = Some(state),
+            Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),
         }
     }
 

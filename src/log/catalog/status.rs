@@ -23,6 +23,8 @@ pub struct LogSummary {
     pub(crate) definition: Definition,
     /// The first offset still kept.
     pub lowest: Offset,
+    /// The first offset on the server's disk. The records from `lowest` up to it are only in the server's bucket.
+    pub first_local: Offset,
     /// The stable offset, up to which records can be read. It is `append_offset`, unless a transaction is open.
     pub next: Offset,
     /// The offset that the next append gets.
@@ -64,8 +66,10 @@ impl LogSummary {
         problem: Option<String>,
     ) -> LogSummary {
         let end = segments.last().map_or(Offset(0), |last| last.next_offset);
+        let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         LogSummary {
-            lowest: segments.first().map_or(Offset(0), |first| first.base_offset),
+            lowest: entry.eviction.log_start(first_local),
+            first_local,
             next: end,
             append_offset: end,
             n_segments: segments.len() as u64,

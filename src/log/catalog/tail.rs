@@ -5,7 +5,10 @@ mod log_edit;
 #[cfg(test)]
 mod transaction_tests;
 
+use std::sync::Arc;
+
 use self::log_edit::{CONTRADICTION, LogEdit};
+use super::bucket::{BucketState, Eviction};
 use super::change::{Change, Edit};
 use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
 use super::codec::{self, repeated};
@@ -33,7 +36,7 @@ pub(in crate::log) struct Replayed {
 /// One result in an item of the tail.
 #[derive(Clone, Debug)]
 pub(super) enum TailEdit {
-    /// An edit of a cursor, a group or a transaction.
+    /// An edit of a cursor, a group, a transaction or the bucket.
     State(Edit),
     Log(LogEdit),
 }
@@ -59,6 +62,13 @@ impl TailEdit {
                 message.bytes(2, log.as_str().as_bytes());
                 message.message(TRANSACTION_FIELD, |message| write_number_edit(message, edit));
             }
+            TailEdit::State(Edit::SetBucket(state)) => {
+                message.message(3, |message| state.write(message))
+            }
+            TailEdit::State(Edit::SetEviction(log, eviction)) => {
+                message.bytes(2, log.as_str().as_bytes());
+                message.message(4, |message| eviction.write(message));
+            }
             TailEdit::Log(edit) => edit.write(message),
         }
     }
@@ -67,6 +77,9 @@ impl TailEdit {
         let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
         let log = message.bytes(2)?.map(text).transpose()?;
         let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
+        if let Some(edit) = read_bucket_edit(log.as_ref(), message)? {
+            return Ok(TailEdit::State(edit));
+        }
         let set = message.message(7, codec::read_cursor)?;
         let deleted = message.bytes(8)?.map(text).transpose()?;
         let group = message.message(9, codec::read_group)?;
@@ -87,11 +100,27 @@ impl TailEdit {
             TailEdit::State(edit) => edit,
             TailEdit::Log(edit) => return edit.apply(catalog),
         };
-        if let Edit::SetCursor(log, _) | Edit::DeleteCursor(log, _) | Edit::Number(log, _) = &edit {
+        if let Edit::SetCursor(log, _)
+        | Edit::DeleteCursor(log, _)
+        | Edit::Number(log, _)
+        | Edit::SetEviction(log, _) = &edit
+        {
             catalog.get(log).map_err(|_| CONTRADICTION)?;
         }
         catalog.put(edit);
         Ok(())
+    }
+}
+
+fn read_bucket_edit(
+    log: Option<&LogName>,
+    message: &mut MessageReader<'_>,
+) -> Result<Option<Edit>, DecodeError> {
+    match (log, message.message(3, BucketState::read)?, message.message(4, Eviction::read)?) {
+        (_, None, None) => Ok(None),
+        (None, Some(state), None) => Ok(Some(Edit::SetBucket(Arc::new(state)))),
+        (Some(log), None, Some(eviction)) => Ok(Some(Edit::SetEviction(log.clone(), eviction))),
+        _ => Err(MALFORMED),
     }
 }
 
@@ -156,6 +185,10 @@ pub(super) fn apply(
         }
         Change::ForgetAborts(name, _, saved) => {
             edits.push(TailEdit::State(Edit::Number(name, NumberEdit::Forget(saved))));
+        }
+        Change::SetBucket(state) => edits.push(TailEdit::State(Edit::SetBucket(state))),
+        Change::SetEviction(name, _, eviction) => {
+            edits.push(TailEdit::State(Edit::SetEviction(name, eviction)))
         }
         Change::All(_) | Change::Group(..) | Change::Transaction(..) => {}
     }

@@ -11,7 +11,9 @@ use super::catalog_entry::CatalogEntry;
 use super::outcomes_check::{self, NumberedRecord};
 use super::quarantine::Quarantine;
 use super::repair_plan::RepairStep;
+use crate::log::catalog::EvictionWatch;
 use crate::log::catalog::{Change, OutcomeWatch, TransactionChange};
+use crate::log::reading::view::LogStart;
 use crate::log::system::dir::LogDir;
 use crate::log::transactions::{NumberEdit, Numbers, OUTCOMES_FILE, Outcomes, TransactionOutcome};
 use crate::log::types::{LogError, Offset};
@@ -79,6 +81,7 @@ pub(super) fn accept_unknown(
             file.update(|catalog| catalog.put_numbers(&entry.name, numbers.clone()))?;
         }
     }
+    let offsets = EvictionWatch::new(dir, None).log_start(offsets.start)?..offsets.end;
     Outcomes { is_backup: false, ..file.following(&numbers).folded(offsets) }.save(dir)
 }
 

@@ -31,6 +31,12 @@ pub(in crate::log) enum FileKind {
     #[cfg(feature = "program")]
     KafkaSource = 10,
     Outcomes = 11,
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
+    Root = 12,
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
+    Manifest = 13,
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
+    Increment = 14,
 }
 
 impl FileKind {
@@ -48,6 +54,12 @@ impl FileKind {
             #[cfg(feature = "program")]
             FileKind::KafkaSource => "kafka-source",
             FileKind::Outcomes => "outcomes",
+            #[cfg(any(feature = "program", feature = "fuzzing"))]
+            FileKind::Root => "root",
+            #[cfg(any(feature = "program", feature = "fuzzing"))]
+            FileKind::Manifest => "manifest",
+            #[cfg(any(feature = "program", feature = "fuzzing"))]
+            FileKind::Increment => "increment",
         }
     }
 }

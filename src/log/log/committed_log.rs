@@ -26,12 +26,37 @@ pub struct CommittedLog {
 
 impl CommittedLog {
     /// The first frames of a range.
-    #[cfg(feature = "program")]
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
     ) -> Result<crate::log::reading::frames::Frames, LogError> {
         crate::log::reading::frames::Frames::read(&self.view, range)
+    }
+
+    /// Records that belong to no open log, and to which none is added.
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
+    pub(in crate::log) fn detached(view: View) -> CommittedLog {
+        CommittedLog::new(Arc::new(view), Arc::default())
+    }
+
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn view(&self) -> &View {
+        &self.view
+    }
+
+    /// About the size of the frames in a range, before compression.
+    #[cfg(feature = "program")]
+    pub(crate) fn frame_bytes(&self, range: std::ops::Range<Offset>) -> Result<u64, LogError> {
+        let mut n_bytes = 0;
+        for segment in
+            self.view.segments().iter().filter(|it| it.base < range.end && range.start < it.next())
+        {
+            let start =
+                if range.start > segment.base { segment.position_of(range.start)? } else { 0 };
+            n_bytes += segment.position_of(range.end)?.saturating_sub(start);
+        }
+        Ok(n_bytes)
     }
 
     pub(super) fn new(view: Arc<View>, tailing_readers: Arc<TailingReaders>) -> CommittedLog {

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::log::catalog::EvictionWatch;
 use crate::log::catalog::{OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
@@ -19,7 +20,7 @@ use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::transactions::Numbers;
 use crate::log::types::{
-    CommitPolicy, LogConfig, LogError, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
+    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
 };
 use crate::log::writing::background_sync::BackgroundSync;
 use crate::log::writing::group_commit::GroupCommit;
@@ -69,7 +70,20 @@ impl Log {
         let log = Log::recover(dir, lock, config, Role::Standalone)?;
         let (catalog, numbers) = listed.unzip();
         log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), numbers)?;
+        log.continue_after_eviction(catalog)?;
         Ok(log)
+    }
+
+    /// Keeps the timestamps of an empty log from going back behind those of its evicted records.
+    pub(in crate::log) fn continue_after_eviction(
+        &self,
+        catalog: Option<&Arc<SharedCatalog>>,
+    ) -> Result<(), LogError> {
+        if self.next_offset() > Offset(0) && self.view.offsets().is_empty() {
+            let eviction = EvictionWatch::new(&self.dir, catalog).look()?;
+            self.writer().raise_timestamp(eviction.last_timestamp_us);
+        }
+        Ok(())
     }
 
     /// Opens a log that is locked already. It knows only its own file `outcomes`, until [`Log::follow_catalog`].

@@ -103,11 +103,14 @@ impl Log {
 
     /// Saves the file `outcomes` durably, and returns the aborts that the catalog may forget. A log that has never been
     /// in a transaction gets no file. After a failure the log still accepts appends.
-    pub(crate) fn save_outcomes(&self) -> Result<Vec<u64>, LogError> {
+    ///
+    /// The aborts of removed records are dropped, except from `kept_from` on: those records may be in a bucket.
+    pub(crate) fn save_outcomes(&self, kept_from: Option<Offset>) -> Result<Vec<u64>, LogError> {
         let _saving = self.saving.lock();
         let sources = self.view.visibility().sources();
         // A backup's file is ahead of its catalog, and has to stay so until the backup is settled.
-        let Some(folded) = self.fold(&sources)?.filter(|folded| !folded.is_backup()) else {
+        let Some(folded) = self.fold(&sources, kept_from)?.filter(|folded| !folded.is_backup())
+        else {
             return Ok(Vec::new());
         };
         let saved = Vec::from_iter(sources.catalog.iter().flat_map(Numbers::unsaved_aborts));
@@ -121,13 +124,24 @@ impl Log {
 
     /// The file's aborts together with the catalog's, encoded for a copy of the log. Empty if the log has never been in
     /// a transaction.
-    pub(crate) fn export_outcomes(&self) -> Result<Vec<u8>, LogError> {
-        let folded = self.fold(&self.view.visibility().sources())?;
-        folded.map_or(Ok(Vec::new()), |folded| folded.encode())
+    pub(crate) fn export_outcomes(&self, kept_from: Option<Offset>) -> Result<Vec<u8>, LogError> {
+        self.folded_outcomes(kept_from)?.map_or(Ok(Vec::new()), |folded| folded.encode())
+    }
+
+    /// Like [`Log::export_outcomes`], but not encoded.
+    pub(crate) fn folded_outcomes(
+        &self,
+        kept_from: Option<Offset>,
+    ) -> Result<Option<Outcomes>, LogError> {
+        self.fold(&self.view.visibility().sources(), kept_from)
     }
 
     /// The outcomes as the file would have them; `None` if the log has never been in a transaction.
-    fn fold(&self, sources: &OutcomeSources) -> Result<Option<Outcomes>, LogError> {
+    fn fold(
+        &self,
+        sources: &OutcomeSources,
+        kept_from: Option<Offset>,
+    ) -> Result<Option<Outcomes>, LogError> {
         self.outcomes_damage().map_or(Ok(()), Err)?;
         let outcomes = sources.outcomes();
         if outcomes.is_unused() {
@@ -135,7 +149,8 @@ impl Log {
         }
         // The writer checks a number under this lock, so no record of these aborts can land beyond the end.
         let writer = self.writer();
-        let offsets = self.view.lowest()..writer.highest_end();
+        let lowest = self.view.lowest();
+        let offsets = kept_from.map_or(lowest, |kept| kept.min(lowest))..writer.highest_end();
         drop(writer);
         Ok(Some(outcomes.folded(offsets)))
     }

@@ -61,36 +61,7 @@ impl NewPack {
         frames: &Frames,
         is_standalone: bool,
     ) -> Result<(), LogError> {
-        let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
-        let mut encoded = Vec::new();
-        let mut rest = &frames.bytes[..];
-        while !rest.is_empty() {
-            let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
-            let (record, after) =
-                decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-            // Timestamps must not decrease, but the placeholders for lost records are exempt. Suppose that an earlier
-            // fetch copied the first half of a block, and that the source has since lost the whole block to damage.
-            // This fetch then gets placeholders for the second half. They carry the timestamp from before the block,
-            // which may be older than the records that the earlier fetch copied.
-            let is_older = record.record_type != TYPE_LOST
-                && record.timestamp_us.unwrap_or(0) < self.head().last_timestamp_us;
-            if is_older || !(self.head().end..frames.next).contains(&record.offset) {
-                return Err(rejected(format!("record {} is out of order", record.offset)));
-            }
-            encoded.resize((record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
-            let n_bytes =
-                frame::encode_again(&mut encoded, &record, &stamp(&record, is_standalone));
-            self.writer
-                .put(&record, &encoded[..n_bytes])
-                .map_err(|error| self.write_failed(error))?;
-            rest = after;
-        }
-        self.writer.extend_to(frames.next);
-        self.writer
-            .put_lost(frames.next..frames.end())
-            .map_err(|error| self.write_failed(error))?;
-        self.writer.head.purged_to = self.writer.head.purged_to.max(frames.purged_to);
-        Ok(())
+        copy_frames(&mut self.writer, &self.store_path, frames, is_standalone).map(drop)
     }
 
     /// Syncs the store and the index. Normally it also reads the store back and decodes it.
@@ -135,6 +106,46 @@ impl Drop for NewPack {
     }
 }
 
+/// Does the work of [`NewPack::put_copied`] for any writer. Returns whether the last frame is the last of its batch.
+pub(in crate::log) fn copy_frames(
+    writer: &mut PackWriter,
+    path: &Path,
+    frames: &Frames,
+    is_standalone: bool,
+) -> Result<bool, LogError> {
+    let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
+    let mut encoded = Vec::new();
+    let mut ends_batch = true;
+    let mut rest = &frames.bytes[..];
+    while !rest.is_empty() {
+        let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
+        let (record, after) =
+            decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
+        // Timestamps must not decrease, but the placeholders for lost records are exempt. Suppose that an earlier
+        // fetch copied the first half of a block, and that the source has since lost the whole block to damage.
+        // This fetch then gets placeholders for the second half. They carry the timestamp from before the block,
+        // which may be older than the records that the earlier fetch copied.
+        let is_older = record.record_type != TYPE_LOST
+            && record.timestamp_us.unwrap_or(0) < writer.head.last_timestamp_us;
+        if is_older || !(writer.head.end..frames.next).contains(&record.offset) {
+            return Err(rejected(format!("record {} is out of order", record.offset)));
+        }
+        encoded.resize((record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
+        let n_bytes = frame::encode_again(&mut encoded, &record, &stamp(&record, is_standalone));
+        writer
+            .put(&record, &encoded[..n_bytes])
+            .map_err(|error| LogError::io("write", path, error))?;
+        ends_batch = !record.batch().has_more;
+        rest = after;
+    }
+    writer.extend_to(frames.next);
+    writer
+        .put_lost(frames.next..frames.end())
+        .map_err(|error| LogError::io("write", path, error))?;
+    writer.head.purged_to = writer.head.purged_to.max(frames.purged_to);
+    Ok(ends_batch)
+}
+
 /// Returns the header fields for a record that is copied from another log. The field `unsynced` says how many records
 /// before it weren't durable yet when it was written there. It becomes 0, since a pack is synced before it is used.
 fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
@@ -150,7 +161,8 @@ fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
     }
 }
 
-fn verify(pack: &Pack) -> io::Result<()> {
+/// Decodes all blocks and records of a pack.
+pub(in crate::log) fn verify(pack: &Pack) -> io::Result<()> {
     let invalid = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
     pack.walk(|span| match span {
         Span::Block(block) => block.for_each(|_, _| Ok(())).map_err(|error| match error {

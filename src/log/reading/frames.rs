@@ -99,9 +99,12 @@ pub(in crate::log) fn tag_before(view: &View, offset: Offset) -> Result<Option<u
     let Some(before) = offset.0.checked_sub(1).map(Offset) else { return Ok(None) };
     match view.with_record(before, |record| (record.record_type != TYPE_LOST).then(|| record.tag()))
     {
-        Err(LogError::OutOfRange { .. } | LogError::Corrupt(_) | LogError::Compacted { .. }) => {
-            Ok(None)
-        }
+        Err(
+            LogError::OutOfRange { .. }
+            | LogError::Evicted { .. }
+            | LogError::Corrupt(_)
+            | LogError::Compacted { .. },
+        ) => Ok(None),
         tag => tag,
     }
 }

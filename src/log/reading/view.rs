@@ -11,6 +11,7 @@
 //! learns that it was truncated. A tail truncation lowers `next` and raises `n_truncations`: a reader that finds
 //! something odd checks `n_truncations` before it reports an error.
 
+use std::fmt::Debug;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -49,6 +50,25 @@ impl SegmentInfo {
     }
 }
 
+/// Finds the log start offset of a log whose oldest records may be only in a server's bucket.
+pub(in crate::log) trait LogStart: Debug + Send + Sync {
+    fn log_start(&self, first_local: Offset) -> Result<Offset, LogError>;
+
+    /// Fails with `Evicted` if an evicted record may have this time or a later one.
+    #[cfg(feature = "text")]
+    fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError>;
+
+    /// Replaces `OutOfRange` if the record was evicted. A reader must not take it for removed, and skip it.
+    fn explain(&self, error: LogError) -> LogError {
+        let LogError::OutOfRange { offset, lowest, .. } = error else { return error };
+        match (offset < lowest).then(|| self.log_start(lowest)) {
+            Some(Ok(start)) if start <= offset => LogError::Evicted { offset, first_local: lowest },
+            Some(Err(failure)) => failure,
+            Some(Ok(_)) | None => error,
+        }
+    }
+}
+
 /// The segments and the visible offsets of one log.
 #[derive(Debug)]
 pub(in crate::log) struct View {
@@ -63,6 +83,8 @@ pub(in crate::log) struct View {
     durable: AtomicU64,
     /// Whether files are opened again at each refresh, as a `LogReader` does. They may then belong to another log.
     pub(in crate::log) is_reopened: bool,
+    /// Set for a `LogReader`. A server reads evicted records instead of reporting them.
+    pub(in crate::log) start: Option<Box<dyn LogStart>>,
     /// Whether `next` is certain to be the end of the log. A scan that has read further has then
     /// read another log.
     is_end_sure: AtomicBool,
@@ -106,6 +128,7 @@ impl View {
             last_timestamp_us: AtomicU64::new(0),
             durable: AtomicU64::new(next.0),
             is_reopened: false,
+            start: None,
             is_end_sure: AtomicBool::new(false),
         }
     }
@@ -290,7 +313,11 @@ impl View {
     }
 
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {
-        LogError::OutOfRange { offset, lowest: self.lowest(), next: self.next() }
+        let error = LogError::OutOfRange { offset, lowest: self.lowest(), next: self.next() };
+        match &self.start {
+            Some(start) => start.explain(error),
+            None => error,
+        }
     }
 
     /// The error for a file that can't be read. If the file is gone because the log was truncated,

@@ -151,6 +151,8 @@ impl Replica {
             | Command::DeleteCursor(_)
             | Command::SetGroup(..)
             | Command::Number(_)
+            | Command::SetBucket(_)
+            | Command::SetEviction(_)
             | Command::SetTransaction(..) => {}
         }
         Ok(())

@@ -67,6 +67,7 @@ impl Replica {
         let folder = LogsFolder::of(root);
         let log_config = LogConfig { initial_offset: boundary.next_offset, ..LogConfig::default() };
         let default = Log::recover(root.clone(), lock, log_config, Role::Standalone)?;
+        default.continue_after_eviction(None)?;
         let reader = CatalogReader::of(folder.clone());
         reader.settle_backup()?;
         let catalog = reader.load()?;

@@ -15,12 +15,26 @@ use crate::log::log::Log;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs;
 use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::types::Offset;
 use crate::log::types::{LogError, LogName};
 
 impl Replica {
     /// A log's transaction numbers in the newest catalog.
     pub(crate) fn numbers(&self, name: &LogName) -> Numbers {
         self.state().catalog.get(name).map(|log| log.numbers.clone()).unwrap_or_default()
+    }
+
+    /// The log start offset of a log whose local records begin at `first_local`.
+    pub(crate) fn log_start(&self, name: &LogName, first_local: Offset) -> Offset {
+        if first_local == Offset(0) {
+            return first_local;
+        }
+        self.state().catalog.eviction(name).log_start(first_local)
+    }
+
+    /// Reads a log's outcomes for a copy of the log. `open` has its files.
+    pub(crate) fn export_outcomes(&self, name: &LogName, open: &Log) -> Result<Vec<u8>, LogError> {
+        open.export_outcomes(self.catalog().aborts_kept_from(name))
     }
 
     /// Saves the files of the logs that have many aborts waiting, and drops those from the catalog. Returns the first
@@ -41,7 +55,8 @@ impl Replica {
         let applier = self.applier.lock();
         let aborts = Vec::from_iter(self.numbers(&log.name).unsaved_aborts());
         drop(applier);
-        self.with_log(log, Log::save_outcomes)?;
+        let kept_from = self.catalog().aborts_kept_from(&log.name);
+        self.with_log(log, |open| open.save_outcomes(kept_from))?;
         let mut state = self.state();
         // The name may belong to a new log by now.
         log.check_exists()?;
@@ -102,7 +117,9 @@ impl Replica {
             if outcomes.complete_from() > log.extent().next {
                 self.checkpoint()?;
             }
-            rewound(&outcomes, &self.numbers(&log.name), log.extent()).save(&log.dir)?;
+            let extent = log.extent();
+            let extent = Extent { lowest: self.log_start(&log.name, extent.lowest), ..extent };
+            rewound(&outcomes, &self.numbers(&log.name), extent).save(&log.dir)?;
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated, transactions};
+use crate::log::catalog::{BucketState, Eviction};
 use crate::log::catalog::{Cursor, Definition, Edit, Extent, LogSettings, TransactionState};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
@@ -45,6 +46,10 @@ pub(crate) enum Command<'a> {
     Number(NumberEdit),
     /// Stores the state of a transactional id, or removes the id. Like `SetGroup`, it carries the default log's id.
     SetTransaction(String, Option<Arc<TransactionState>>),
+    /// Replaces the state of the cluster's bucket. It carries the default log's id, too.
+    SetBucket(Arc<BucketState>),
+    /// Replaces the range of the log's evicted records.
+    SetEviction(Eviction),
 }
 
 impl<'a> Round<'a> {
@@ -98,6 +103,8 @@ impl<'a> Command<'a> {
             Edit::DeleteCursor(log, cursor) => (log, Command::DeleteCursor(cursor)),
             Edit::SetGroup(name, state) => (LogName::default(), Command::SetGroup(name, state)),
             Edit::Number(log, edit) => (log, Command::Number(edit)),
+            Edit::SetBucket(state) => (LogName::default(), Command::SetBucket(state)),
+            Edit::SetEviction(log, eviction) => (log, Command::SetEviction(eviction)),
             Edit::SetTransaction(id, state) => {
                 (LogName::default(), Command::SetTransaction(id, state))
             }
@@ -111,6 +118,8 @@ impl<'a> Command<'a> {
             Command::DeleteCursor(cursor) => Edit::DeleteCursor(log.clone(), cursor.clone()),
             Command::SetGroup(name, state) => Edit::SetGroup(name.clone(), state.clone()),
             Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
+            Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
+            Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Append(_)
             | Command::Trim(_)
@@ -156,6 +165,10 @@ impl<'a> Command<'a> {
             Command::SetTransaction(id, state) => {
                 message.message(12, |it| transactions::write_state(it, id, state.as_deref()));
             }
+            Command::SetBucket(state) => message.message(13, |message| state.write(message)),
+            Command::SetEviction(eviction) => {
+                message.message(14, |message| eviction.write(message))
+            }
         }
     }
 
@@ -180,6 +193,10 @@ impl<'a> Command<'a> {
             message
                 .message(12, transactions::read_state)?
                 .map(|(id, state)| Command::SetTransaction(id, state)),
+            message
+                .message(13, BucketState::read)?
+                .map(|state| Command::SetBucket(Arc::new(state))),
+            message.message(14, Eviction::read)?.map(Command::SetEviction),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

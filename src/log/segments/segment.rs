@@ -99,6 +99,13 @@ impl Segment {
         Segment { pack: Some(head.into()), ..Segment::sealed(head.base, dir, Lookup::Read, extent) }
     }
 
+    /// A pack that has no file in `dir`, and so stays open.
+    #[cfg(any(feature = "program", feature = "fuzzing"))]
+    pub(in crate::log) fn detached(dir: Arc<LogDir>, pack: Pack) -> Self {
+        let segment = Segment::packed(dir, &pack);
+        Segment { files: FileSlot::keeping(Arc::new(OpenFiles::of_pack(pack))), ..segment }
+    }
+
     /// The active segment. Its files stay open until [`Segment::seal`].
     pub(in crate::log) fn active(
         base: Offset,

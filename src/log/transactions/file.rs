@@ -30,7 +30,12 @@ impl Outcomes {
 
     /// `None` if the bytes are damaged, or of a newer version.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Outcomes> {
-        decode(bytes).ok()
+        Outcomes::try_decode(bytes).ok()
+    }
+
+    /// Like [`Outcomes::decode`], but tells damage from a newer format.
+    pub(in crate::log) fn try_decode(bytes: &[u8]) -> Result<Outcomes, DecodeError> {
+        decode(bytes)
     }
 
     /// Reads a log's file. Returns `None` if there is none.

@@ -6,6 +6,9 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
+    /// A log has evicted records and would be compacted, or the other way round.
+    #[error("a log whose oldest records are only in a bucket can't be compacted")]
+    CompactedAndEvicted,
     /// [`LogConfig::segment_bytes`](crate::log::LogConfig::segment_bytes) is too small.
     #[error("segment size of {bytes} bytes is too small: use at least {min}")]
     SegmentTooSmall {

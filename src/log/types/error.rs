@@ -56,6 +56,41 @@ pub enum LogError {
         /// The offset that was requested.
         offset: Offset,
     },
+    /// The record has left the disk, and only a server reads it from its bucket.
+    #[error(
+        "the record at offset {offset} is only in the server's bucket: the directory begins at offset {first_local}"
+    )]
+    #[non_exhaustive]
+    Evicted {
+        /// The offset that was requested.
+        offset: Offset,
+        /// The first offset on the disk.
+        first_local: Offset,
+    },
+
+    /// A request to a server's bucket has failed, or the bucket lacks what the request needs.
+    #[error("the bucket is unavailable: {reason}")]
+    BucketUnavailable {
+        /// The reason, as a clause.
+        reason: String,
+    },
+
+    /// An object in a bucket, other than a pack, is missing or damaged.
+    #[error("{} can't be used, since {reason}", path.display())]
+    BucketDamaged {
+        /// The URL of the object.
+        path: PathBuf,
+        /// The reason, as a clause.
+        reason: &'static str,
+    },
+
+    /// The server has no bucket, or must not write to it.
+    #[error("{reason}")]
+    BucketRejected {
+        /// The reason, and what to do.
+        reason: String,
+    },
+
     /// The file that lists a log's aborted transactions is unusable, so it is unknown which records may be read.
     #[error(
         "{}, which lists the log's aborted transactions, is damaged: {reason}",

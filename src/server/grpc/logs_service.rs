@@ -6,12 +6,13 @@ use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
 use super::status::{invalid, status};
-use super::{access, backups, groups, target, transactions};
+use super::{access, backups, bucket, groups, target, transactions};
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
     TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
+use crate::service::BucketAction;
 use crate::service::{self, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self, cursor_update};
@@ -359,6 +360,27 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::AbortTransactionRequest>,
     ) -> Responded<extended::AbortTransactionResponse> {
         transactions::abort(&self.logs, request).await.map(Response::new)
+    }
+
+    async fn get_bucket(
+        &self,
+        request: Request<extended::BucketRequest>,
+    ) -> Responded<extended::BucketStatus> {
+        bucket::ask(&self.logs, request, BucketAction::Status).await
+    }
+
+    async fn flush_bucket(
+        &self,
+        request: Request<extended::BucketRequest>,
+    ) -> Responded<extended::BucketStatus> {
+        bucket::ask(&self.logs, request, BucketAction::Flush).await
+    }
+
+    async fn take_over_bucket(
+        &self,
+        request: Request<extended::BucketRequest>,
+    ) -> Responded<extended::BucketStatus> {
+        bucket::ask(&self.logs, request, BucketAction::TakeOver).await
     }
 }
 

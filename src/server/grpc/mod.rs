@@ -16,6 +16,7 @@ mod access;
 mod backups;
 mod batch;
 mod batch_stream;
+mod bucket;
 mod call;
 mod call_metrics;
 mod cluster_service;

@@ -15,6 +15,7 @@ use super::schemas::{
     JsonHeader, JsonKey, JsonRecord, Missing, NewRecords, Page, RawBytes, TopicPage,
 };
 use super::{original, v1};
+use crate::text::bucket_status::BucketStatus;
 use crate::text::catalog_json::{CursorDocument, ListedLog};
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::settings_json::{Settings, TopicSettings};
@@ -46,7 +47,7 @@ use crate::text::topic_json::{Partition, TopicDocument};
         v1::TopicAppended, v1::PartitionAppended, TopicPage,
         v1::TruncateTopic, v1::TopicTruncated, v1::PartitionTruncated,
         v1::Cursors, CursorDocument, v1::SetCursor,
-        v1::Groups, ListedGroup, GroupDocument, v1::ResetGroup, ResetDocument,
+        v1::Groups, ListedGroup, GroupDocument, v1::ResetGroup, ResetDocument, BucketStatus,
         original::ProduceRequest, original::ProduceRecord, original::ProduceResponse,
         original::ConsumeRequest, original::ConsumeResponse, original::ConsumedRecord,
     )),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::batch_cache::{BatchCache, Cached, Key, Lookup, Series};
 use crate::log::{BatchCodec, LogError, Offset, Scan};
+use crate::service::{Arrival, ColdAttempt};
 use crate::service::{LogHandle, LogInfo, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches};
 
@@ -41,6 +42,8 @@ pub(super) struct Fetched {
     pub(super) left_out_bytes: usize,
     /// Set if the read has ended because the cache expects a batch at `next`.
     pub(super) deferred: Option<Key>,
+    /// Set if the records at `next` are being downloaded from the bucket.
+    pub(super) download: Option<Arrival>,
 }
 
 /// The offsets of a log that a response reports.
@@ -87,7 +90,7 @@ impl PartitionRead<'_> {
         let series = self.codec.and_then(|codec| Series::of(self.log, codec));
         let end = series.map_or(Some(NO_END), |series| self.take_cached(series, &mut fetched));
         if let Some(end) = end
-            && !self.add_from_frames(end, &mut fetched).await
+            && !self.add_from_frames(end, &mut fetched).await?
             // After cached batches, the next fetch meets the failure.
             && fetched.cached.is_empty()
         {
@@ -145,30 +148,47 @@ impl PartitionRead<'_> {
     }
 
     /// Encodes the records before `end` from their frames, on a thread that may block. Returns `false` if the first of
-    /// them can't be read from this server's files.
-    async fn add_from_frames(&self, end: Offset, fetched: &mut Fetched) -> bool {
+    /// them can't be read from this server's files, and isn't evicted.
+    ///
+    /// A fetch never waits for the bucket, which would hold up its other partitions. Evicted records count as absent
+    /// until they have been downloaded.
+    async fn add_from_frames(
+        &self,
+        end: Offset,
+        fetched: &mut Fetched,
+    ) -> Result<bool, ServiceError> {
         let options = BatchOptions {
             max_bytes: self.options.max_bytes - fetched.plain_bytes,
             needs_record: self.options.needs_record && fetched.cached.is_empty(),
             ..self.options
         };
         let n_expected = end.min(self.info.next).0.saturating_sub(fetched.next.0) as usize;
-        let mut writer = BatchWriter::new(options, n_expected);
         let encode = move |mut scan: Scan| {
+            let mut writer = BatchWriter::new(options, n_expected);
             // A consumer with the smallest limit still gets past one aborted record.
             scan.limit_skipping(options.max_bytes.max(1) as u64);
             let ended = write_frames(&mut scan, end, &mut writer)?;
             Ok((writer.finish(), ended, scan.skipped_bytes()))
         };
-        let Some((built, ended, skipped_bytes)) = self.log.with_scan(fetched.next, encode).await
-        else {
-            return false;
+        let read = match self.log.with_scan(fetched.next, encode).await {
+            None if fetched.cached.is_empty() => {
+                self.log.with_cold_scan(fetched.next, encode).await?
+            }
+            local => local.map(ColdAttempt::Done),
+        };
+        let (built, ended, skipped_bytes) = match read {
+            Some(ColdAttempt::Done(read)) => read,
+            Some(ColdAttempt::Waiting(arrival)) => {
+                fetched.download = Some(arrival);
+                return Ok(true);
+            }
+            None => return Ok(false),
         };
         (fetched.next, fetched.left_out_bytes) = ended;
         fetched.plain_bytes += built.plain_bytes;
         fetched.skipped_bytes = skipped_bytes as usize;
         fetched.built = built;
-        true
+        Ok(true)
     }
 
     /// Reads as the other interfaces do, which finds the right error or a peer's copy of a damaged record.

@@ -22,6 +22,12 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
         LogError::Compacted { .. } | LogError::Aborted { .. } => {
             "read a range from this offset on, which begins with the next record"
         }
+        LogError::BucketUnavailable { .. } => {
+            "retry later; `proglog bucket status` shows the state of the bucket"
+        }
+        LogError::BucketDamaged { .. } | LogError::BucketRejected { .. } => {
+            "`proglog bucket status` shows the state of the bucket"
+        }
         LogError::KeyRequired { .. } => "give each record a key, or use a log that isn't compacted",
         LogError::UpgradeNeeded => {
             "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"

@@ -41,8 +41,11 @@ impl From<LogError> for ServiceError {
             | LogError::KeyRequired { .. }
             | LogError::Compacted { .. }
             | LogError::Aborted { .. }
-            | LogError::UpgradeNeeded
-            // These are transient.
+            | LogError::BucketDamaged { .. }
+| LogError::BucketRejected { .. }
+| LogError::UpgradeNeeded
+// These are transient.
+| LogError::BucketUnavailable { .. }
             | LogError::WaitsForCluster { .. }
             | LogError::NoLeader
             | LogError::DiskHangs { .. }
@@ -59,6 +62,7 @@ impl From<LogError> for ServiceError {
             | LogError::NoSuchLog { .. }
             | LogError::DanglingLink { .. }
             | LogError::Replaced { .. }
+            | LogError::Evicted { .. }
             | LogError::NoSuchSegment { .. }
             | LogError::NotADirectory { .. }
             | LogError::GapTooWide { .. }

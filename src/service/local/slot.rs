@@ -4,6 +4,7 @@
 //! changed the state publishes it here.
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
+mod removal;
 pub(in crate::service) mod transactions;
 
 use std::fmt::Debug;
@@ -16,10 +17,12 @@ use tokio::sync::watch;
 use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
+use crate::log::{Catalog, Change};
 use crate::log::{
     Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers, Offset, PackOptions,
     PackStatus, SegmentInfo, StableHold, TimeRules,
 };
+use crate::service::ServedBucket;
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::{LogInfo, ServedLog, ServiceError};
@@ -33,6 +36,18 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
 
     /// Lowers an offset before which segments are to be removed, as far as cursors hold them.
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError>;
+
+    /// The catalog in memory; `None` if it can't be read. Never blocks.
+    fn cached_catalog(&self) -> Option<Arc<Catalog>>;
+
+    /// The error of a request that needs the catalog while it can't be read. Never blocks.
+    fn damaged_catalog(&self) -> LogError;
+
+    /// Applies a change durably.
+    fn commit(&self, change: Change) -> Result<(), LogError>;
+
+    /// The server's bucket, if it runs with one. Never blocks.
+    fn bucket(&self) -> Option<&Arc<ServedBucket>>;
 
     /// Whether the catalog in memory is known to be the durable one. Never blocks.
     fn is_catalog_durable(&self) -> bool;
@@ -63,6 +78,8 @@ pub(in crate::service) struct Slot {
     state: watch::Sender<LogState>,
     /// Makes reading the log and publishing the result one step, so that an old state never replaces a newer one.
     publishing: Mutex<()>,
+    /// Held while old records are removed or evicted, so that the log's start never goes back.
+    removing: Mutex<()>,
     /// Whether the aborts that wait in the catalog are being saved.
     is_saving: AtomicBool,
     has_failed_to_save: AtomicBool,
@@ -133,6 +150,7 @@ impl Slot {
             producers: LogProducers::new(producer_budget),
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
+            removing: Mutex::default(),
             is_saving: AtomicBool::new(false),
             has_failed_to_save: AtomicBool::new(false),
         }
@@ -276,28 +294,6 @@ impl Slot {
         )
     }
 
-    /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
-    /// offset empties the log. Returns the new lowest offset.
-    pub(super) fn trim(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
-        let LogInfo { lowest, next: stable, .. } = self.info();
-        let before = match &self.owner {
-            Some(owner) if offset <= self.append_offset() => {
-                owner.held_before(self, offset.min(stable))?
-            }
-            _ => offset,
-        };
-        if before < offset && before <= lowest {
-            return Ok(lowest);
-        }
-        self.changing(|log| {
-            self.producers.save_before_trim(log, before);
-            let lowest = log.trim(before)?;
-            // On a full disk, the save succeeds only now.
-            self.producers.save_before_trim(log, before);
-            Ok(lowest)
-        })
-    }
-
     /// Does something that may make the log reject appends.
     pub(in crate::service) fn changing<T>(
         self: &Arc<Self>,
@@ -328,7 +324,17 @@ impl Slot {
         let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
         let durability = now.durability;
         let max_record_bytes = now.max_record_bytes;
+        let lowest = self.log_start(lowest);
         LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
+    }
+
+    /// The first offset on the disk.
+    fn first_local(&self) -> Offset {
+        let now = self.state.borrow();
+        match &now.files {
+            Files::Open(log) => log.lowest_offset(),
+            Files::Closed(segments) => segments.first().map_or(now.next, |first| first.base_offset),
+        }
     }
 
     /// The end of the log, which may be beyond its stable offset.
@@ -345,6 +351,10 @@ impl Slot {
 impl ServedLog for Arc<Slot> {
     fn offsets(&self) -> Range<Offset> {
         self.info().lowest..self.append_offset()
+    }
+
+    fn first_local(&self) -> Offset {
+        Slot::first_local(self)
     }
 
     fn stable_offset(&self) -> Offset {

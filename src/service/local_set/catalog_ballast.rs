@@ -1,7 +1,8 @@
-//! Disk space that a standalone server reserves for its catalog, so that a transaction can end on a full disk.
+//! Disk space that a standalone server reserves for its catalog, so that a full disk can still be freed.
 //!
-//! An open transaction stops retention in its logs, so a disk that is full might otherwise stay so for good. The
-//! ballast is the folder `logs/ballast`, which exists only once the server has had a transactional id.
+//! An open transaction stops retention in its logs, so a disk that is full might otherwise stay so for good. An
+//! eviction needs changes of the catalog, too. The ballast is the folder `logs/ballast`, which exists only once the
+//! server has had a transactional id, or evicts.
 
 use std::sync::Arc;
 
@@ -24,18 +25,19 @@ impl CatalogBallast {
         CatalogBallast { ballast: Ballast::of_catalog(&file), file, n_bytes: 0 }
     }
 
-    /// Writes changes. If the disk is full and one of them ends a transaction, the ballast makes room for them.
+    /// Writes changes. If the disk is full and one of them may lead to free space, the ballast makes room for them.
     pub(super) fn append_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
         let write = || self.file.append_all(changes);
-        if changes.iter().any(|change| self.ends_transaction(change)) {
+        if changes.iter().any(|change| self.may_free_space(change)) {
             self.ballast.retry_keeping(0, write)
         } else {
             write()
         }
     }
 
-    fn ends_transaction(&self, change: &Change) -> bool {
+    fn may_free_space(&self, change: &Change) -> bool {
         match change {
+            Change::SetBucket(_) | Change::SetEviction(..) => true,
             Change::Transaction(
                 _,
                 TransactionChange::End { .. } | TransactionChange::Abort { .. },
@@ -50,7 +52,9 @@ impl CatalogBallast {
 
     /// Restores the ballast, or grows it with the catalog. Does no I/O if it is complete.
     pub(super) fn fill(&mut self) {
-        let Some(catalog) = self.file.cached().filter(|it| it.n_transactional_ids() > 0) else {
+        let Some(catalog) =
+            self.file.cached().filter(|it| it.n_transactional_ids() > 0 || it.evicts())
+        else {
             return;
         };
         let n_bytes = (catalog.usage_bytes().0 + SPARE_BYTES).next_power_of_two();

@@ -12,6 +12,7 @@ use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, TopicChange, TransactionChange,
 };
+use crate::service::LogRef;
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
@@ -143,9 +144,9 @@ impl Backend for Direct {
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, LogHandle> {
-        Box::pin(
-            async move { Ok(LogHandle::of_copy(id, self.local_log(self.slot(name, id).await?))) },
-        )
+        Box::pin(async move {
+            Ok(LogHandle::of_copy(id, Arc::new(self.local_log(self.slot(name, id).await?))))
+        })
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
@@ -201,6 +202,17 @@ impl Backend for Direct {
                 Err(error) => Err(error),
             }
         })
+    }
+
+    fn evict<'a>(&'a self, _term: u64, (name, id): &'a LogRef, before: Offset) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let slot = self.slot(name, *id).await?;
+            blocking(move || slot.evict_before(before)).await
+        })
+    }
+
+    fn disk_percent(&self) -> Option<u8> {
+        self.storage.disk.borrow().used_percent()
     }
 
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {

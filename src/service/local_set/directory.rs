@@ -2,15 +2,18 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::OnceLock;
 
 use super::config::LocalLogSetConfig;
 use super::served_catalog::ServedCatalog;
+use crate::log::CatalogError;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet, LogSettings,
     Numbers, Offset, SyncPolicy, TimeRules,
 };
+use crate::service::ServedBucket;
 use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
@@ -24,6 +27,7 @@ pub(super) struct Directory {
     pub(super) config: LocalLogSetConfig,
     pub(super) served: ServedCatalog,
     pub(super) producer_budget: Arc<ProducerBudget>,
+    pub(super) bucket: OnceLock<Arc<ServedBucket>>,
     open: OpenLogs<Slot>,
 }
 
@@ -36,7 +40,15 @@ impl Directory {
         let served = ServedCatalog::start(Arc::clone(&logs.catalog().file))?;
         let open = OpenLogs::new(config.max_open_logs);
         let producer_budget = ProducerBudget::new(config.dedup_bytes, MAX_TABLES_BYTES);
-        Ok(Directory { logs, log_config, config, served, producer_budget, open })
+        Ok(Directory {
+            logs,
+            log_config,
+            config,
+            served,
+            producer_budget,
+            bucket: OnceLock::new(),
+            open,
+        })
     }
 
     /// The catalog in memory. Never blocks.
@@ -106,6 +118,23 @@ impl SlotOwner for Directory {
     fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError> {
         let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
         Ok(kept_for_hold(&slot.name, &slot.segments(), before, hold, self.config.hold_bytes))
+    }
+
+    fn cached_catalog(&self) -> Option<Arc<Catalog>> {
+        self.cached()
+    }
+
+    fn damaged_catalog(&self) -> LogError {
+        CatalogError::Damaged { path: self.logs.catalog().file.path(), reason: "it can't be read" }
+            .into()
+    }
+
+    fn commit(&self, change: Change) -> Result<(), LogError> {
+        Directory::commit(self, change)
+    }
+
+    fn bucket(&self) -> Option<&Arc<ServedBucket>> {
+        self.bucket.get()
     }
 
     fn is_catalog_durable(&self) -> bool {

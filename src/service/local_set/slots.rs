@@ -13,6 +13,7 @@ use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, TopicChange,
 };
+use crate::service::ServedBucket;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::{DiskLevel, LogTable, ServedLog};
 
@@ -216,6 +217,10 @@ impl LogTable for Slots {
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
         Ok(Box::new(self.get(entry)?))
+    }
+
+    fn bucket(&self) -> Option<&Arc<ServedBucket>> {
+        self.directory.bucket.get()
     }
 
     fn n_open(&self) -> usize {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::broker_state::BrokerWatch;
+use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
@@ -14,6 +15,7 @@ use crate::log::{
 use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
+use crate::text::bucket_status::BucketStatus;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -73,6 +75,18 @@ pub(crate) trait Backend: Send + Sync {
     /// Makes the records before `offset` durable, so that no power cut leaves a cursor there beyond the end of its log.
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
 
+    /// Evicts the segments that lie wholly below an offset, whatever cursors hold. The catalog gets the log's start
+    /// first. Fails with `no_leader` unless this server still leads in `term`.
+    fn evict<'a>(&'a self, term: u64, log: &'a LogRef, before: Offset) -> Reply<'a, ()>;
+
+    /// The usage of the fullest disk among the voters, in percent. Never waits.
+    fn disk_percent(&self) -> Option<u8>;
+
+    /// Passes an operator's request to the writer of the bucket.
+    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
+        Box::pin(async move { ServedBucket::ask(self.table().bucket(), action).await })
+    }
+
     /// Runs disk I/O on a thread that may block.
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()>;
 
@@ -113,6 +127,9 @@ pub(crate) trait LogTable: Send + Sync {
     /// Fails with `no_such_log` if the log has just been deleted.
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError>;
 
+    /// The server's bucket, if it runs with one. Never blocks.
+    fn bucket(&self) -> Option<&Arc<ServedBucket>>;
+
     /// The number of named logs whose files are open.
     fn n_open(&self) -> usize;
 
@@ -141,6 +158,9 @@ pub(crate) trait LogTable: Send + Sync {
 pub(crate) trait ServedLog: RetainedLog + Sync {
     /// The offsets from the log start to the end, those behind an open transaction included.
     fn offsets(&self) -> Range<Offset>;
+
+    /// The first offset on the disk. It is above the log start offset if records were evicted.
+    fn first_local(&self) -> Offset;
 
     /// Where the oldest open transaction begins, or else the end.
     fn stable_offset(&self) -> Offset;

@@ -7,7 +7,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use super::bucket::evicted::Attempt;
+use super::cold_reads;
 use super::reads::LocalCopy;
+use crate::bucket::Access;
 use crate::log::{Frames, LogError, LogId, Revision, Scan, TimeRules};
 use crate::service::{
     Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter, Offset,
@@ -31,8 +34,7 @@ impl LogHandle {
     }
 
     /// A handle of a log whose files this server has.
-    pub(crate) fn of_copy(id: LogId, log: impl CommitLog + LocalCopy) -> LogHandle {
-        let log = Arc::new(log);
+    pub(crate) fn of_copy(id: LogId, log: Arc<impl CommitLog + LocalCopy>) -> LogHandle {
         LogHandle { copy: Some(Arc::clone(&log) as _), ..LogHandle::new(id, log) }
     }
 
@@ -86,6 +88,28 @@ impl LogHandle {
         result.await.ok()
     }
 
+    /// Like [`LogHandle::with_scan`] for evicted records, and never waits for the bucket. Returns `None` if the record
+    /// at `from` isn't evicted.
+    pub(crate) async fn with_cold_scan<T: Send + 'static>(
+        &self,
+        from: Offset,
+        work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<Option<Attempt<T>>, ServiceError> {
+        let Some(copy) = &self.copy else { return Ok(None) };
+        let (sender, mut result) = oneshot::channel();
+        let work = move |scan| work(scan).map(|output| drop(sender.send(output)));
+        Ok(match copy.with_cold_scan(from, Box::new(work)).await? {
+            Some(Attempt::Done(())) => result.try_recv().ok().map(Attempt::Done),
+            Some(Attempt::Waiting(arrival)) => Some(Attempt::Waiting(arrival)),
+            None => None,
+        })
+    }
+
+    /// The first offset on this server's disk. Never waits.
+    pub(crate) fn first_local(&self) -> Offset {
+        self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
+    }
+
     /// Submits a batch, which is idempotent if it has a producer.
     pub(crate) fn submit_by(
         &self,
@@ -124,6 +148,15 @@ trait AnyCopy: Send + Sync {
     fn has_committed(&self, number: u64) -> bool;
 
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>>;
+
+    /// `None` if the log has no evicted records.
+    fn first_local(&self) -> Option<Offset>;
+
+    fn with_cold_scan(
+        &self,
+        from: Offset,
+        work: ScanWork,
+    ) -> BoxFuture<'_, Result<Option<Attempt<()>>, ServiceError>>;
 }
 
 impl<L: LocalCopy + Send> AnyCopy for L {
@@ -141,6 +174,20 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>> {
         Box::pin(self.with_records(move |log| work(log.scan(from)?)))
+    }
+
+    fn first_local(&self) -> Option<Offset> {
+        Some(self.evicted().ok()??.offsets.end)
+    }
+
+    fn with_cold_scan(
+        &self,
+        from: Offset,
+        work: ScanWork,
+    ) -> BoxFuture<'_, Result<Option<Attempt<()>>, ServiceError>> {
+        Box::pin(cold_reads::attempt(self, (from, Access::Sequential), move |pack| {
+            work(pack.scan(from)?)
+        }))
     }
 }
 

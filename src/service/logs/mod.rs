@@ -4,23 +4,27 @@
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `expiry`: warns of records that arrive older than the retention
 //! - `packer`: compression and compaction
+//! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `cut`: one version of the catalog, for backups
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `transactions`: the transaction coordinator, with its timeouts
-//! - `backend`: what these need of a standalone server or of a node
+//! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
 pub(super) mod broker_state;
+pub(super) mod bucket;
 mod catalog_space;
+mod cold_reads;
 pub(super) mod commit_log;
 mod cut;
 mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;
+mod local_copy;
 pub(super) mod packer;
 pub(crate) mod read_permits;
 pub(crate) mod reads;

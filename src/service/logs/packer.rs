@@ -28,6 +28,9 @@
 //! - Compaction stays below the stable offset. The records from there on count as held, so another pass compacts them
 //!   once their transactions have ended. Compression doesn't wait.
 //!
+//! The packer and the bucket:
+//! - No compaction begins while a cut or the new copy of a compacted log is being uploaded, unless the disk is full.
+//!
 //! The other pairs:
 //! - Retention continues on a full disk, but a full disk never makes it remove more.
 //! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
@@ -244,6 +247,11 @@ impl Packer {
         options.compact = compact_before.is_some();
         let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
         let stable_before = compact_before.map(|limit| limit.min(compactable_to(log)));
+        // This is asked after the stable offset was read, so a cut that begins later has decided all below that.
+        let is_paused = self.table.bucket().is_some_and(|served| served.pauses_compaction());
+        if options.compact && is_paused && !run::lacks_space(&*self.table, log) {
+            return Ok(());
+        }
         let wanted = stable_before.unwrap_or_else(active);
         options.before = wanted;
         let started = Instant::now();

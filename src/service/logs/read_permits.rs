@@ -14,7 +14,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::bucket::Arrival;
 use crate::service::ServiceError;
+use tokio::time::{Instant, timeout_at};
 
 type Confirmed = Result<(), ServiceError>;
 
@@ -31,11 +33,14 @@ struct Read {
     /// The result of its read barrier. One is enough, since it covers all logs and began after the read did.
     barrier: Option<Confirmed>,
     may_ask_peers: bool,
+    /// When it stops waiting for the bucket.
+    download_deadline: Option<Instant>,
 }
 
 enum Need {
     Barrier(BoxFuture<'static, Confirmed>),
     PeerCopy,
+    Download(Arrival, Instant),
 }
 
 /// The permits of one interface.
@@ -70,6 +75,9 @@ impl ReadPermits {
                     Need::Barrier(barrier) => {
                         let confirmed = barrier.await;
                         READ.with(|read| read.borrow_mut().barrier = Some(confirmed));
+                    }
+                    Need::Download(arrival, deadline) => {
+                        drop(timeout_at(deadline, arrival.wait()).await)
                     }
                     Need::PeerCopy => {
                         permits = &self.peer_copies;
@@ -114,6 +122,18 @@ pub(crate) async fn wait_for_barrier(
     match barrier.as_mut().now_or_never() {
         Some(confirmed) => confirmed,
         None => stop_for(Need::Barrier(barrier)).await,
+    }
+}
+
+/// Waits for a download from the bucket, without the caller's permit if it has one. Returns `false` if the read's first
+/// `deadline` has passed.
+pub(super) async fn wait_for_download(arrival: Arrival, deadline: Instant) -> bool {
+    match READ.try_with(|read| *read.borrow_mut().download_deadline.get_or_insert(deadline)) {
+        Ok(deadline) if Instant::now() < deadline => {
+            stop_for(Need::Download(arrival, deadline)).await
+        }
+        Ok(_) => false,
+        Err(_) => Instant::now() < deadline && timeout_at(deadline, arrival.wait()).await.is_ok(),
     }
 }
 

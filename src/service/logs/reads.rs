@@ -5,52 +5,14 @@
 //! requests. `block_in_place` is no way out: it moves the worker's whole queue at each call, and panics on a
 //! single-threaded runtime.
 
-use crate::log::{CommittedLog, LogError, Offset, Revision};
+use std::ops::Range;
+
+use super::cold_reads;
+pub(crate) use super::local_copy::LocalCopy;
+use crate::bucket::Access;
+use crate::log::{CommittedLog, Frames, Offset};
 use crate::service::types::chunk;
-use crate::service::{Chunk, Meter, Record, ScanLimits, ServiceError};
-
-/// The copy of a log that a server reads. The defaults are those of a standalone server.
-pub(crate) trait LocalCopy: Sync {
-    /// Whether other servers have copies of damaged records.
-    const HAS_PEERS: bool = false;
-
-    fn meter(&self) -> &Meter;
-
-    /// The revision of this copy. `None` unless it is open and may be read. Never waits.
-    fn revision(&self) -> Option<Revision>;
-
-    /// Whether this copy is open, and knows that the transaction with this number has committed. Never waits.
-    fn has_committed(&self, number: u64) -> bool;
-
-    /// Reads the records that clients may see, on a thread that may block.
-    fn with_records<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
-    ) -> impl Future<Output = Result<T, ServiceError>> + Send;
-
-    /// Waits until the end of this copy isn't stale, unless it has the record at `offset`.
-    fn read_barrier(
-        &self,
-        _offset: Option<Offset>,
-    ) -> impl Future<Output = Result<(), ServiceError>> + Send {
-        async { Ok(()) }
-    }
-
-    /// Fetches a chunk that ends after `from` from a peer, if `error` means that this copy is unreadable.
-    fn peer_copy(
-        &self,
-        _from: Offset,
-        _limits: ScanLimits,
-        _error: &ServiceError,
-    ) -> impl Future<Output = Option<Chunk>> + Send {
-        async { None }
-    }
-
-    /// Why a peer's copy has no record at `offset`.
-    fn explain_gap(&self, offset: Offset) -> LogError {
-        LogError::Compacted { offset }
-    }
-}
+use crate::service::{Chunk, LogDetails, Record, ScanLimits, ServiceError};
 
 pub(crate) async fn read(log: &impl LocalCopy, offset: Offset) -> Result<Record, ServiceError> {
     let started = log.meter().start();
@@ -63,6 +25,8 @@ pub(crate) async fn read(log: &impl LocalCopy, offset: Offset) -> Result<Record,
     {
         read = copy.records.pop().ok_or_else(|| log.explain_gap(offset).into());
     }
+    let of_pack = move |pack: &CommittedLog| pack.read(offset).map(Record::from);
+    let read = cold_reads::unless_evicted(log, read, (offset, Access::Random), of_pack).await;
     log.meter().read(started, &read);
     read
 }
@@ -85,6 +49,8 @@ pub(crate) async fn scan<L: LocalCopy>(
             chunk = scan(limits).await;
         }
     }
+    let of_pack = move |pack: &CommittedLog| chunk::read(pack.scan(from)?, &limits);
+    let chunk = cold_reads::unless_evicted(log, chunk, (from, Access::Sequential), of_pack).await;
     log.meter().scanned(started, &chunk);
     chunk
 }
@@ -94,5 +60,25 @@ pub(crate) async fn offset_at_time(
     timestamp_us: u64,
 ) -> Result<Offset, ServiceError> {
     log.read_barrier(None).await?;
-    log.with_records(move |log| log.offset_at_time(timestamp_us)).await
+    let local = log.with_records(move |log| log.offset_at_time(timestamp_us)).await?;
+    Ok(cold_reads::offset_at_time(log, timestamp_us, local).await?.unwrap_or(local))
+}
+
+/// Completes a read of frames from the disk, for a range that may have been evicted.
+pub(crate) async fn frames(
+    log: &impl LocalCopy,
+    range: Range<Offset>,
+    local: Result<Frames, ServiceError>,
+) -> Result<Frames, ServiceError> {
+    let from = (range.start, Access::Sequential);
+    cold_reads::unless_evicted(log, local, from, move |pack| pack.frames(range.clone())).await
+}
+
+/// Corrects the details of a log's files if it has evicted records. The time of its oldest record isn't known then.
+pub(crate) fn details(log: &impl LocalCopy, mut details: LogDetails) -> LogDetails {
+    if let Ok(Some(evicted)) = log.evicted() {
+        details.ends.first_timestamp_us = None;
+        details.ends.last_timestamp_us.get_or_insert(evicted.last_timestamp_us);
+    }
+    details
 }

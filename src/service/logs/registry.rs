@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::sync::SetOnce;
 
 use super::expiry::ExpiryCheck;
+use super::reads::LocalCopy;
 use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
 use crate::service::{
     ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, ProgressNote, ServiceError,
@@ -48,8 +49,8 @@ impl LogRegistry {
     }
 
     /// Offers a default log, and the named logs beside it.
-    pub(crate) fn open_all(&self, default: Arc<impl CommitLog>, set: Logs) {
-        let default = LogHandle::new(LogId::default(), default);
+    pub(crate) fn open_all(&self, default: Arc<impl CommitLog + LocalCopy>, set: Logs) {
+        let default = LogHandle::of_copy(LogId::default(), default);
         let _ = self.opened.set(Opened { default, set: Some(set) });
     }
 

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
+use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
 use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, held_before};
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
@@ -23,8 +24,15 @@ pub(crate) fn start_retention(
         // Without the catalog, holds are unknown.
         let Ok(catalog) = table.catalog() else { return };
         space.check(&catalog);
+        let manifest = table.bucket().and_then(|served| served.manifests.loaded());
+        let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
         let mut previous = std::mem::take(&mut enforcers);
         for entry in catalog.logs() {
+            if let Some(served) = evicting
+                && let Ok(log) = table.log(entry)
+            {
+                seal_for_eviction(served, entry, &*log);
+            }
             let retention = default.with(&entry.settings);
             if retention.keeps_all() {
                 continue;
@@ -36,9 +44,15 @@ pub(crate) fn start_retention(
             {
                 let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
-                let for_size =
-                    floor.keep_from(&*table, (&catalog, entry), &*log, retention.max_bytes);
-                enforcer.tick(&*log, retention, KeepFrom { for_size, stable: log.stable_offset() });
+                let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
+                let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
+                let max_bytes = retention.max_bytes.filter(|_| !whole.has_packs());
+                let for_size = floor.keep_from(&*table, (&catalog, entry), &*log, max_bytes);
+                enforcer.tick(
+                    &whole,
+                    retention,
+                    KeepFrom { for_size, stable: log.stable_offset() },
+                );
             }
             enforcers.insert(entry.id, (enforcer, floor));
         }

@@ -261,8 +261,12 @@ pub(super) fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSumma
             let problem = log.problem().map(|problem| problem.to_string());
             let summary = LogSummary::of(entry, &log.segments(), problem);
             let offsets = log.offsets();
-            let summary =
-                LogSummary { lowest: offsets.start, append_offset: offsets.end, ..summary };
+            let summary = LogSummary {
+                lowest: offsets.start,
+                first_local: log.first_local(),
+                append_offset: offsets.end,
+                ..summary
+            };
             // The stable offset is read last, so that a concurrent append doesn't look like an open transaction.
             Some(summary.with_stable_offset(log.stable_offset()))
         }

@@ -1,5 +1,6 @@
 //! Conversions between the service's types and the messages of gRPC, for servers and clients.
 
+mod bucket;
 mod catalog;
 mod groups;
 mod transactions;

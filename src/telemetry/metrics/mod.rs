@@ -1,5 +1,6 @@
 //! The metrics of one server, and the text formats of their exposition. `docs/metrics.md` lists them all.
 
+mod bucket;
 mod collectors;
 mod disk;
 mod durations;
@@ -12,6 +13,7 @@ mod registry;
 mod requests;
 mod transactions;
 
+pub(crate) use bucket::{BucketStats, WriterStats};
 pub use collectors::LogFigures;
 pub use disk::DiskFigures;
 pub use exposition::ExpositionFormat;

@@ -9,6 +9,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use super::bucket::{BucketCollector, BucketStats};
 use super::collectors::{CertificateCollector, DenialCollector, LogFigures};
 use super::disk::{DiskCollector, DiskFigures};
 use super::exposition::{ExpositionFormat, families};
@@ -93,6 +94,11 @@ impl Metrics {
     #[doc(hidden)]
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
         self.collect(DiskCollector(Box::new(stats)));
+    }
+
+    /// Exports the statistics of a server's bucket.
+    pub(crate) fn watch_bucket(&self, stats: impl Fn() -> BucketStats + Send + Sync + 'static) {
+        self.collect(BucketCollector(Box::new(stats)));
     }
 
     /// Exports a node's Raft status while it belongs to a cluster.

@@ -245,7 +245,7 @@ impl TopicSink for TopicLogs<'_> {
             if check.is_done() {
                 break;
             }
-            let Some(offsets) = check.offsets_to_read(log.lowest..log.next) else { continue };
+            let Some(offsets) = check.offsets_to_read(log.first_local..log.next) else { continue };
             let request = ScanRequest { offsets, filter: None, skips_corrupt: true, max_bytes: 0 };
             // A partition that can't be read is no reason to reject records for the others.
             let _ = self.reader.scan(&entry_of(log), &request, &mut |record| {

@@ -16,7 +16,7 @@ pub(super) fn check_local(path: &Path) -> Result<(), Failure> {
     }
     let message = format!("{} is a URL or a remote, not a directory", quoted(path.as_os_str()));
     Err(Failure::usage(message).hint(
-        "use a local or mounted directory, and transfer that with a tool such as rclone. \
+        "use a local or mounted directory; for an S3 bucket, use `proglog serve --bucket`. \
          If you mean a local directory of this name, put ./ before it",
     ))
 }

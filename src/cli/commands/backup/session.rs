@@ -63,11 +63,16 @@ pub(super) fn open_backup(
     options: &Options,
     first_offset: Offset,
 ) -> Result<BackupDir, Failure> {
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    make_files_private();
     let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
         .map_err(|error| mismatch::in_backup(&error, path))?;
     backup.compresses = options.compresses;
     Ok(backup)
+}
+
+/// Lets only their owner read the files that this process creates from now on.
+pub(super) fn make_files_private() {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
 pub(super) fn is_signal(failure: &Failure) -> bool {

@@ -23,6 +23,9 @@ pub(super) struct Info {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) log: Option<String>,
     pub(super) lowest_offset: u64,
+    /// The first offset on the disk, if older records are only in a server's bucket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) first_local_offset: Option<u64>,
     /// The stable offset.
     pub(super) next_offset: u64,
     pub(super) append_offset: u64,
@@ -68,7 +71,8 @@ impl Info {
     pub(super) fn of(dir: &Path) -> anyhow::Result<Info> {
         let log = LogReader::open(dir)?;
         log_dir::check(&log, dir)?;
-        let lowest = log.lowest_offset();
+        let first_local = log.lowest_offset();
+        let lowest = log.log_start()?;
         let next = log.next_offset();
         let ends = log.ends()?;
         let recovery = log.recovery();
@@ -83,12 +87,13 @@ impl Info {
             log: None,
             other_logs: 0,
             lowest_offset: lowest.0,
+            first_local_offset: (first_local > lowest).then_some(first_local.0),
             next_offset: next.0,
             append_offset: log.append_offset().0,
             stop: log.stop(),
             records: next.since(lowest),
             removed: packs.n_removed,
-            first_time: ends.first_timestamp_us.map(display_time),
+            first_time: ends.first_timestamp_us.filter(|_| first_local == lowest).map(display_time),
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
@@ -128,7 +133,9 @@ impl Info {
     }
 
     fn offset_rows(&self) -> Vec<(&'static str, String)> {
-        let lowest = ("lowest offset", self.lowest_offset.to_string());
+        let evicted = |first| format!("; the records before offset {first} are only in the bucket");
+        let evicted = self.first_local_offset.map(evicted).unwrap_or_default();
+        let lowest = ("lowest offset", format!("{}{evicted}", self.lowest_offset));
         if self.append_offset == self.next_offset {
             return vec![lowest, ("next offset", self.next_offset.to_string())];
         }

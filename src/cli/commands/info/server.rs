@@ -25,6 +25,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
     let summary = server.block_on(server.client.describe_log(log)).unwrap_or_default();
     Ok(Info {
         other_logs,
+        first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
         removed: summary.n_removed,
         saved_bytes: summary.saved_bytes,
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
@@ -52,6 +53,7 @@ impl Info {
             other_logs: 0,
             server: Some(address),
             lowest_offset: log.lowest.0,
+            first_local_offset: None,
             next_offset: log.next.0,
             append_offset: status.append_offset.0,
             stop: status.stop(),

@@ -134,7 +134,8 @@ fn select(
             }
             OffsetSpec::Times { .. } => {
                 let range = merge.target.resolve_at(&entry, spec, now_us)?;
-                range.from..range.to.unwrap_or(end).max(range.from)
+                let from = range.from.max(start);
+                from..range.to.unwrap_or(end).max(from)
             }
             _ => start..end,
         };

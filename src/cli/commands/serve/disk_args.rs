@@ -22,7 +22,7 @@ pub(super) struct DiskArgs {
     /// Accept appends again once the disk is less full than this
     #[arg(long, env = "PROGLOG_DISK_LOW", value_name = "PERCENT", default_value = "90")]
     #[arg(value_parser = parse_percent)]
-    disk_low: u8,
+    pub(super) disk_low: u8,
 }
 
 impl DiskArgs {

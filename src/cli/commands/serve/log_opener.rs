@@ -9,8 +9,10 @@ use tokio::task;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
+use crate::service::ServedBucket;
 use crate::service::{
     DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing,
     Retention, ServiceError, disk_figures,
@@ -79,6 +81,7 @@ pub(super) struct ClusterOpener {
     pub(super) retention: Retention,
     pub(super) packing: Packing,
     pub(super) kafka: KafkaAddresses,
+    pub(super) bucket: Option<Arc<ServedBucket>>,
 }
 
 impl ClusterOpener {
@@ -88,8 +91,14 @@ impl ClusterOpener {
         let marks = self.config.watermarks;
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let metrics = Some(Arc::clone(&self.metrics));
-        let node =
-            Node::start_on(self.listener, self.config, self.limits, self.kafka, metrics).await?;
+        let node = Node::start_on(
+            self.listener,
+            self.config,
+            self.limits,
+            (self.kafka, self.bucket),
+            metrics,
+        )
+        .await?;
         let packed = node.log().pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
         // Retention comes second, since it has to know which logs are compressed.
@@ -107,11 +116,15 @@ pub(super) struct LocalOpener {
     pub(super) disk: DiskWatch,
     pub(super) limits: LocalLogSetConfig,
     pub(super) has_kafka: bool,
+    pub(super) bucket: Option<Arc<ServedBucket>>,
 }
 
 impl LocalOpener {
     /// Opens the log on a thread of its own, because recovery may take a while and blocks when it reads.
     async fn run(self) -> anyhow::Result<LocalLogSet> {
+        if let Some(served) = self.bucket.as_ref().filter(|_| !log_dir::is_log(&self.dir)) {
+            served.bucket.check_unused().await?;
+        }
         task::spawn_blocking(|| self.open()).await.map_err(|error| {
             Failure::new(Exit::Failed, "internal", format!("opening the log failed: {error}"))
         })?
@@ -135,6 +148,9 @@ impl LocalOpener {
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let logs = LocalLogSet::start(log, self.limits, Some(&self.metrics));
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
+        if let Some(bucket) = self.bucket {
+            logs.set_bucket(bucket);
+        }
         logs.watch_disk(self.disk)
             .map_err(|error| failed("start the thread for the disk", &error))?;
         if self.has_kafka

@@ -37,7 +37,7 @@ impl DirectorySource {
             at: Instant::now(),
             address: None,
             health: health(log),
-            lowest: log.lowest_offset().0,
+            lowest: log.log_start().map_err(|error| Failure::from(&error))?.0,
             next: log.next_offset().0,
             committed: None,
             n_segments: segments.len() as u64,

@@ -33,6 +33,9 @@ impl Decider {
         if let Change::Group(name, change) = change {
             return self.change_group(name, change).map(|()| Vec::new());
         }
+        if matches!(change, Change::SetBucket(_)) && !self.may_use_bucket() {
+            return Err(LogError::UpgradeNeeded);
+        }
         let mut change = change.clone();
         if let Change::Create { max_logs, .. } = &mut change {
             *max_logs = self.limits.max_logs;
@@ -59,6 +62,8 @@ impl Decider {
             }
             Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
             Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
+            Change::SetBucket(state) => (LogId::default(), Command::SetBucket(state)),
+            Change::SetEviction(_, id, eviction) => (id, Command::SetEviction(eviction)),
             Change::All(_) | Change::Group(..) => unreachable!("these have returned above"),
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(

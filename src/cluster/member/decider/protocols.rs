@@ -1,6 +1,7 @@
 //! Decides whether a round may have something at which a member with an older protocol would stop.
 
 use super::Decider;
+use crate::cluster::peers::protocol::BUCKET_PROTOCOL;
 use crate::cluster::peers::protocol::{
     COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
 };
@@ -36,6 +37,12 @@ impl Decider {
     pub(super) fn may_store_transactions(&mut self) -> bool {
         self.catalog.has_transactions()
             || self.do_all_speak(TRANSACTIONS_PROTOCOL, "transactional producers can't start")
+    }
+
+    /// Whether the catalog may get the state of a bucket, at which a node of protocol 6 would stop.
+    pub(super) fn may_use_bucket(&mut self) -> bool {
+        self.catalog.bucket.is_some()
+            || self.do_all_speak(BUCKET_PROTOCOL, "nothing is uploaded to the bucket")
     }
 
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.

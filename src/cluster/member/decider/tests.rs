@@ -8,8 +8,8 @@ use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCO
 use crate::cluster::raft::tests::alone;
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, LogName, LogSettings, NumberEdit, ProducerEpoch, ProducerStamp, TransactionChange,
-    TransactionError, TransactionOutcome,
+    Change, LogName, LogSettings, NumberEdit, ProducerEpoch, ProducerStamp, SegmentInfo,
+    TransactionChange, TransactionError, TransactionOutcome,
 };
 use crate::service::ServiceError;
 use crate::wire::peers::NodeInfo;

@@ -250,5 +250,5 @@ fn a_log_that_has_never_joined_a_transaction_gets_no_file() {
     let scene = Scene::new();
     scene.append(0);
     scene.save();
-    assert!(!scene.outcomes_path().exists() && scene.log.export_outcomes().unwrap().is_empty());
+    assert!(!scene.outcomes_path().exists() && scene.log.export_outcomes(None).unwrap().is_empty());
 }

@@ -181,6 +181,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
         Command::Define(_) | Command::Number(_) | Command::SetTransaction(..) => {
             unreachable!("the model has neither definitions nor transactions")
         }
+        Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,

@@ -6,11 +6,14 @@
 //! - `producers`: the producer tables
 //! - `topics`: rounds that change all logs of a topic
 //! - `transactions`: the outcomes through saves, compaction and snapshots
+//! - `bucket`: the catalog's fields for a bucket
 //! - `compressed`: compressed rounds
 //! - `golden`: the bytes
 //!
 //! Helpers: a seeded `history` with its model, and a `node` that follows it.
 
+#[cfg(feature = "program")]
+mod bucket;
 #[cfg(feature = "zstd")]
 mod compressed;
 mod crashes;

@@ -159,7 +159,7 @@ fn snapshot_of(replica: &Replica) -> Checkpoint {
 
 /// Copies and installs a snapshot, with the records and the outcomes of `peer`.
 fn install(mut snapshot: Checkpoint, peer: &Replica, node: &Replica) -> Result<(), LogError> {
-    let exported = peer.with_log(&peer.log(LOG).unwrap(), |log| log.export_outcomes())?;
+    let exported = peer.with_log(&peer.log(LOG).unwrap(), |log| log.export_outcomes(None))?;
     let entry = snapshot.catalog.logs().find(|log| log.id == LOG).unwrap();
     let extent = &mut snapshot.logs.get_mut(&LOG).unwrap().extent;
     *extent = node.stage_outcomes(entry, *extent, Outcomes::decode(&exported).as_ref())?;

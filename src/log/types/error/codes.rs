@@ -12,6 +12,10 @@ impl LogError {
             LogError::OutOfRange { .. } => "offset_out_of_range",
             LogError::Corrupt(_) => "corrupt",
             LogError::Aborted { .. } => "aborted",
+            LogError::Evicted { .. } => "evicted",
+            LogError::BucketDamaged { .. } => "bucket_damaged",
+            LogError::BucketUnavailable { .. } => "bucket_unavailable",
+            LogError::BucketRejected { .. } => "bucket_rejected",
             LogError::Lost { .. } => "lost",
             LogError::Compacted { .. } => "compacted",
             LogError::InUse { .. } => "in_use",
@@ -72,6 +76,9 @@ impl LogError {
             | LogError::Aborted { offset } => {
                 vec![("offset", offset.0)]
             }
+            LogError::Evicted { offset, first_local } => {
+                vec![("offset", offset.0), ("first_local", first_local.0)]
+            }
             LogError::OffsetMismatch { expected, next } => {
                 vec![("expected", expected.0), ("next", next.0)]
             }
@@ -102,6 +109,9 @@ impl LogError {
             LogError::Catalog(error) => error.numbers(),
             LogError::Producer(error) => error.numbers(),
             LogError::InUse { .. }
+            | LogError::BucketDamaged { .. }
+            | LogError::BucketUnavailable { .. }
+            | LogError::BucketRejected { .. }
             | LogError::UpgradeNeeded
             | LogError::OutcomesDamaged { .. }
             | LogError::EmptyBatch

@@ -34,12 +34,17 @@ impl Writer {
         self.view.set_segments(self.view.segments().with_pack(packed));
         self.next = end;
         self.append_to(segment)?;
-        self.last_timestamp_us = self.last_timestamp_us.max(pack.head.last_timestamp_us);
-        self.published_timestamp_us = self.last_timestamp_us;
-        self.view.set_last_timestamp_us(self.last_timestamp_us);
+        self.raise_timestamp(pack.head.last_timestamp_us);
         self.set_synced(end);
         self.view.set_next(end);
         Ok(())
+    }
+
+    /// Gives no later record an older timestamp than this. There must be no staged batches.
+    pub(in crate::log) fn raise_timestamp(&mut self, timestamp_us: u64) {
+        self.last_timestamp_us = self.last_timestamp_us.max(timestamp_us);
+        self.published_timestamp_us = self.last_timestamp_us;
+        self.view.set_last_timestamp_us(self.last_timestamp_us);
     }
 
     /// Whether the active segment has no record.

@@ -20,7 +20,7 @@ import { hex } from "./format.js";
 /** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
 /** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**
- * @typedef {Partition & {damaged: number, saved_bytes?: number,
+ * @typedef {Partition & {damaged: number, first_local_offset?: bigint, saved_bytes?: number,
  *   refusal: {detail: string, hint: string} | null}} Log
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */

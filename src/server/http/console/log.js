@@ -75,7 +75,8 @@ function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, 
   const records = counted(next - lowest, unitOf(log)) + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
   const heldBack = log.append_offset > next ? [`append offset ${log.append_offset}`] : [];
-  const facts = [records, offsets, ...heldBack, size(bytes) + saved, counted(segments, "segment")];
+  const evicted = log.first_local_offset ? [`on disk from offset ${log.first_local_offset}`] : [];
+  const facts = [records, offsets, ...evicted, ...heldBack, size(bytes) + saved, counted(segments, "segment")];
   const damage =
     damaged > 0 && problem(`The log has ${counted(damaged, "damaged place")}`, "`proglog verify` lists them");
   return [

@@ -29,13 +29,17 @@ pub(in crate::server::http) struct About {
     permissions: Vec<String>,
     /// The offset of the oldest record that is still kept.
     lowest_offset: u64,
+    /// The first offset on the server's disk. Left out unless older records are only in its bucket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(required = false, nullable = false)]
+    first_local_offset: Option<u64>,
     /// The stable offset, up to which records can be read. It is `append_offset`, unless a transaction is open.
     next_offset: u64,
     /// The offset of the next record to be appended.
     append_offset: u64,
     /// Records below this offset are final.
     committed_offset: u64,
-    /// When the oldest record was appended, in RFC 3339; `null` for an empty log.
+    /// When the oldest record was appended, in RFC 3339; `null` for an empty log, and if that record is evicted.
     first_time: Option<String>,
     /// When the newest record was appended, in RFC 3339; `null` for an empty log.
     last_time: Option<String>,
@@ -128,6 +132,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         settings: settings.into(),
         permissions: context.caller.permissions(context.name()),
         lowest_offset: info.lowest.0,
+        first_local_offset: Some(log.first_local().0).filter(|first| *first > info.lowest.0),
         next_offset: info.next.0,
         append_offset: end.0,
         committed_offset: info.committed.0,

@@ -21,6 +21,7 @@ mod append;
 mod append_body;
 mod batch;
 mod body_type;
+mod bucket;
 mod charset;
 mod chunk;
 mod cursors;

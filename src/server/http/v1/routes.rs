@@ -1,5 +1,6 @@
 //! The routes of version 1, and the permission that each one requires.
 
+use super::bucket;
 use super::{
     about, append, cursors, groups, list, logs, servers, single, topic_append, topic_list, topics,
     truncate,
@@ -29,6 +30,16 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         about(Resource::at("/v1/log")),
         truncate(Resource::at("/v1/log/truncate")),
         Resource::at("/v1/servers").with(servers::__path_servers, servers::servers, Access::Known),
+        Resource::at("/v1/bucket").with(
+            bucket::__path_bucket_status,
+            bucket::bucket_status,
+            Access::Needs(Action::Metrics),
+        ),
+        Resource::at("/v1/bucket/flush").with(
+            bucket::__path_flush_bucket,
+            bucket::flush_bucket,
+            Access::PerLog,
+        ),
         Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, Access::Known),
         about(Resource::at("/v1/logs/{log}"))
             .with(logs::__path_create_log, logs::create_log, ADMIN)

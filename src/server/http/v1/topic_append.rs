@@ -223,8 +223,9 @@ async fn check_keys(app: &App, logs: &[&LogEntry], router: &Router) -> Result<()
             break;
         }
         let Ok(log) = app.logs.get(&entry.name, Some(entry.id)).await else { continue };
-        let info = log.info();
-        let Some(offsets) = check.offsets_to_read(info.lowest..info.next) else { continue };
+        // An append never waits for the bucket.
+        let local = log.first_local()..log.info().next;
+        let Some(offsets) = check.offsets_to_read(local) else { continue };
         let max_records = offsets.end.since(offsets.start) as usize;
         let limits = ScanLimits {
             end: Some(offsets.end),

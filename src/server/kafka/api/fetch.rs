@@ -15,6 +15,8 @@
 //! An attempt leaves out records whose batch is about to enter the cache. If it has no others, the fetch waits for that
 //! batch and makes another attempt.
 //!
+//! A partition whose records are evicted starts their download, and counts as empty. Their arrival ends the wait.
+//!
 //! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
 //! marked as transactional, and the list of aborted transactions is always empty.
 
@@ -31,12 +33,15 @@ use crate::server::kafka::compressions::Compressions;
 use crate::server::kafka::partition_read::{Bounds, Fetched, Found, PartitionRead};
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
+use crate::service::Arrival;
 use crate::service::{LogHandle, LogInfo, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition};
 use crate::wire::kafka::writer::Writer;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 
 /// The most bytes of batches in a response before compression, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
@@ -83,6 +88,8 @@ struct Attempt<'a> {
     is_full: bool,
     /// What the fetch can wait for: the index of each watched log, and the offset of the next record to read from it.
     awaited: Vec<(usize, Offset)>,
+    /// The downloads of evicted records, for which the fetch can wait, too.
+    downloads: Vec<Arrival>,
     /// The first batch that the cache expects, and whose records were left out.
     deferred: Option<Key>,
     /// The result for each partition, in the order of the request.
@@ -115,7 +122,7 @@ pub(super) async fn fetch(
     loop {
         let (attempt, memory) = attempt(call, request, &topics, out.version).await?;
         let is_due = attempt.is_enough() || !may_wait;
-        let Attempt { n_bytes, awaited, mut found, compressions, .. } = attempt;
+        let Attempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
         if is_due {
             compressions.finish(&mut found).await.ok()?;
             call.broker.fetched.from_cache.inc_by(attempt.n_cached_records);
@@ -130,11 +137,13 @@ pub(super) async fn fetch(
             response
         });
         drop((compressions, memory));
+        let mut downloads = FuturesUnordered::from_iter(downloads.into_iter().map(Arrival::wait));
         let waited = tokio::select! {
             biased;
             waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)) => waited,
             // The next attempt tells the client if this node no longer leads.
             _ = node.changed() => Ok(Ok(())),
+            Some(()) = downloads.next() => Ok(Ok(())),
         };
         if let (Err(_), Some(response)) = (&waited, unchanged) {
             *out = response;
@@ -204,6 +213,7 @@ impl<'a> Attempt<'a> {
             is_final: fetch.topics.is_empty(),
             is_full: false,
             awaited: Vec::new(),
+            downloads: Vec::new(),
             deferred: None,
             found: Vec::with_capacity(fetch.topics.iter().map(|(_, it)| it.len()).sum()),
             compressions: Compressions::new(&broker.compressions),
@@ -264,7 +274,11 @@ impl<'a> Attempt<'a> {
             return Ok((bounds, Fetched::nothing(from)));
         }
         let own_limit = request.max_bytes.max(0) as usize;
-        let fetched = self.plan(log, &info, own_limit, codec).read(from).await?;
+        let mut fetched = self.plan(log, &info, own_limit, codec).read(from).await?;
+        if let Some(download) = fetched.download.take() {
+            self.downloads.push(download);
+            return Ok((bounds, fetched));
+        }
         let fetched = self.count(fetched, from, info.next);
         // These bounds are taken after the records, so that no record is past the reported stable offset.
         let (info, end) = log.info_and_end();

@@ -12,6 +12,7 @@ use crate::wire::kafka::fetched::FetchedRecord;
 use crate::wire::kafka::reader::repeated;
 use crate::wire::kafka::request::ListOffsets;
 use crate::wire::kafka::writer::Writer;
+use futures_util::{StreamExt, stream};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -24,6 +25,9 @@ type Found = (i64, i64);
 
 /// The timestamp and the offset that are reported if no record matches, and after an error.
 const NOT_FOUND: Found = (-1, -1);
+
+/// How many partitions are searched at a time. Each may have to wait for the bucket.
+const N_SEARCHES: usize = 32;
 
 /// How much a search by time reads in one step.
 const STEP_BYTES: usize = 64 << 10;
@@ -43,20 +47,19 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
             partitions.map(|_| Err(failure.clone())).collect()
         }
     };
-    let mut logs = logs.into_iter();
+    let partitions =
+        topics.iter().flat_map(|(name, partitions)| partitions.iter().map(move |it| (name, *it)));
+    let searches = Vec::from_iter(partitions.zip(logs).map(|((name, (index, timestamp)), log)| {
+        let twice = || code::INVALID_REQUEST.because("the request names the partition twice");
+        let log = if repeated.contains(&(name, index)) { Err(twice()) } else { log };
+        async move { find(call, &log?, timestamp, is_read_committed).await }
+    }));
+    let mut results =
+        stream::iter(searches).buffered(N_SEARCHES).collect::<Vec<_>>().await.into_iter();
     out.throttle(2).count(topics.len());
     for (name, partitions) in &topics {
         out.string(name).count(partitions.len());
-        for (&(index, timestamp), log) in partitions.iter().zip(logs.by_ref()) {
-            let found = async {
-                if repeated.contains(&(name, index)) {
-                    return Err(
-                        code::INVALID_REQUEST.because("the request names the partition twice")
-                    );
-                }
-                find(&log?, timestamp, is_read_committed, &call.broker.response_budget).await
-            };
-            let found = found.await;
+        for (&(index, _), found) in partitions.iter().zip(results.by_ref()) {
             out.i32(index).outcome(Resource::Partition(name, index), &found);
             let (timestamp, offset) = found.unwrap_or(NOT_FOUND);
             out.i64(timestamp).i64(offset).since(4, |epoch| epoch.i32(-1)).end();
@@ -66,17 +69,21 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
 }
 
 async fn find(
+    call: &Call<'_>,
     log: &LogHandle,
     timestamp: i64,
     is_read_committed: bool,
-    budget: &ResponseBudget,
 ) -> Result<Found, Failure> {
+    let budget = &call.broker.response_budget;
     let found = match timestamp {
         LATEST if is_read_committed => Ok((-1, log.info().next.0.cast_signed())),
         // Streams and Connect restore their state up to here, and so wait for a predecessor's open transaction.
         LATEST => Ok((-1, log.append_offset().0.cast_signed())),
-        EARLIEST | EARLIEST_LOCAL => Ok((-1, log.info().lowest.0.cast_signed())),
-        LATEST_TIERED => Ok(NOT_FOUND),
+        EARLIEST => Ok((-1, log.info().lowest.0.cast_signed())),
+        EARLIEST_LOCAL => Ok((-1, log.first_local().0.cast_signed())),
+        LATEST_TIERED => {
+            Ok(call.set.last_packed(log.id).map_or(NOT_FOUND, |last| (-1, last.0.cast_signed())))
+        }
         MAX_TIMESTAMP => newest(log, budget).await,
         ..0 => {
             return Err(code::UNSUPPORTED_VERSION
@@ -111,9 +118,8 @@ async fn search(
 }
 
 /// Finds the first record with the greatest producer's timestamp. No record counts with a later time than the log's own
-/// last timestamp, so a record with that time is searched for first. The whole log is read only if there is none.
+/// last timestamp, so a record with that time is searched for first. Only if there is none are all local records read.
 async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, ServiceError> {
-    let info = log.info();
     if let Some(last_us) = log.details().await?.ends.last_timestamp_us {
         let found = search(log, (last_us / 1000).cast_signed(), budget).await?;
         if found != NOT_FOUND {
@@ -121,8 +127,10 @@ async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, Servi
         }
     }
     let later = |best: Found, found: Found| if found.0 > best.0 { found } else { best };
-    fold(log, info.lowest..info.next, budget, |best, it| ControlFlow::Continue(later(best, it)))
-        .await
+    fold(log, log.first_local()..log.info().next, budget, |best, it| {
+        ControlFlow::Continue(later(best, it))
+    })
+    .await
 }
 
 /// Folds the records of a range, beginning with [`NOT_FOUND`].

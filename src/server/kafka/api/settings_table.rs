@@ -17,6 +17,8 @@ pub(super) enum Rule {
     /// Only this value is accepted, because it describes what the server does anyway. Other values are rejected with
     /// the given reason.
     Only(&'static str, &'static str),
+    /// For `remote.storage.enable`: any value is accepted, and clients are shown whether the server evicts.
+    Evicts,
     /// For `min.insync.replicas`: any number up to the size of the quorum is accepted.
     UpToQuorum,
     /// For a limit on unsynced records: if the server syncs every append, any value is accepted. Otherwise only "no
@@ -28,7 +30,7 @@ pub(super) enum Rule {
     TimestampAhead,
 }
 
-use Rule::{Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum};
+use Rule::{Evicts, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum};
 
 /// The type of a value, with its code in DescribeConfigs.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,7 +79,7 @@ pub(super) const TABLE: &[(&str, Kind, Rule)] = &[
         Boolean,
         Only("false", "a leader has all committed records"),
     ),
-    ("remote.storage.enable", Boolean, Only("false", "proglog has no tiered storage")),
+    ("remote.storage.enable", Boolean, Evicts),
     ("min.insync.replicas", Int, UpToQuorum),
     ("flush.messages", Long, IfSynced),
     ("flush.ms", Long, IfSynced),
@@ -161,6 +163,7 @@ mod tests {
             let wanted = match rule {
                 Honoured(..) | TimestampType | TimestampAhead => "honoured".to_owned(),
                 Harmless => "accepted and ignored".to_owned(),
+                Evicts => "accepted with any value".to_owned(),
                 Only(value, reason) => format!("only `{value}`: {reason}"),
                 UpToQuorum | IfSynced => "only ".to_owned(),
             };

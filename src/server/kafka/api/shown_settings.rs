@@ -3,7 +3,7 @@
 use super::cleanup_policy::CleanupPolicy;
 use super::settings_table::Kind::{self, Boolean, Int};
 use super::settings_table::Rule::{
-    self, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
+    self, Evicts, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
 };
 use super::settings_table::{CREATE_TIME, TABLE, text};
 use super::topic_settings::TopicSettings;
@@ -63,7 +63,11 @@ impl TopicSettings {
     pub(super) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| {
             let inherited = self.inherited((name, kind, rule), settings, definition.n_replicas);
-            let given = definition.text(name).map(str::to_owned);
+            // A topic mustn't claim that the server evicts if it doesn't, or the reverse.
+            let is_true = |given: &&str| {
+                !matches!(rule, Evicts) || given.eq_ignore_ascii_case(&self.evicts.to_string())
+            };
+            let given = definition.text(name).filter(is_true).map(str::to_owned);
             let Some(value) = given.or_else(|| described(rule, settings, definition)) else {
                 return inherited;
             };
@@ -92,6 +96,7 @@ impl TopicSettings {
                 Config::fixed(name, kind, self.max_ahead_ms(), is_default)
             }
             Only(value, _) => return Some(Config::fixed(name, kind, value, true)),
+            Evicts => return Some(Config::fixed(name, kind, self.evicts, !self.evicts)),
             UpToQuorum => {
                 // Tools raise an alarm if a partition has fewer replicas in sync than this.
                 let n_replicas = n_replicas.map_or(self.quorum, usize::from);

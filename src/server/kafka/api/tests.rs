@@ -95,6 +95,14 @@ impl Backend for Counting {
         self.backend.sync_before(name, id, offset)
     }
 
+    fn evict<'a>(&'a self, term: u64, log: &'a (LogName, LogId), before: Offset) -> Reply<'a, ()> {
+        self.backend.evict(term, log, before)
+    }
+
+    fn disk_percent(&self) -> Option<u8> {
+        self.backend.disk_percent()
+    }
+
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {
         self.backend.run_blocking(work)
     }

@@ -34,6 +34,7 @@ pub(super) struct TopicSettings {
     pub(super) max_timestamp_ahead: Duration,
     pub(super) max_record_bytes: u64,
     pub(super) has_older_nodes: bool,
+    pub(super) evicts: bool,
     pub(super) is_standalone: bool,
 }
 
@@ -79,6 +80,10 @@ impl TopicSettings {
             max_timestamp_ahead: call.broker.max_timestamp_ahead(),
             max_record_bytes: backend.limits().max_record_bytes,
             has_older_nodes: call.broker.has_older_nodes(),
+            evicts: backend
+                .table()
+                .bucket()
+                .is_some_and(|served| served.settings.local_age.is_some()),
             is_standalone: nodes.is_standalone,
         }
     }

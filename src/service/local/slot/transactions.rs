@@ -119,7 +119,7 @@ impl Slot {
         let Some(owner) = self.owner.as_ref().filter(|owner| owner.is_catalog_durable()) else {
             return Ok(());
         };
-        let saved = log.save_outcomes()?;
+        let saved = log.save_outcomes(self.aborts_kept_from())?;
         if !saved.is_empty() {
             owner.forget_aborts(self, saved);
         }

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
+use super::disk_call::Call;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{DIR, config};
@@ -53,6 +55,26 @@ pub(super) async fn until(what: &str, condition: impl AsyncFn() -> bool) {
     }
 }
 
+pub(super) fn has(path: &Path, part: &str) -> bool {
+    path.to_string_lossy().contains(part)
+}
+
+/// Fills the disk. Removing a file of the ballast makes room until the catalog is synced.
+pub(super) fn fill_disk(server: &Server) {
+    let has_room = AtomicBool::new(false);
+    server.disk.intercept(move |call, path| {
+        match call {
+            Call::Remove if has(path, "ballast") => has_room.store(true, SeqCst),
+            Call::Sync if has(path, "catalog") => has_room.store(false, SeqCst),
+            _ if call.needs_room() && !has_room.load(SeqCst) => {
+                return Err(rustix::io::Errno::NOSPC.into());
+            }
+            _ => {}
+        }
+        Ok(())
+    });
+}
+
 impl Server {
     pub(super) async fn new() -> Server {
         Server::with(LocalLogSetConfig::default()).await
@@ -66,7 +88,7 @@ impl Server {
         server
     }
 
-    fn on(disk: MemoryDisk, limits: LocalLogSetConfig) -> Server {
+    pub(super) fn on(disk: MemoryDisk, limits: LocalLogSetConfig) -> Server {
         let config = LogConfig { sync: SyncPolicy::Never, ..config() };
         let log = Log::open_on(Arc::new(disk.clone()), Path::new(DIR), config).unwrap();
         let set = LocalLogSet::start(log, limits, None).unwrap();

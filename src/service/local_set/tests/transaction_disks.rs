@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::disk_call::Call;
 use super::memory_disk::End;
-use super::producers::{Server, TIMEOUT, until};
+use super::producers::{Server, TIMEOUT, fill_disk, has, until};
 use crate::log::fs::FileSystem;
 use crate::service::logs::transactions::TransactionClock;
 use crate::service::{DiskUse, DiskWatch, LocalLogSetConfig, Watermarks};
@@ -19,10 +19,6 @@ use crate::text::time::now_us;
 
 /// The number of ways in which each power cut loses unsynced changes.
 const N_SEEDS: u64 = 12;
-
-fn has(path: &Path, part: &str) -> bool {
-    path.to_string_lossy().contains(part)
-}
 
 /// Holds up the syncs of the catalog until it is dropped.
 struct Stall(Arc<(AtomicBool, AtomicBool)>);
@@ -163,22 +159,6 @@ async fn logs_agree_with_the_catalog_after_a_commit_whose_outcome_is_unknown() {
         client.commit().await.unwrap();
         assert_eq!(server.after(End::PowerCut, 0).values("a").await, ["value"]);
     }
-}
-
-/// Fills the disk. Removing a file of the ballast makes room until the catalog is synced.
-fn fill_disk(server: &Server) {
-    let has_room = AtomicBool::new(false);
-    server.disk.intercept(move |call, path| {
-        match call {
-            Call::Remove if has(path, "ballast") => has_room.store(true, SeqCst),
-            Call::Sync if has(path, "catalog") => has_room.store(false, SeqCst),
-            _ if call.needs_room() && !has_room.load(SeqCst) => {
-                return Err(rustix::io::Errno::NOSPC.into());
-            }
-            _ => {}
-        }
-        Ok(())
-    });
 }
 
 #[tokio::test]

@@ -102,7 +102,9 @@ impl BackupPass<'_> {
         let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
             Ok(frames) => self.follows(log, copy, end, &frames),
             // The source's retention has just removed the record, so it can't be compared.
-            Err(failure) if failure.code == "offset_out_of_range" => Ok(false),
+            Err(failure) if ["offset_out_of_range", "evicted"].contains(&&*failure.code) => {
+                Ok(false)
+            }
             Err(failure) => Err(failure),
         };
         let is_equal = is_equal_before(common.end)?

@@ -116,7 +116,9 @@ impl BackupPass<'_> {
         self.stop.check()?;
         match self.source.frames(log, range) {
             Err(failure) if failure.exit == Exit::Damaged => Ok(None),
-            Err(failure) if failure.code == "offset_out_of_range" => Ok(None),
+            Err(failure) if ["offset_out_of_range", "evicted"].contains(&&*failure.code) => {
+                Ok(None)
+            }
             read => read.map(Some),
         }
     }

@@ -46,8 +46,8 @@ fn assert_damaged(scene: &Scene) {
     assert_eq!(intact(reader.scan(Offset(0)).unwrap()), [0, 5]);
     assert!(is_unknown(&reader.read(Offset(2)).unwrap_err()) && reader.read(Offset(5)).is_ok());
     let appended = scene.append_records(&[NewRecord::new(b"plain")], 0).map(drop);
-    let saved = scene.log.save_outcomes().map(drop);
-    for result in [appended, saved, scene.log.export_outcomes().map(drop)] {
+    let saved = scene.log.save_outcomes(None).map(drop);
+    for result in [appended, saved, scene.log.export_outcomes(None).map(drop)] {
         assert!(matches!(result, Err(LogError::OutcomesDamaged { .. })), "{result:?}");
     }
     assert_eq!(findings(scene), [(FindingKind::UnknownOutcomes, 0)]);

@@ -118,7 +118,7 @@ impl Scene {
 
     /// Moves the aborts from the catalog to the file.
     pub(super) fn save(&self) {
-        let saved = self.log.save_outcomes().unwrap();
+        let saved = self.log.save_outcomes(None).unwrap();
         if !saved.is_empty() {
             self.change(Change::ForgetAborts(name(), self.entry().id, saved));
         }

@@ -134,7 +134,7 @@ fn a_setting_that_is_not_honoured_is_named_and_spoils_no_other() {
     let (log, notes) = plain(&[
         ("segment.bytes", "14", Own),
         ("segment.ms", "5", Own),
-        ("remote.storage.enable", "true", Own),
+        ("unclean.leader.election.enable", "true", Own),
         (MIN_IN_SYNC, "2", Own),
         (RETENTION_MS, "1000", Own),
     ]);
@@ -143,7 +143,7 @@ fn a_setting_that_is_not_honoured_is_named_and_spoils_no_other() {
     for words in [
         "segment.bytes isn't copied",
         "segment.ms is copied, but has no effect",
-        "proglog has no tiered storage",
+        "a leader has all committed records",
         "min.insync.replicas=2 isn't enforced",
     ] {
         assert!(notes.contains(words), "{words}: {notes}");

@@ -1,0 +1,36 @@
+//! Lets a read wait for a download that runs by itself. The read is repeated afterwards, and then finds either the
+//! bytes or the failure.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+/// How long a failed download is reported instead of being repeated.
+pub(super) const FAILURE_TIME: Duration = Duration::from_secs(1);
+
+/// How long a read waits if the cache has no room for its download.
+const ROOM_WAIT: Duration = Duration::from_millis(50);
+
+/// The end of a download.
+#[derive(Clone, Debug)]
+pub(crate) struct Arrival(Option<watch::Receiver<()>>);
+
+impl Arrival {
+    /// For a download that couldn't begin yet.
+    pub(super) const LATER: Arrival = Arrival(None);
+
+    /// The arrival, and a guard that the download drops when it has stored its result.
+    pub(super) fn new() -> (Arrival, watch::Sender<()>) {
+        let (guard, arrival) = watch::channel(());
+        (Arrival(Some(arrival)), guard)
+    }
+
+    pub(crate) async fn wait(self) {
+        match self.0 {
+            // Nothing is ever sent, so this returns when the guard is dropped.
+            Some(mut arrival) => drop(arrival.changed().await),
+            None => sleep(ROOM_WAIT).await,
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! The requests for the objects of one backup. It counts them, and names the object in each error.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+
+use super::s3::S3;
+use super::store::{Condition, Object, Response, Store};
+use super::url::BucketUrl;
+use crate::log::bucket::{Increment, Key, Manifest, PackReader, Root, StoredPack, damaged_pack};
+use crate::log::{LogError, LogId, ObjectId};
+
+/// The most objects that S3 deletes with one request.
+const MAX_DELETED: usize = 1000;
+
+/// The kinds of requests, in the order of [`Bucket::counts`].
+#[derive(Clone, Copy)]
+enum Method {
+    Get,
+    Put,
+    List,
+    Delete,
+}
+
+/// One backup in a bucket.
+#[derive(Debug)]
+pub(crate) struct Bucket {
+    pub(crate) url: String,
+    store: Box<dyn Store>,
+    n_requests: [AtomicU64; 4],
+    n_failures: AtomicU64,
+}
+
+/// A root, and the version that a compare-and-swap has to name.
+#[derive(Clone, Debug)]
+pub(crate) struct VersionedRoot {
+    pub(crate) root: Root,
+    version: String,
+}
+
+impl Bucket {
+    /// A client with the endpoint and the credentials of the `AWS_*` variables in `environment`.
+    pub(crate) fn open(
+        url: &BucketUrl,
+        environment: impl Iterator<Item = (String, String)>,
+        may_use_instance_role: bool,
+    ) -> Result<Arc<Bucket>, String> {
+        let store = S3::new(url, environment, may_use_instance_role)?;
+        Ok(Arc::new(Bucket::new(url.to_string(), Box::new(store))))
+    }
+
+    pub(super) fn new(url: String, store: Box<dyn Store>) -> Bucket {
+        Bucket { url, store, n_requests: Default::default(), n_failures: AtomicU64::new(0) }
+    }
+
+    /// The number of requests of each kind, and of those that have failed. Retries and further pages don't count.
+    pub(crate) fn counts(&self) -> ([(&'static str, u64); 4], u64) {
+        let names = ["get", "put", "list", "delete"];
+        let counts = std::array::from_fn(|kind| {
+            (names[kind], self.n_requests[kind].load(Ordering::Relaxed))
+        });
+        (counts, self.n_failures.load(Ordering::Relaxed))
+    }
+
+    async fn send<T>(
+        &self,
+        method: Method,
+        key: Option<Key>,
+        request: Response<'_, T>,
+    ) -> Result<T, LogError> {
+        self.n_requests[method as usize].fetch_add(1, Ordering::Relaxed);
+        request.await.map_err(|cause| {
+            self.n_failures.fetch_add(1, Ordering::Relaxed);
+            let verb = ["read", "write", "list", "delete objects in"][method as usize];
+            let object = key.map_or_else(|| self.url.clone().into(), |key| key.path(&self.url));
+            LogError::BucketUnavailable {
+                reason: format!("can't {verb} {}: {cause}", object.display()),
+            }
+        })
+    }
+
+    async fn find(&self, key: Key, range: Option<Range<u64>>) -> Result<Option<Object>, LogError> {
+        self.send(Method::Get, Some(key), self.store.get(key.to_string(), range)).await
+    }
+
+    /// Downloads an object that has to be there, or a range of it.
+    pub(super) async fn get(&self, key: Key, range: Option<Range<u64>>) -> Result<Bytes, LogError> {
+        let object = self.find(key, range.clone()).await?;
+        let is_whole = |it: &Object| {
+            range.is_none_or(|range| it.bytes.len() as u64 == range.end - range.start)
+        };
+        object.filter(is_whole).map(|object| object.bytes).ok_or_else(|| self.missing(key))
+    }
+
+    /// The error for an object that is missing, or has another size than it should.
+    pub(super) fn missing(&self, key: Key) -> LogError {
+        let path = key.path(&self.url);
+        match key {
+            Key::Pack { base, .. } => {
+                damaged_pack(&path, base, "the bucket has lost this pack, or a part of it")
+            }
+            _ => LogError::BucketDamaged { path, reason: "it is missing, or cut short" },
+        }
+    }
+
+    async fn put_if(&self, key: Key, bytes: Bytes, condition: Condition) -> Result<bool, LogError> {
+        self.send(Method::Put, Some(key), self.store.put(key.to_string(), bytes, condition)).await
+    }
+
+    /// Uploads an immutable object under a new name.
+    pub(crate) async fn put(&self, key: Key, bytes: Vec<u8>) -> Result<(), LogError> {
+        self.put_if(key, bytes.into(), Condition::Always).await.map(drop)
+    }
+
+    /// `None` if the bucket has no backup.
+    pub(crate) async fn root(&self) -> Result<Option<VersionedRoot>, LogError> {
+        let Some(Object { bytes, version }) = self.find(Key::Root, None).await? else {
+            return Ok(None);
+        };
+        Ok(Some(VersionedRoot { root: Root::decode(&self.url, &bytes)?, version }))
+    }
+
+    /// Fails if the bucket has a backup. A new server or cluster would be fenced at once, and hide that backup.
+    pub(crate) async fn check_unused(&self) -> Result<(), LogError> {
+        let Some(_) = self.root().await? else { return Ok(()) };
+        let url = &self.url;
+        let reason = format!(
+            "{url} has a backup, and this server would begin with no records: bring them back with \
+             `proglog restore {url} --take-over --yes`, or give --bucket another prefix"
+        );
+        Err(LogError::BucketRejected { reason })
+    }
+
+    /// Replaces the root, unless it has changed since `old` was read. This is the commit point of a cycle.
+    ///
+    /// After a failure, the new root may be the current one, now or later. That also holds for a failed condition,
+    /// which is what a retry meets if its first attempt has succeeded.
+    pub(crate) async fn replace_root(
+        &self,
+        old: Option<&VersionedRoot>,
+        new: &Root,
+    ) -> Result<(), LogError> {
+        let condition =
+            old.map_or(Condition::IfAbsent, |old| Condition::IfVersion(old.version.clone()));
+        if self.put_if(Key::Root, new.encode()?.into(), condition).await? {
+            return Ok(());
+        }
+        let reason = format!("the root of {} has changed since it was read; try again", self.url);
+        Err(LogError::BucketUnavailable { reason })
+    }
+
+    /// Fails if the store accepts a write whose condition doesn't hold. It leaves a small object of this `cycle`,
+    /// which the sweep deletes.
+    pub(crate) async fn check_conditions(&self, cycle: u64) -> Result<(), LogError> {
+        let key = Key::Manifest(ObjectId::new(cycle));
+        let bytes = Bytes::from_static(b"a check of conditional writes");
+        self.put_if(key, bytes.clone(), Condition::Always).await?;
+        let other = Condition::IfVersion("\"00000000000000000000000000000000\"".to_owned());
+        for (header, condition) in [("If-None-Match", Condition::IfAbsent), ("If-Match", other)] {
+            if self.put_if(key, bytes.clone(), condition).await? {
+                let reason = format!(
+                    "the server of {} ignores {header}, so two writers could overwrite each other's backups: use one \
+                     that supports conditional writes",
+                    self.url
+                );
+                return Err(LogError::BucketRejected { reason });
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn manifest(&self, id: ObjectId) -> Result<Manifest, LogError> {
+        Manifest::decode(&self.url, id, &self.get(Key::Manifest(id), None).await?)
+    }
+
+    pub(super) async fn increment(&self, id: ObjectId) -> Result<Increment, LogError> {
+        Increment::decode(&self.url, id, &self.get(Key::Increment(id), None).await?)
+    }
+
+    /// Downloads a whole pack.
+    pub(crate) async fn pack(&self, log: LogId, pack: &StoredPack) -> Result<PackReader, LogError> {
+        let bytes = Vec::from(self.get(pack.key(log), None).await?);
+        PackReader::open(pack.key(log).path(&self.url), &pack.info, Arc::new(bytes))
+    }
+
+    /// The objects whose names have our form, with their sizes.
+    pub(super) async fn list(&self) -> Result<Vec<(Key, u64)>, LogError> {
+        let listed = self.send(Method::List, None, self.store.list()).await?;
+        Ok(listed
+            .into_iter()
+            .filter_map(|(name, n_bytes)| Some((Key::parse(&name)?, n_bytes)))
+            .collect())
+    }
+
+    pub(super) async fn delete(&self, keys: &[Key]) -> Result<(), LogError> {
+        for keys in keys.chunks(MAX_DELETED) {
+            self.send(
+                Method::Delete,
+                None,
+                self.store.delete(keys.iter().map(Key::to_string).collect()),
+            )
+            .await?;
+        }
+        Ok(())
+    }
+}

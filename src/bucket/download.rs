@@ -1,0 +1,102 @@
+//! Finds a backup in a bucket, and downloads its objects in order, a few at a time.
+
+use std::sync::Arc;
+
+use futures_util::{Stream, StreamExt, stream};
+
+use super::client::{Bucket, VersionedRoot};
+use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, Root, StoredPack};
+use crate::log::{Catalog, LogError, LogId, ObjectId};
+use crate::text::time::display_time;
+
+/// How many packs, and how many increments, are downloaded at a time. Each may have 64 MiB.
+const N_CONCURRENT: usize = 4;
+
+/// Reads the root, which has to be there.
+pub(super) async fn root(bucket: &Bucket) -> Result<VersionedRoot, LogError> {
+    let reason = format!("{} has no backup: check the prefix, and AWS_ENDPOINT_URL", bucket.url);
+    bucket.root().await?.ok_or(LogError::BucketRejected { reason })
+}
+
+/// The current manifest, or the newest one up to a time.
+pub(super) fn choose(root: &Root, at_us: Option<u64>) -> Result<ObjectId, LogError> {
+    let Some(at_us) = at_us else { return Ok(root.current.id) };
+    root.at(at_us).map(|manifest| manifest.id).ok_or_else(|| {
+        let oldest =
+            root.manifests().map(|manifest| manifest.cut_us).filter(|time| *time > 0).min();
+        let oldest = oldest
+            .map_or_else(String::new, |time| format!(": the oldest is of {}", display_time(time)));
+        LogError::BucketRejected {
+            reason: format!("the bucket has no backup as old as {}{oldest}", display_time(at_us)),
+        }
+    })
+}
+
+/// The catalog of a manifest. There is none before the first upload of all logs has finished.
+pub(super) fn catalog(bucket: &Bucket, manifest: &Manifest) -> Result<Arc<Catalog>, LogError> {
+    manifest.catalog.clone().ok_or_else(|| LogError::BucketDamaged {
+        path: Key::Manifest(manifest.id).path(&bucket.url),
+        reason: "the first upload of all logs hasn't finished",
+    })
+}
+
+/// Runs downloads as tasks, so that they go on while the caller works on the previous one.
+fn in_order<T: Send + 'static>(
+    downloads: Vec<impl Future<Output = Result<T, LogError>> + Send + 'static>,
+) -> impl Stream<Item = Result<T, LogError>> + Unpin {
+    let tasks = stream::iter(downloads).map(tokio::spawn).buffered(N_CONCURRENT);
+    tasks.map(|joined| joined.unwrap_or(Err(LogError::Panicked)))
+}
+
+pub(super) fn packs(
+    bucket: &Arc<Bucket>,
+    log: LogId,
+    packs: &[StoredPack],
+) -> impl Stream<Item = Result<PackReader, LogError>> + Unpin + use<> {
+    let download =
+        |bucket: Arc<Bucket>, pack: StoredPack| async move { bucket.pack(log, &pack).await };
+    in_order(packs.iter().map(|pack| download(Arc::clone(bucket), *pack)).collect())
+}
+
+/// One log's pack in an increment.
+#[derive(Debug)]
+pub(super) struct IncrementPack {
+    pub(super) log: LogId,
+    pub(super) info: PackInfo,
+    pub(super) reader: PackReader,
+}
+
+/// The packs of each of a manifest's increments.
+pub(super) fn increments(
+    bucket: &Arc<Bucket>,
+    manifest: &Manifest,
+) -> impl Stream<Item = Result<Vec<IncrementPack>, LogError>> + Unpin + use<> {
+    let download = |bucket: Arc<Bucket>, id: ObjectId| async move {
+        let path = Key::Increment(id).path(&bucket.url);
+        let packs = bucket.increment(id).await?.packs.into_iter();
+        let open = |(log, info, bytes): (_, _, Vec<u8>)| {
+            Ok(IncrementPack {
+                log,
+                reader: PackReader::open(path.clone(), &info, Arc::new(bytes))?,
+                info,
+            })
+        };
+        packs.map(open).collect()
+    };
+    in_order(
+        manifest
+            .increments
+            .iter()
+            .map(|increment| download(Arc::clone(bucket), increment.id))
+            .collect(),
+    )
+}
+
+/// The error if the increments of a manifest lack records that it lists.
+pub(super) fn lacks_records(bucket: &Bucket, manifest: &Manifest) -> LogError {
+    let path = Key::Manifest(manifest.id).path(&bucket.url);
+    LogError::BucketDamaged {
+        path,
+        reason: "its increments lack some of the records that it lists",
+    }
+}

@@ -1,0 +1,40 @@
+//! A backup in an S3 bucket: the requests, and all that needs no server. `log::bucket` has the formats of the objects,
+//! and `service/logs/bucket` the server's part.
+//!
+//! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
+//! - `memory`: a store in memory that fails on request, for tests
+//! - `client`: those requests for roots, manifests and packs
+//! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
+//! - `sweep`: deletes what no manifest needs
+//! - `download`, `restore`, `verify`: read a whole backup
+//!
+//! Invariant: only the root is ever replaced, by compare-and-swap. All other objects are immutable, and no name is used
+//! twice.
+
+mod arrival;
+mod client;
+mod download;
+mod manifest_cache;
+#[cfg(any(test, feature = "simulation"))]
+pub(crate) mod memory;
+mod piece_cache;
+mod piece_file;
+mod restore;
+mod s3;
+mod store;
+mod sweep;
+mod url;
+mod verify;
+
+pub(crate) use arrival::Arrival;
+pub(crate) use client::{Bucket, VersionedRoot};
+pub(crate) use manifest_cache::ManifestCache;
+pub(crate) use piece_cache::PieceCache;
+pub(crate) use piece_file::{Access, PieceFile};
+pub(crate) use restore::{Restore, Scope};
+pub(crate) use sweep::{find_missing, sweep};
+pub(crate) use url::BucketUrl;
+pub(crate) use verify::{Verified, verify};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,287 @@
+//! Restores a directory from a bucket alone.
+//!
+//! 1. Choose a manifest. For a takeover, commit a copy of it, which fences the old writer.
+//! 2. Mark the directory as incomplete, and note the manifest in its catalog. A restore that was interrupted continues
+//!    with that manifest, even if the bucket has a newer one by then.
+//! 3. Append the packs of each log, and then the increments. A takeover leaves the packs in the bucket, unless their
+//!    log is compacted.
+//! 4. Write the outcomes, and then the catalog of the manifest's cut.
+//! 5. Mark the directory as complete, and abort the transactions that the cut hasn't decided.
+//!
+//! The files are written on the caller's thread, which has nothing else to do. Only the downloads are tasks.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+
+use super::client::Bucket;
+use super::download::{self, IncrementPack};
+use crate::log::backup::{self, BackupDir};
+use crate::log::bucket::{BucketCopy, Committed, Key, Manifest};
+use crate::log::fs::FileSystem;
+use crate::log::{
+    BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogEntry, LogError, LogId,
+    LogName, ONLY_GAPS, ObjectId, Offset,
+};
+use crate::text::time::now_us;
+
+/// The packs of increments are collected up to this size, so that a log isn't opened for each increment.
+const MAX_COLLECTED_BYTES: u64 = 128 << 20;
+
+/// What is restored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// All logs, into an independent directory.
+    All,
+    /// One log or topic, into an independent directory.
+    Only(LogName),
+    /// All logs, for a server that continues the backup.
+    TakeOver,
+}
+
+/// A restore whose manifest is chosen.
+#[derive(Debug)]
+pub(crate) struct Restore {
+    bucket: Arc<Bucket>,
+    scope: Scope,
+    pub(crate) manifest: Manifest,
+    /// The logs to restore, as they will be in the catalog.
+    pub(crate) logs: Vec<LogEntry>,
+}
+
+impl Restore {
+    /// Chooses the newest manifest up to a time, or the one that an unfinished restore into `dir` has begun with.
+    pub(crate) async fn prepare(
+        bucket: Arc<Bucket>,
+        scope: Scope,
+        at_us: Option<u64>,
+        dir: &Path,
+    ) -> Result<Restore, LogError> {
+        let chosen = download::choose(&download::root(&bucket).await?.root, at_us)?;
+        let begun =
+            backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
+        let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
+        let manifest = bucket.manifest(begun.filter(|_| at_us.is_none()).unwrap_or(chosen)).await?;
+        let catalog = download::catalog(&bucket, &manifest)?;
+        let is_selected = |log: &&LogEntry| {
+            if let Scope::Only(only) = &scope { only.covers(&log.name) } else { true }
+        };
+        let restored = |log: &LogEntry| {
+            restored_entry(log, &manifest.logs[&log.id].copy, scope == Scope::TakeOver)
+        };
+        let logs = Vec::from_iter(catalog.logs().filter(is_selected).map(restored));
+        if let (Scope::Only(only), []) = (&scope, &logs[..]) {
+            return Err(CatalogError::NoSuchLog { name: only.to_string() }.into());
+        }
+        Ok(Restore { bucket, scope, manifest, logs })
+    }
+
+    /// The records that the backup has of a log.
+    pub(crate) fn copy_of(&self, log: &LogEntry) -> &BucketCopy {
+        &self.manifest.logs[&log.id].copy
+    }
+
+    /// The offset at which a log's files begin.
+    fn first_local(&self, log: &LogEntry) -> Offset {
+        self.copy_of(log).start.max(log.eviction.end)
+    }
+
+    /// The number of offsets that are downloaded.
+    pub(crate) fn n_records(&self) -> u64 {
+        self.logs.iter().map(|log| self.copy_of(log).end.since(self.first_local(log))).sum()
+    }
+
+    /// Writes the directory, which has to be new or hold the same unfinished restore. `progress` gets the number of
+    /// each run of offsets.
+    pub(crate) async fn run(
+        &self,
+        (fs, dir): (Arc<dyn FileSystem>, &Path),
+        compresses: bool,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(), LogError> {
+        let default = self.logs.iter().find(|log| log.name.is_default());
+        let first_offset = default.map_or(Offset(0), |log| self.first_local(log));
+        let mut target = BackupDir::open_on(fs, dir, first_offset)?;
+        target.compresses = compresses;
+        self.mark_begun(&target, first_offset, dir)?;
+        let confirmed =
+            if self.scope == Scope::TakeOver { Some(self.take_over().await?) } else { None };
+        let mut ends = BTreeMap::new();
+        for log in &self.logs {
+            ends.insert(log.id, self.copy_packs(&target, log, progress).await?);
+        }
+        self.copy_increments(&target, &mut ends, progress).await?;
+        for log in &self.logs {
+            if ends[&log.id] != self.copy_of(log).end {
+                return Err(download::lacks_records(&self.bucket, &self.manifest));
+            }
+            let outcomes = self.manifest.logs[&log.id].outcomes.as_ref();
+            if outcomes.is_some() || !log.numbers.is_unused() {
+                target.open_log(log)?.put_outcomes(outcomes, &log.numbers)?;
+            }
+        }
+        let evicts = self.logs.iter().any(|log| log.eviction.has_records());
+        let state = confirmed.map(|_| BucketState {
+            url: self.bucket.url.clone(),
+            confirmed,
+            attempts: Vec::new(),
+            evicts,
+        });
+        target.finish_restore(&self.logs, state)?;
+        target.mark_complete()?;
+        target.settle()?;
+        target.close()
+    }
+
+    /// Notes the manifest and the scope in the catalog. Fails if the directory has the beginning of another copy.
+    fn mark_begun(
+        &self,
+        target: &BackupDir,
+        first_offset: Offset,
+        dir: &Path,
+    ) -> Result<(), LogError> {
+        let url = self.bucket.url.clone();
+        let evicts = self.scope == Scope::TakeOver;
+        let mark = BucketState { url, confirmed: None, attempts: vec![self.manifest.id], evicts };
+        let catalog = target.catalog()?;
+        let is_selected =
+            |own: &LogEntry| own.name.is_default() || self.logs.iter().any(|log| log.id == own.id);
+        let default = target.open_log(&LogEntry::default())?.offsets();
+        let is_new = catalog.bucket.is_none() && catalog.n_named() == 0 && default.is_empty();
+        let is_same = catalog.bucket.as_deref() == Some(&mark) && catalog.logs().all(is_selected);
+        if default.start == first_offset && (is_new || is_same) {
+            return target.put_bucket(mark);
+        }
+        let reason = format!(
+            "{} has the beginning of another restore: empty it, or use a new directory",
+            dir.display()
+        );
+        Err(LogError::BucketRejected { reason })
+    }
+
+    /// Commits a copy of the manifest, and returns its id. Only the new directory's catalog will name it.
+    async fn take_over(&self) -> Result<ObjectId, LogError> {
+        let old = download::root(&self.bucket).await?;
+        // No pack is downloaded, so nothing else would show that a sweep has begun to delete the manifest's.
+        if self.manifest.id.cycle < old.root.oldest_cycle() {
+            let reason = format!(
+                "{} no longer keeps the backup that this restore began with: empty the directory, and run it again",
+                self.bucket.url
+            );
+            return Err(LogError::BucketRejected { reason });
+        }
+        let id = ObjectId::new(old.root.current.id.cycle + 1);
+        self.bucket.check_conditions(id.cycle).await?;
+        // The new server writes other records at the offsets that only unfinished uploads have reached.
+        let mut manifest = Manifest { id, ..self.manifest.clone() };
+        manifest.drop_unlisted_logs();
+        manifest.logs.values_mut().for_each(|log| log.replacement = None);
+        self.bucket.put(Key::Manifest(id), manifest.encode()?).await?;
+        let current = Committed { id, cut_us: manifest.cut_us, saved_us: 0 };
+        self.bucket
+            .replace_root(Some(&old), &old.root.followed_by(current, true, Duration::MAX, now_us()))
+            .await?;
+        Ok(id)
+    }
+
+    /// Creates a log and appends its packs, as far as that is still to do. Returns its end.
+    async fn copy_packs(
+        &self,
+        target: &BackupDir,
+        log: &LogEntry,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<Offset, LogError> {
+        if target.catalog()?.find(&log.name, Some(log.id)).is_err() {
+            target.create(log, self.first_local(log))?;
+        }
+        let mut copy = target.open_log(log)?;
+        let stored = &self.copy_of(log).packs;
+        let missing = &stored[stored.partition_point(|pack| pack.info.end <= copy.offsets().end)..];
+        let mut packs = download::packs(&self.bucket, log.id, missing);
+        while let Some(pack) = packs.next().await {
+            pack?.for_each(copy.offsets().end..Offset(u64::MAX), |frames| {
+                progress(frames.end().since(copy.offsets().end));
+                copy.append(&frames)
+            })?;
+        }
+        Ok(copy.finish()?.end)
+    }
+
+    /// Appends the records after each log's end in `ends`, and moves those ends.
+    async fn copy_increments(
+        &self,
+        target: &BackupDir,
+        ends: &mut BTreeMap<LogId, Offset>,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(), LogError> {
+        if self.logs.iter().all(|log| ends[&log.id] == self.copy_of(log).end) {
+            return Ok(());
+        }
+        let mut collected = BTreeMap::<LogId, Vec<IncrementPack>>::new();
+        let mut collected_bytes = 0;
+        let mut increments = download::increments(&self.bucket, &self.manifest);
+        while let Some(packs) = increments.next().await {
+            for pack in packs? {
+                // A pack that doesn't continue its log has records that are in a larger pack, or were removed.
+                let Some(end) =
+                    ends.get_mut(&pack.log).filter(|end| pack.info.offsets().contains(end))
+                else {
+                    continue;
+                };
+                *end = pack.info.end.min(self.manifest.logs[&pack.log].copy.end);
+                // The second term stands for the memory of an open pack.
+                collected_bytes += pack.info.n_bytes + 1024;
+                collected.entry(pack.log).or_default().push(pack);
+            }
+            if collected_bytes >= MAX_COLLECTED_BYTES {
+                self.append_collected(target, &mut collected, progress)?;
+                collected_bytes = 0;
+            }
+        }
+        self.append_collected(target, &mut collected, progress)
+    }
+
+    fn append_collected(
+        &self,
+        target: &BackupDir,
+        collected: &mut BTreeMap<LogId, Vec<IncrementPack>>,
+        progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<(), LogError> {
+        for log in &self.logs {
+            let Some(packs) = collected.remove(&log.id) else { continue };
+            let mut copy = target.open_log(log)?;
+            for pack in packs {
+                pack.reader.for_each(copy.offsets().end..self.copy_of(log).end, |frames| {
+                    progress(frames.end().since(copy.offsets().end));
+                    copy.append(&Frames { starts_segment: false, ..frames })
+                })?;
+            }
+            copy.finish()?;
+        }
+        Ok(())
+    }
+}
+
+/// A log's entry for the restored catalog.
+///
+/// A restored group has no members, so its cursors get the present time, as if the last member had just left. A log
+/// that is behind its cut may end before a cursor.
+fn restored_entry(log: &LogEntry, copy: &BucketCopy, takes_over: bool) -> LogEntry {
+    let restored = |cursor: &Cursor| {
+        let updated_us = if cursor.is_group { now_us() } else { cursor.updated_us };
+        Cursor { offset: cursor.offset.min(copy.end), updated_us, ..cursor.clone() }
+    };
+    let mut entry = log.with_cursors(log.cursors().map(restored));
+    if let Some(last) = copy
+        .packs
+        .last()
+        .filter(|_| takes_over && !log.settings.compact && copy.compacted_to <= ONLY_GAPS)
+    {
+        entry.eviction =
+            Eviction::default().extended(copy.start..copy.packed_to(), last.info.last_timestamp_us);
+    }
+    entry
+}

@@ -1,0 +1,251 @@
+//! Sends a bucket's requests to an S3 server, with the crate `object_store`.
+//!
+//! Invariant: no key appears in an error. S3 repeats the key's id and the session token in some responses, so an error
+//! has only the code of a response, and never its body.
+
+use std::error::Error as StdError;
+use std::ops::Range;
+use std::time::Duration;
+use std::{fmt, iter};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Setting};
+use object_store::path::Path;
+use object_store::{
+    BackoffConfig, ClientOptions, Error, GetOptions, ObjectStore, PutMode, RetryConfig,
+    UpdateVersion,
+};
+use tokio::time::timeout;
+
+use super::store::{Condition, Object, Response, Store};
+use super::url::BucketUrl;
+
+/// How long a request may take with all its retries, apart from the time for its bytes.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The slowest transfer that doesn't time out, in bytes a second.
+const MIN_RATE: u64 = 256 << 10;
+
+/// The crate retries refused connections and statuses such as 409, 429 and 503. It gives up early enough to report
+/// the cause.
+const RETRY_TIME: Duration = Duration::from_secs(10);
+const MAX_RETRIES: usize = 5;
+
+/// A bucket on an S3 server.
+pub(super) struct S3 {
+    client: AmazonS3,
+    prefix: Path,
+    /// The values that are removed from errors.
+    secrets: Vec<String>,
+}
+
+impl S3 {
+    /// Configures a client by the `AWS_*` variables among `environment`. It sends no request.
+    pub(super) fn new(
+        url: &BucketUrl,
+        environment: impl Iterator<Item = (String, String)>,
+        may_use_instance_role: bool,
+    ) -> Result<S3, String> {
+        let settings = environment
+            .filter(|(name, value)| name.starts_with("AWS_") && !value.trim().is_empty());
+        let settings = Vec::from_iter(settings.filter_map(|(name, value)| {
+            Some((name.to_ascii_lowercase().parse().ok()?, value.trim().to_owned()))
+        }));
+        let value = |wanted: Setting| {
+            settings.iter().find(|(key, _)| *key == wanted).map(|(_, value)| &**value)
+        };
+        if !may_use_instance_role && !has_credentials(|key| value(key).is_some()) {
+            return Err("there are no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
+                        use --bucket-instance-role"
+                .to_owned());
+        }
+        let is_plain = is_plain_http(value(Setting::S3Endpoint).or(value(Setting::Endpoint)))?;
+        // The crate's timeout ignores the size of an object. A system may have no certificates if it needs none.
+        let options = ClientOptions::new().with_timeout_disabled().with_allow_http(is_plain);
+        let options =
+            options.with_no_system_certificates(is_plain && value(Setting::AccessKeyId).is_some());
+        let retries = RetryConfig {
+            backoff: BackoffConfig::default(),
+            max_retries: MAX_RETRIES,
+            retry_timeout: RETRY_TIME,
+        };
+        let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retries);
+        let builder =
+            settings.iter().fold(builder, |builder, (key, value)| builder.with_config(*key, value));
+        let secrets = [Setting::AccessKeyId, Setting::SecretAccessKey, Setting::Token].map(value);
+        let secrets = Vec::from_iter(secrets.into_iter().flatten().map(str::to_owned));
+        // The crate panics at a key or a region that can't be sent in a header.
+        if !secrets
+            .iter()
+            .map(|it| &**it)
+            .chain(value(Setting::Region).or(value(Setting::DefaultRegion)))
+            .all(|it| it.bytes().all(|it| it.is_ascii_graphic()))
+        {
+            return Err(
+                "the bucket's keys and region may only have visible ASCII characters".to_owned()
+            );
+        }
+        let client = builder.with_bucket_name(&url.name).build();
+        let client = client.map_err(|error| {
+            format!("the AWS_* variables can't be used: {}", describe(&error, &secrets))
+        })?;
+        Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets })
+    }
+
+    fn path(&self, name: &str) -> Path {
+        Path::from(format!("{}/{name}", self.prefix))
+    }
+
+    /// Waits for a request that transfers `n_bytes`.
+    async fn send<T>(
+        &self,
+        n_bytes: u64,
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, String> {
+        let limit = TIMEOUT + Duration::from_secs(n_bytes / MIN_RATE);
+        let response = timeout(limit, request).await;
+        let response =
+            response.map_err(|_| format!("there was no response within {} s", limit.as_secs()))?;
+        response.map_err(|error| describe(&error, &self.secrets))
+    }
+}
+
+/// Whether the crate finds credentials without asking the instance metadata service.
+fn has_credentials(is_set: impl Fn(Setting) -> bool) -> bool {
+    is_set(Setting::AccessKeyId)
+        || is_set(Setting::SecretAccessKey)
+        || is_set(Setting::WebIdentityTokenFile) && is_set(Setting::RoleArn)
+        || is_set(Setting::ContainerCredentialsRelativeUri)
+        || is_set(Setting::ContainerCredentialsFullUri)
+            && is_set(Setting::ContainerAuthorizationTokenFile)
+}
+
+/// Checks an endpoint, at which the crate would otherwise panic, and returns whether it has no TLS.
+fn is_plain_http(endpoint: Option<&str>) -> Result<bool, String> {
+    let Some(endpoint) = endpoint else { return Ok(false) };
+    let uri = endpoint
+        .parse::<hyper::Uri>()
+        .ok()
+        .filter(|uri| uri.host().is_some() && !endpoint.contains(['@', '?']));
+    let has_valid_port = |uri: &hyper::Uri| {
+        uri.port().is_some() || uri.authority().map(|it| it.as_str()) == uri.host()
+    };
+    match uri.filter(has_valid_port).as_ref().and_then(hyper::Uri::scheme_str) {
+        Some("http") => Ok(true),
+        Some("https") => Ok(false),
+        _ => Err("AWS_ENDPOINT_URL has the form https://HOST or http://HOST:PORT, without keys"
+            .to_owned()),
+    }
+}
+
+/// The code in the body of an S3 error, such as `AccessDenied`.
+fn code_in(text: &str) -> Option<&str> {
+    let (code, _) = text.split_once("<Code>")?.1.split_once("</Code>")?;
+    (code.len() < 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(code)
+}
+
+/// Whether the server says that an object, or the requested range of it, isn't there. The status alone doesn't tell,
+/// since a missing bucket has 404 too, and so has a proxy without a route.
+fn is_missing(error: &Error) -> bool {
+    matches!(code_in(&error.to_string()), Some("NoSuchKey" | "InvalidRange"))
+}
+
+/// Describes the cause of an error as a clause.
+fn describe(error: &Error, secrets: &[String]) -> String {
+    let causes = iter::successors(Some(error as &dyn StdError), |error| (*error).source());
+    let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+    let hide =
+        |text: &str| secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "…"));
+    match (code_in(&cause), cause.split_once("status code: ")) {
+        (Some("NoSuchBucket"), _) => "the server has no bucket of this name: create it".to_owned(),
+        // Without s3:ListBucket, this is also the response for an object that doesn't exist.
+        (Some("AccessDenied"), _) => {
+            "the server denies access: check the keys and the bucket's policy, which has to allow s3:ListBucket, too"
+                .to_owned()
+        }
+        (Some("InvalidAccessKeyId" | "SignatureDoesNotMatch"), _) => {
+            "the server rejects the keys: check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+                .to_owned()
+        }
+        (Some(code), _) => format!("the server responds with {}", hide(code)),
+        (None, Some((_, status))) => {
+            format!("the server responds with {}", status.split(':').next().unwrap_or_default())
+        }
+        (None, None) => {
+            hide(cause.split(|it: char| it == '<' || it.is_control()).next().unwrap_or_default())
+        }
+    }
+}
+
+impl Store for S3 {
+    fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>> {
+        Box::pin(async move {
+            let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+            let begun = self.send(0, async {
+                match self.client.get_opts(&self.path(&name), options).await {
+                    Err(error) if is_missing(&error) => Ok(None),
+                    begun => begun.map(Some),
+                }
+            });
+            let Some(begun) = begun.await? else { return Ok(None) };
+            let version = begun.meta.e_tag.clone().unwrap_or_default();
+            let bytes = self.send(begun.range.end - begun.range.start, begun.bytes()).await?;
+            Ok(Some(Object { bytes, version }))
+        })
+    }
+
+    fn put(&self, name: String, bytes: Bytes, condition: Condition) -> Response<'_, bool> {
+        let mode = match condition {
+            Condition::Always => PutMode::Overwrite,
+            Condition::IfAbsent => PutMode::Create,
+            Condition::IfVersion(e_tag) => {
+                // A server may take an empty `If-Match` for none. Without an ETag, the crate fails instead.
+                let e_tag = Some(e_tag).filter(|e_tag| !e_tag.is_empty());
+                PutMode::Update(UpdateVersion { e_tag, version: None })
+            }
+        };
+        let is_conditional = mode != PutMode::Overwrite;
+        Box::pin(self.send(bytes.len() as u64, async move {
+            match self.client.put_opts(&self.path(&name), bytes.into(), mode.into()).await {
+                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) if is_conditional => {
+                    Ok(false)
+                }
+                written => written.map(|_| true),
+            }
+        }))
+    }
+
+    fn list(&self) -> Response<'_, Vec<(String, u64)>> {
+        Box::pin(async move {
+            // The crate requests one page after the other, and each gets its own timeout.
+            let mut objects = self.client.list(Some(&self.prefix));
+            let mut listed = Vec::new();
+            while let Some(object) = self.send(0, objects.try_next()).await? {
+                let name =
+                    object.location.as_ref().strip_prefix(self.prefix.as_ref()).unwrap_or_default();
+                listed.push((name.trim_start_matches('/').to_owned(), object.size));
+            }
+            Ok(listed)
+        })
+    }
+
+    fn delete(&self, names: Vec<String>) -> Response<'_, ()> {
+        let paths = Vec::from_iter(names.iter().map(|name| Ok(self.path(name))));
+        let mut deleted = self.client.delete_stream(stream::iter(paths).boxed());
+        Box::pin(self.send(0, async move {
+            while let Some(result) = deleted.next().await {
+                if !result.as_ref().is_err_and(is_missing) {
+                    result?;
+                }
+            }
+            Ok(())
+        }))
+    }
+}
+
+impl fmt::Debug for S3 {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("S3")
+    }
+}

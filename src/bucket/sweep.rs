@@ -1,0 +1,57 @@
+//! The sweep deletes the objects that no manifest needs: expired records, deleted logs, and uploads that were never
+//! committed. It looks at all objects each time, so one that a failure has skipped is deleted by the next sweep.
+//!
+//! An object is deleted if the current and the saved manifests don't need it, and its cycle is at most that of the
+//! oldest of them. So the unsaved manifests in between stay whole, too, and so do the uploads of a later writer.
+
+use std::collections::{HashMap, HashSet};
+
+use super::client::Bucket;
+use crate::log::LogError;
+use crate::log::bucket::{Key, Manifest, Root};
+
+/// The result of a sweep.
+#[derive(Debug)]
+pub(crate) struct Swept {
+    pub(crate) n_deleted: usize,
+    /// The objects of the current manifest that are missing, or have another size.
+    pub(crate) missing: Vec<Key>,
+}
+
+/// Sweeps after `root` was committed with the `current` manifest. Deletes nothing if a manifest can't be read.
+pub(crate) async fn sweep(
+    bucket: &Bucket,
+    root: &Root,
+    current: &Manifest,
+) -> Result<Swept, LogError> {
+    let mut needed = HashSet::<Key>::from_iter(current.objects().map(|(key, _)| key));
+    needed.extend(root.manifests().map(|manifest| Key::Manifest(manifest.id)));
+    for saved in &root.saved {
+        needed.extend(bucket.manifest(saved.id).await?.objects().map(|(key, _)| key));
+    }
+    let listed = bucket.list().await?;
+    let is_old = |key: &Key| key.cycle().is_some_and(|cycle| cycle <= root.oldest_cycle());
+    let unneeded = Vec::from_iter(
+        listed.iter().map(|(key, _)| *key).filter(|key| is_old(key) && !needed.contains(key)),
+    );
+    let missing = missing_in(listed, current);
+    bucket.delete(&unneeded).await?;
+    Ok(Swept { n_deleted: unneeded.len(), missing })
+}
+
+/// The objects of a manifest that are missing, or have another size.
+pub(crate) async fn find_missing(
+    bucket: &Bucket,
+    manifest: &Manifest,
+) -> Result<Vec<Key>, LogError> {
+    Ok(missing_in(bucket.list().await?, manifest))
+}
+
+fn missing_in(listed: Vec<(Key, u64)>, manifest: &Manifest) -> Vec<Key> {
+    let listed = HashMap::<Key, u64>::from_iter(listed);
+    manifest
+        .objects()
+        .filter(|(key, n_bytes)| listed.get(key) != Some(n_bytes))
+        .map(|(key, _)| key)
+        .collect()
+}

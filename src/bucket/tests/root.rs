@@ -1,0 +1,67 @@
+//! The root's compare-and-swap, and the check that a store supports it.
+
+use super::responder::{Responder, error, written};
+use crate::bucket::memory::MemoryBucket;
+use crate::bucket::verify;
+use crate::log::bucket::testing::golden;
+use crate::log::bucket::{Committed, Key, Manifest, Root};
+use crate::log::{LogError, ObjectId};
+
+fn root(cycle: u64) -> Root {
+    let current = Committed { id: ObjectId { cycle, random: 1 }, ..Committed::default() };
+    Root { current, saved: Vec::new() }
+}
+
+#[tokio::test]
+async fn of_two_writers_that_have_read_the_same_root_one_commits() {
+    let bucket = MemoryBucket::default().client();
+    for cycle in [1, 3] {
+        let old = bucket.root().await.unwrap();
+        bucket.replace_root(old.as_ref(), &root(cycle)).await.unwrap();
+        bucket.replace_root(old.as_ref(), &root(cycle + 1)).await.unwrap_err();
+        assert_eq!(bucket.root().await.unwrap().unwrap().root, root(cycle));
+    }
+}
+
+#[tokio::test]
+async fn a_store_that_ignores_a_condition_is_rejected() {
+    let failed = error(412, "PreconditionFailed");
+    let stores =
+        [("If-None-Match", [written(), failed.clone()]), ("If-Match", [failed, written()])];
+    for (header, responses) in stores {
+        let server = Responder::start([written()].into_iter().chain(responses)).await;
+        let checked = server.client().check_conditions(1).await;
+        let is_rejected = matches!(&checked, Err(LogError::BucketRejected { reason })
+            if reason.contains(&format!("ignores {header},")));
+        assert!(is_rejected, "{header} is IGNORED: {checked:?}");
+        assert!(server.requests().last().unwrap().header(&header.to_lowercase()).is_some());
+    }
+}
+
+#[tokio::test]
+async fn a_store_that_fails_the_requests_of_the_check_does_not_pass() {
+    let server = Responder::start([written(), error(501, "NotImplemented")]).await;
+    let failure = server.client().check_conditions(1).await.unwrap_err();
+    assert!(failure.to_string().contains("NotImplemented"), "{failure}");
+}
+
+#[tokio::test]
+async fn the_check_leaves_one_object_that_a_sweep_can_delete() {
+    let memory = MemoryBucket::default();
+    memory.client().check_conditions(4).await.unwrap();
+    let cycles = Vec::from_iter(memory.names().iter().map(|name| Key::parse(name)?.cycle()));
+    assert_eq!(cycles, [Some(4)]);
+}
+
+#[tokio::test]
+async fn the_golden_root_leads_to_a_whole_backup() {
+    let id = Root::decode("", &golden(Key::Root)).unwrap().current.id;
+    let manifest = Manifest::decode("", id, &golden(Key::Manifest(id))).unwrap();
+    let bucket = MemoryBucket::default().client();
+    for key in manifest.objects().map(|(key, _)| key).chain([Key::Root, Key::Manifest(id)]) {
+        bucket.put(key, golden(key)).await.unwrap();
+    }
+    let verified = verify(&bucket, None, &|_| ()).await.unwrap();
+    assert!(verified.damage.is_empty(), "{:?}", verified.damage);
+    assert_eq!(verified.manifest, manifest);
+}

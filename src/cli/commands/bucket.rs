@@ -1,0 +1,109 @@
+//! `proglog bucket`: shows, flushes, takes over and verifies the backup in a server's bucket.
+
+mod report;
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::bucket;
+use crate::cli::parsing::bucket_args::CredentialArgs;
+use crate::cli::parsing::local_time;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::progress;
+use crate::cli::system::blocking_client::runtime;
+use crate::service::BucketAction;
+use crate::text::time::now_us;
+use crate::text::time_point::TimePoint;
+
+const DEFAULT_SERVER: &str = "127.0.0.1:8400";
+
+const DETAILS: &str = "\
+A server with --bucket keeps a backup in an S3 bucket, and `proglog restore s3://NAME/PREFIX` brings it back.
+`verify` needs only the bucket. The others ask a server, which is 127.0.0.1:8400 unless --server names another.
+
+Examples:
+  proglog bucket status
+  proglog bucket flush --server a:8400
+  proglog bucket verify s3://backups/proglog";
+
+const TAKE_OVER_DETAILS: &str = "\
+The bucket's current backup is replaced by this server's state, and the server that wrote it is fenced. That backup
+stays available to `restore --at` for --bucket-keep. If the other server has evicted records, it loses them afterwards.";
+
+/// Show, flush, take over or verify the backup in a bucket
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct BucketArgs {
+    #[command(subcommand)]
+    command: BucketCommand,
+}
+
+#[derive(Subcommand, Clone, Debug)]
+enum BucketCommand {
+    /// Show how current the backup is; the exit code is 1 if it has a problem
+    Status {
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Upload all logs as packs, delete what is no longer needed, and evict, now
+    Flush {
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Make a fenced server the writer of its bucket again
+    #[command(after_long_help = TAKE_OVER_DETAILS)]
+    TakeOver {
+        /// Confirm that the bucket's current backup is replaced
+        #[arg(long)]
+        yes: bool,
+
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Read every object of a backup, and list its logs and the saved times
+    Verify {
+        /// The backup: s3://NAME/PREFIX
+        #[arg(value_name = "URL")]
+        url: String,
+
+        /// Verify the newest saved state up to this time, such as 2026-01-31T08:00Z or -2h
+        #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = local_time::time_point)]
+        at: Option<TimePoint>,
+
+        #[command(flatten)]
+        credentials: CredentialArgs,
+    },
+}
+
+/// Does what the subcommand says.
+pub(crate) fn run(
+    args: BucketArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
+    let (server, action) = match args.command {
+        BucketCommand::Status { server } => (server, BucketAction::Status),
+        BucketCommand::Flush { server } => (server, BucketAction::Flush),
+        BucketCommand::TakeOver { yes: true, server } => (server, BucketAction::TakeOver),
+        BucketCommand::TakeOver { yes: false, .. } => {
+            let message = "a takeover replaces the bucket's current backup, and fences the server that wrote it";
+            return Err(Failure::usage(message).hint("stop that server, and add --yes").into());
+        }
+        BucketCommand::Verify { url, at, credentials } => {
+            local_time::note(context, at);
+            let bucket = credentials.open(&url)?;
+            let bar = progress::of_bytes(context, "verifying", None);
+            let at_us = at.map(|at| at.to_micros(now_us()));
+            let verified =
+                runtime()?.block_on(bucket::verify(&bucket, at_us, &|n_bytes| bar.inc(n_bytes)));
+            bar.finish_and_clear();
+            return Ok(report::verified(&verified?, context, out)?);
+        }
+    };
+    let server = server.client(DEFAULT_SERVER)?;
+    Ok(report::status(&server.call(server.client.ask_bucket(action))?, context, out)?)
+}

@@ -1,0 +1,83 @@
+//! The output of `bucket`.
+
+use std::io::{self, Write};
+
+use serde_json::json;
+
+use crate::bucket::Verified;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::output::{binary_bytes, print_json, print_table};
+use crate::service::BucketStatus;
+use crate::text::printable::printable;
+use crate::text::time::display_time;
+
+pub(super) fn status(
+    status: &BucketStatus,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<Exit> {
+    let exit = if status.problems.is_empty() { Exit::Done } else { Exit::Failed };
+    if context.is_json() {
+        return print_json(out, status).map(|()| exit);
+    }
+    let state = match status {
+        BucketStatus { fenced: true, .. } => "fenced".to_owned(),
+        BucketStatus { age_seconds: 0, cut_time: Some(_), .. } => {
+            "current as of the last cycle".to_owned()
+        }
+        BucketStatus { age_seconds, .. } => format!("behind for {age_seconds} s"),
+    };
+    let rows = [
+        ("bucket", status.url.clone()),
+        ("state", state),
+        ("backup of", status.cut_time.clone().unwrap_or_else(|| "-".to_owned())),
+        ("stored", binary_bytes(status.stored_bytes)),
+        ("waiting", binary_bytes(status.waiting_bytes)),
+        ("eviction", if status.evicts { "on" } else { "off" }.to_owned()),
+    ];
+    for (name, value) in
+        rows.into_iter().chain(status.problems.iter().map(|it| ("problem", it.clone())))
+    {
+        writeln!(out, "{:11}{}", format!("{name}:"), printable(&value))?;
+    }
+    out.flush().map(|()| exit)
+}
+
+pub(super) fn verified(
+    verified: &Verified,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<Exit> {
+    let Verified { root, manifest, catalog, damage } = verified;
+    let logs =
+        Vec::from_iter(catalog.logs().map(|log| (log.name.to_string(), &manifest.logs[&log.id])));
+    let behind = logs.iter().filter(|(_, log)| log.is_behind).map(|(name, _)| {
+        format!("the log {name} lacks its newest records; `proglog bucket status` says why")
+    });
+    let problems = Vec::from_iter(damage.iter().map(ToString::to_string).chain(behind));
+    let exit = if problems.is_empty() { Exit::Done } else { Exit::Damaged };
+    let mut saved = Vec::from_iter(root.manifests().map(|it| it.cut_us).filter(|time| *time > 0));
+    saved.sort_unstable();
+    saved.dedup();
+    let saved = Vec::from_iter(saved.into_iter().map(display_time));
+    let time = display_time(manifest.cut_us);
+    if context.is_json() {
+        let logs = logs.iter().map(|(name, log)| json!({"log": name, "lowest_offset": log.copy.start.0, "next_offset": log.copy.end.0}));
+        let document = json!({"time": time, "logs": Vec::from_iter(logs), "saved": saved, "problems": problems});
+        return print_json(out, &document).map(|()| exit);
+    }
+    let rows = logs.iter().map(|(name, log)| {
+        let packed_bytes = binary_bytes(log.copy.packs.iter().map(|pack| pack.info.n_bytes).sum());
+        [name.clone(), log.copy.start.to_string(), log.copy.end.to_string(), packed_bytes]
+    });
+    print_table(out, ["LOG", " LOWEST", " NEXT", " IN PACKS"], rows)?;
+    saved.iter().try_for_each(|time| writeln!(out, "saved: {time}"))?;
+    problems.iter().try_for_each(|problem| writeln!(out, "problem: {}", printable(problem)))?;
+    writeln!(
+        out,
+        "the backup of {time} is {}",
+        if problems.is_empty() { "sound" } else { "damaged" }
+    )?;
+    out.flush().map(|()| exit)
+}

@@ -1,0 +1,48 @@
+//! Asks a server about its bucket, for operators.
+
+use std::time::Duration;
+
+use tonic::{Code, Status};
+
+use super::connection::Connection;
+use super::{Client, ClientError};
+use crate::service::{BucketAction, BucketStatus, UPGRADE_NEEDED};
+use crate::wire::status::with_code;
+use crate::wire::v1;
+
+/// A flush takes as long as its uploads. Keepalive pings notice a server that has gone.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(30 * 24 * 3600);
+
+impl Client {
+    /// Passes a request to the writer of the bucket, and returns the status after it. Each can safely be repeated.
+    pub(crate) async fn ask_bucket(
+        &self,
+        action: BucketAction,
+    ) -> Result<BucketStatus, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let request = v1::BucketRequest {};
+            let response = match action {
+                BucketAction::Status => connection.logs.get_bucket(request).await,
+                BucketAction::Flush => connection.logs.flush_bucket(request).await,
+                BucketAction::TakeOver => connection.logs.take_over_bucket(request).await,
+            };
+            response.map_err(explain)
+        };
+        let timeout =
+            if action == BucketAction::Status { self.call_timeout() } else { UPLOAD_TIMEOUT };
+        self.unbound().with_call_timeout(timeout).call_with_retries(call).await.map(Into::into)
+    }
+}
+
+/// Says what it means if the server lacks the method.
+fn explain(status: Status) -> Status {
+    if status.code() != Code::Unimplemented {
+        return status;
+    }
+    with_code(
+        Code::FailedPrecondition,
+        UPGRADE_NEEDED,
+        "the server is older than 0.1.3, and has no bucket",
+        "upgrade it",
+    )
+}

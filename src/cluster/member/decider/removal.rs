@@ -1,0 +1,72 @@
+//! Decides which of a log's oldest records are removed or evicted. Both trim the nodes' disks, and differ in whether the
+//! log's start in the catalog moves along.
+
+use super::Decider;
+use crate::cluster::member::outcome::Outcome;
+use crate::log::replica::{Command, Extent};
+use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo};
+use crate::service::{LogRef, kept_for_hold};
+
+impl Decider {
+    pub(super) fn trim(
+        &mut self,
+        log: &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let (name, id) = log;
+        let entry = self.catalog.find(name, Some(*id))?.clone();
+        self.check_range(*id, before)?;
+        let before = entry.numbers.stable_limit().map_or(before, |limit| limit.min(before));
+        let before = kept_for_hold(name, segments, before, entry.hold(), self.limits.hold_bytes);
+        let first_local = self.tail(*id).extent.lowest;
+        let end = end_of_segments(segments, before).max(first_local);
+        let eviction = entry.eviction_after_truncation(before, first_local..end);
+        self.remove_local(log, eviction, end)?;
+        Ok(Outcome::Trimmed(eviction.unwrap_or(entry.eviction).log_start(end)))
+    }
+
+    pub(super) fn evict(
+        &mut self,
+        log: &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let (name, id) = log;
+        let entry = self.catalog.find(name, Some(*id))?.clone();
+        let Extent { lowest, last_timestamp_us, .. } = self.tail(*id).extent;
+        let before = entry.numbers.stable_limit().map_or(before, |limit| limit.min(before));
+        let end = end_of_segments(segments, before).max(lowest);
+        let eviction = entry.eviction.extended(lowest..end, last_timestamp_us);
+        self.remove_local(log, Some(eviction), end)?;
+        Ok(Outcome::Trimmed(eviction.log_start(end)))
+    }
+
+    /// Adds the commands that store the log's start, if that changes, and then remove the local records before `end`.
+    fn remove_local(
+        &mut self,
+        (name, id): &LogRef,
+        eviction: Option<Eviction>,
+        end: Offset,
+    ) -> Result<(), LogError> {
+        if let Some(eviction) = eviction {
+            self.change(&Change::SetEviction(name.clone(), *id, eviction))?;
+        }
+        let extent = &mut self.tail(*id).extent;
+        if end > extent.lowest {
+            extent.lowest = end;
+            self.round.commands.push((*id, Command::Trim(end)));
+        }
+        Ok(())
+    }
+}
+
+/// The end of the last segment that lies wholly below an offset; 0 if there is none.
+fn end_of_segments(segments: &[SegmentInfo], before: Offset) -> Offset {
+    segments
+        .iter()
+        .map(|segment| segment.next_offset)
+        .take_while(|end| *end <= before)
+        .last()
+        .unwrap_or_default()
+}

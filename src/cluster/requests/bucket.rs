@@ -1,0 +1,49 @@
+//! Forwards an operator's request about the bucket to the leader, which is its writer.
+
+use tonic::Code;
+
+use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::NodeState;
+use crate::cluster::member::outcome::{from_rejection, no_leader, to_rejection};
+use crate::cluster::peers::channels::Lane;
+use crate::log::LogError;
+use crate::service::{BucketAction, BucketStatus, ServedBucket, ServiceError};
+use crate::wire::peers::{BucketRequest, BucketResponse};
+
+pub(crate) async fn ask_leader(
+    state: &NodeState,
+    member: &Member,
+    action: BucketAction,
+) -> Result<BucketStatus, ServiceError> {
+    let leader = member.consensus.leader().ok_or_else(no_leader)?;
+    if leader == member.id() {
+        return ServedBucket::ask(state.bucket.get(), action).await;
+    }
+    let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+    let route = Some(member.links.route(leader));
+    let request = BucketRequest {
+        route,
+        flush: action == BucketAction::Flush,
+        take_over: action == BucketAction::TakeOver,
+    };
+    // Each of these requests can safely be repeated.
+    match client.ask_bucket(request).await.map(tonic::Response::into_inner) {
+        Ok(BucketResponse { rejection: Some(rejection), .. }) => Err(from_rejection(rejection)),
+        Ok(BucketResponse { status, .. }) => Ok(status.unwrap_or_default().into()),
+        Err(status) if status.code() == Code::Unimplemented => Err(LogError::UpgradeNeeded.into()),
+        Err(_) => Err(no_leader()),
+    }
+}
+
+/// Serves a request that another node has forwarded.
+pub(crate) async fn respond(state: &NodeState, request: &BucketRequest) -> BucketResponse {
+    let action = match request {
+        BucketRequest { take_over: true, .. } => BucketAction::TakeOver,
+        BucketRequest { flush: true, .. } => BucketAction::Flush,
+        _ => BucketAction::Status,
+    };
+    match ServedBucket::ask(state.bucket.get(), action).await {
+        Ok(status) => BucketResponse { status: Some(status.into()), rejection: None },
+        Err(error) => BucketResponse { status: None, rejection: Some(to_rejection(&error)) },
+    }
+}

@@ -1,0 +1,81 @@
+//! Which manifests a root saves, and which one it picks for a time.
+
+use std::time::Duration;
+
+use crate::log::bucket::{Committed, Root};
+use crate::log::{LogError, ObjectId};
+
+const MINUTE_US: u64 = 60_000_000;
+const KEEP: Duration = Duration::from_secs(3 * 3600);
+
+/// The manifest of a server that commits once a minute.
+fn of_minute(minute: u64) -> Committed {
+    Committed { id: ObjectId { cycle: minute, random: 1 }, cut_us: minute * MINUTE_US, saved_us: 0 }
+}
+
+fn after_minutes(n_minutes: u64) -> Root {
+    let first = Root { current: of_minute(1), saved: Vec::new() };
+    (2..=n_minutes).fold(first, |root, minute| {
+        root.followed_by(of_minute(minute), false, KEEP, minute * MINUTE_US)
+    })
+}
+
+fn cycles(root: &Root) -> Vec<u64> {
+    root.manifests().map(|manifest| manifest.id.cycle).collect()
+}
+
+#[test]
+fn a_manifest_is_saved_each_hour_and_dropped_after_the_time_to_keep() {
+    assert_eq!(cycles(&after_minutes(61)), [1, 61]);
+    assert_eq!(cycles(&after_minutes(62)), [1, 61, 62]);
+    assert_eq!(cycles(&after_minutes(181)), [1, 61, 121, 181]);
+    assert_eq!(cycles(&after_minutes(182)), [61, 121, 181, 182]);
+    assert_eq!([1, 181, 182].map(|n_minutes| after_minutes(n_minutes).oldest_cycle()), [1, 1, 61]);
+}
+
+#[test]
+fn a_manifest_that_must_be_saved_is_saved_within_the_hour() {
+    let root = after_minutes(5).followed_by(of_minute(6), true, KEEP, 6 * MINUTE_US);
+    assert_eq!(cycles(&root), [1, 5, 6]);
+    assert_eq!(root.saved[1], Committed { saved_us: 6 * MINUTE_US, ..of_minute(5) });
+}
+
+#[test]
+fn the_time_to_keep_counts_from_when_a_manifest_is_replaced() {
+    let root = after_minutes(5).followed_by(of_minute(9000), false, KEEP, 9000 * MINUTE_US);
+    assert_eq!(cycles(&root), [5, 9000]);
+}
+
+#[test]
+fn nothing_is_saved_without_a_time_to_keep() {
+    let root = after_minutes(5).followed_by(of_minute(6), true, Duration::ZERO, 6 * MINUTE_US);
+    assert_eq!(cycles(&root), [6]);
+}
+
+#[test]
+fn a_clock_that_is_set_back_drops_no_manifest() {
+    let root = after_minutes(181).followed_by(of_minute(182), false, KEEP, 1);
+    assert_eq!(cycles(&root), [1, 61, 121, 182]);
+}
+
+#[test]
+fn a_time_picks_the_newest_cut_up_to_it() {
+    let mut root = after_minutes(130);
+    let at = |root: &Root, time_us| root.at(time_us).map(|manifest| manifest.id.cycle);
+    let times = [MINUTE_US - 1, MINUTE_US, 61 * MINUTE_US - 1, 61 * MINUTE_US, u64::MAX];
+    assert_eq!(times.map(|it| at(&root, it)), [None, Some(1), Some(1), Some(61), Some(130)]);
+
+    // A takeover may commit an older cut, and the first manifest may have none.
+    root.current.cut_us = 30 * MINUTE_US;
+    root.saved[0].cut_us = 0;
+    assert_eq!(times.map(|it| at(&root, it)), [None, None, Some(130), Some(61), Some(121)]);
+}
+
+#[test]
+fn a_root_whose_cycles_cannot_go_on_ascending_is_damaged() {
+    let last = Committed { id: ObjectId { cycle: u64::MAX, random: 1 }, ..of_minute(1) };
+    for (saved, current) in [(2, of_minute(2)), (3, of_minute(2)), (1, last)] {
+        let bytes = Root { current, saved: vec![of_minute(saved)] }.encode().unwrap();
+        assert!(matches!(Root::decode("", &bytes), Err(LogError::BucketDamaged { .. })));
+    }
+}

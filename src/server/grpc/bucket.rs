@@ -1,0 +1,23 @@
+//! The methods of `log.v1.Logs` for a server's bucket, with their permissions.
+
+use tonic::{Request, Response, Status};
+
+use super::status::status;
+use super::{access, target};
+use crate::server::admission::Action;
+use crate::service::{BucketAction, LogRegistry};
+use crate::wire::v1;
+
+pub(super) async fn ask(
+    logs: &LogRegistry,
+    request: Request<v1::BucketRequest>,
+    action: BucketAction,
+) -> Result<Response<v1::BucketStatus>, Status> {
+    if action != BucketAction::Status {
+        target::caller(&request)
+            .require_for_all(Action::Admin)
+            .map_err(|refusal| access::status(&refusal))?;
+    }
+    let asked = async { logs.set()?.backend.ask_bucket(action).await };
+    Ok(Response::new(asked.await.map_err(|error| status(&error))?.into()))
+}

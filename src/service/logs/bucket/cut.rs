@@ -1,0 +1,226 @@
+//! A cut: one version of the catalog, and the ends that the logs had after it. A backup that has all records up to
+//! these ends has each transaction of that catalog whole, and no cursor beyond its log.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
+use std::sync::Arc;
+
+use futures_util::{StreamExt, stream};
+
+use super::eviction::{self, EarlyPacks};
+use super::served::ServedBucket;
+use crate::log::bucket::{Manifest, ManifestLog};
+use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, SegmentInfo};
+use crate::service::logs::backend::LogTable;
+use crate::service::{Logs, ServiceError};
+use crate::text::time::now_us;
+
+/// A log gets a pack once its oldest record in an increment is a day old, so that old increments can be deleted.
+const MAX_UNPACKED_US: u64 = 24 * 3600 * 1_000_000;
+
+/// How many logs are synced at a time.
+const N_SYNCS: usize = 16;
+
+/// A cut, and how far it is uploaded.
+#[derive(Debug)]
+pub(super) struct Cut {
+    pub(super) catalog: Catalog,
+    pub(super) time_us: u64,
+    pub(super) logs: BTreeMap<LogId, CutLog>,
+    /// The logs that may have more to upload, in the order of their next turns.
+    pub(super) waiting: VecDeque<LogId>,
+    /// The logs that have left the cut, each with the reason.
+    pub(super) failed: BTreeMap<LogId, (LogName, String)>,
+    pub(super) deleted: Vec<LogName>,
+    /// Set if a log was compacted for records that this cut hasn't decided. It can't be finished then.
+    pub(super) is_overtaken: bool,
+}
+
+/// One log of a cut.
+#[derive(Clone, Debug)]
+pub(super) struct CutLog {
+    pub(super) entry: LogEntry,
+    pub(super) start: Offset,
+    pub(super) end: Offset,
+    /// The cut's catalog has decided the transactions of all records below this offset.
+    pub(super) decided_to: Offset,
+    pub(super) segments: Arc<[SegmentInfo]>,
+    pub(super) packs_early: bool,
+    /// Whether a pass may have compacted the log since the writer last looked.
+    pub(super) may_be_rewritten: bool,
+}
+
+/// For each compacted log, a hash of its sealed segments when the writer last looked at it.
+pub(super) type Shapes = BTreeMap<LogId, u64>;
+
+impl Cut {
+    /// Notes a cut. The caller has paused compaction, so no pass goes beyond the stable offsets that are read here.
+    pub(super) async fn begin(
+        logs: &Logs,
+        served: &ServedBucket,
+        early: EarlyPacks,
+        shapes: &Shapes,
+    ) -> Result<Cut, ServiceError> {
+        let seals = served.settings.local_age.is_some();
+        let early = logs
+            .with_table(move |table| eviction::prepare_early_packs(table, early, seals))
+            .await?;
+        let stable = logs.with_table(stable_offsets).await?;
+        let time_us = now_us();
+        let catalog = logs.backend.read_barrier().await?;
+        let listed = Arc::clone(&catalog);
+        let noted = logs.with_table(move |table| {
+            Ok(Vec::from_iter(listed.logs().map(|entry| CutLog::of(table, entry))))
+        });
+        let mut cut = Cut {
+            catalog: catalog.for_backup(),
+            time_us,
+            logs: BTreeMap::new(),
+            waiting: VecDeque::new(),
+            failed: BTreeMap::new(),
+            deleted: Vec::new(),
+            is_overtaken: false,
+        };
+        for (entry, log) in catalog.logs().zip(noted.await?) {
+            let Ok(mut log) = log.map_err(|error| cut.leave_out(entry, &error.into())) else {
+                continue;
+            };
+            log.decided_to =
+                entry.numbers.stable_limit().or(stable.get(&entry.id).copied()).unwrap_or_default();
+            log.packs_early = early.contains(&entry.id);
+            log.may_be_rewritten =
+                entry.may_be_compacted() && shapes.get(&entry.id) != Some(&log.shape());
+            cut.waiting.push_back(entry.id);
+            cut.logs.insert(entry.id, log);
+        }
+        Ok(cut)
+    }
+
+    /// Makes the records before the ends durable. Otherwise a power cut could leave the bucket with records that the
+    /// server lacks.
+    pub(super) async fn sync(&mut self, logs: &Logs) {
+        let sync = |log: &CutLog| {
+            let CutLog { entry, end, .. } = log.clone();
+            async move {
+                logs.backend
+                    .sync_before(&entry.name, entry.id, end)
+                    .await
+                    .map_err(|error| (entry, error))
+            }
+        };
+        let syncs = Vec::from_iter(self.logs.values().map(sync));
+        let results: Vec<_> = stream::iter(syncs).buffered(N_SYNCS).collect().await;
+        for (entry, error) in results.into_iter().filter_map(Result::err) {
+            self.leave_out(&entry, &error);
+        }
+    }
+
+    /// Takes a log out of the cut, so that it doesn't stop the others.
+    pub(super) fn leave_out(&mut self, entry: &LogEntry, error: &ServiceError) {
+        self.logs.remove(&entry.id);
+        self.waiting.retain(|id| *id != entry.id);
+        if let ServiceError::Failed(LogError::Catalog(
+            CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. },
+        )) = error
+        {
+            self.deleted.push(entry.name.clone());
+        } else {
+            self.failed.insert(entry.id, (entry.name.clone(), error.to_string()));
+        }
+    }
+
+    /// Whether a cycle would change nothing in this manifest.
+    pub(super) fn is_in(&self, manifest: &Manifest) -> bool {
+        manifest.catalog.as_deref() == Some(&self.catalog)
+            && self.failed.is_empty()
+            && self
+                .logs
+                .iter()
+                .all(|(id, log)| manifest.logs.get(id).is_some_and(|it| !log.has_work(it)))
+    }
+
+    /// About the size on the disk of the records that a manifest lacks.
+    pub(super) fn waiting_bytes(&self, manifest: Option<&Manifest>) -> u64 {
+        let of_log = |(id, log): (&LogId, &CutLog)| {
+            let copied = manifest
+                .and_then(|manifest| manifest.logs.get(id))
+                .map_or(Offset(0), |log| log.copy.end);
+            log.segments.iter().map(|segment| share_of(segment, copied..log.end)).sum::<u64>()
+        };
+        self.logs.iter().map(of_log).sum()
+    }
+
+    pub(super) fn shapes(&self) -> Shapes {
+        let compacted = self.logs.iter().filter(|(_, log)| log.entry.may_be_compacted());
+        compacted.map(|(id, log)| (*id, log.shape())).collect()
+    }
+}
+
+impl CutLog {
+    fn of(table: &dyn LogTable, entry: &LogEntry) -> Result<CutLog, LogError> {
+        let log = table.log(entry)?;
+        let offsets = log.offsets();
+        Ok(CutLog {
+            entry: entry.clone(),
+            start: offsets.start,
+            end: offsets.end,
+            decided_to: Offset(0),
+            segments: log.segments().into(),
+            packs_early: false,
+            may_be_rewritten: false,
+        })
+    }
+
+    fn shape(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        let sealed = &self.segments[..self.segments.len().saturating_sub(1)];
+        sealed
+            .iter()
+            .for_each(|segment| (segment.base_offset.0, segment.store_bytes).hash(&mut hasher));
+        hasher.finish()
+    }
+
+    /// Whether the log gets a pack although its unpacked frames are fewer than a pack holds.
+    pub(super) fn is_pack_due(&self, stored: &ManifestLog) -> bool {
+        let is_old = stored
+            .copy
+            .unpacked
+            .is_some_and(|it| now_us().saturating_sub(it.since_us) >= MAX_UNPACKED_US);
+        stored.copy.packed_to() < self.end && (self.packs_early || is_old)
+    }
+
+    /// Whether the log has to be looked at. If not, it isn't even opened.
+    pub(super) fn has_work(&self, stored: &ManifestLog) -> bool {
+        stored.copy.end != self.end
+            || stored.copy.start < self.start
+            || stored.replacement.is_some()
+            || stored.is_behind
+            || self.may_be_rewritten
+            || self.is_pack_due(stored)
+    }
+
+    /// Whether the log's new copy may replace its old one: it has the successors of all records that it lacks.
+    pub(super) fn has_replacement(&self, stored: &ManifestLog) -> bool {
+        stored
+            .replacement
+            .as_ref()
+            .is_some_and(|new| new.end >= self.end && new.compacted_to <= self.decided_to)
+    }
+}
+
+fn stable_offsets(table: &dyn LogTable) -> Result<BTreeMap<LogId, Offset>, LogError> {
+    let stable_offset = |log: &LogEntry| Some((log.id, table.log(log).ok()?.stable_offset()));
+    Ok(table.catalog()?.logs().filter_map(stable_offset).collect())
+}
+
+/// About the size of the part of a segment that lies in a range.
+fn share_of(segment: &SegmentInfo, range: Range<Offset>) -> u64 {
+    let n_within = range
+        .end
+        .0
+        .min(segment.next_offset.0)
+        .saturating_sub(range.start.max(segment.base_offset).0);
+    let n_offsets = segment.next_offset.since(segment.base_offset).max(1);
+    (u128::from(segment.store_bytes) * u128::from(n_within) / u128::from(n_offsets)) as u64
+}

@@ -1,0 +1,110 @@
+//! Finds evicted records in the bucket. Nothing here waits: whoever needs a download gets its [`Arrival`], and tries
+//! again afterwards.
+//!
+//! Invariant: only the log start offset decides that an offset is out of range. A consumer would skip records if a
+//! missing manifest or pack were reported in that way.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::served::ServedBucket;
+use crate::bucket::{Arrival, PieceFile};
+use crate::log::bucket::{BucketCopy, StoredPack};
+use crate::log::{Catalog, LogError, LogId, LogName, ObjectId, Offset};
+
+/// The result of an attempt that may need a download.
+#[derive(Debug)]
+pub(crate) enum Attempt<T> {
+    Done(T),
+    Waiting(Arrival),
+}
+
+/// The evicted records of a log, at one moment.
+#[derive(Debug)]
+pub(crate) struct Evicted {
+    /// From the log start offset to the first local offset.
+    pub(crate) offsets: Range<Offset>,
+    /// No evicted record is newer.
+    pub(crate) last_timestamp_us: u64,
+    log: LogId,
+    confirmed: Option<ObjectId>,
+    served: Option<Arc<ServedBucket>>,
+}
+
+pub(in crate::service) fn unavailable(reason: &str) -> LogError {
+    LogError::BucketUnavailable { reason: reason.to_owned() }
+}
+
+impl Evicted {
+    /// `None` if the log has no evicted records. The catalog has to be read after the first local offset.
+    pub(crate) fn of(
+        (name, log): (&LogName, LogId),
+        first_local: Offset,
+        catalog: &Catalog,
+        served: Option<&Arc<ServedBucket>>,
+    ) -> Option<Evicted> {
+        let eviction = catalog.eviction(name);
+        let offsets = eviction.log_start(first_local)..first_local;
+        (!offsets.is_empty()).then(|| Evicted {
+            offsets,
+            last_timestamp_us: eviction.last_timestamp_us,
+            log,
+            confirmed: catalog.bucket.as_ref().and_then(|state| state.confirmed),
+            served: served.cloned(),
+        })
+    }
+
+    fn served(&self) -> Result<&ServedBucket, LogError> {
+        self.served.as_deref().ok_or_else(|| {
+            unavailable("the records were evicted, and this server runs without --bucket")
+        })
+    }
+
+    /// Finds something in the log's copy. If the manifest in memory doesn't have it, this loads the confirmed one.
+    fn find<T>(&self, find: impl FnOnce(&BucketCopy) -> Option<T>) -> Result<Attempt<T>, LogError> {
+        let loaded = self.served()?.manifests.loaded();
+        if let Some(found) =
+            loaded.as_ref().and_then(|manifest| find(&manifest.logs.get(&self.log)?.copy))
+        {
+            return Ok(Attempt::Done(found));
+        }
+        self.reload()?
+            .map(Attempt::Waiting)
+            .ok_or_else(|| unavailable("its manifest lacks these evicted records"))
+    }
+
+    /// Begins to load the confirmed manifest, unless that one or a newer one is in memory.
+    pub(in crate::service) fn reload(&self) -> Result<Option<Arrival>, LogError> {
+        let manifests = &self.served()?.manifests;
+        let is_newer =
+            |id: &ObjectId| manifests.loaded().is_none_or(|loaded| loaded.id.cycle < id.cycle);
+        self.confirmed.filter(is_newer).map(|id| manifests.load(id)).transpose()
+    }
+
+    /// The pack with an evicted offset.
+    pub(in crate::service) fn pack_of(
+        &self,
+        offset: Offset,
+    ) -> Result<Attempt<Arc<PieceFile>>, LogError> {
+        let pieces = &self.served()?.pieces;
+        self.find(|copy| Some(PieceFile::new(pieces, self.log, copy.pack_of(offset)?)))
+    }
+
+    /// The first evicted offset of the oldest pack that has a record of this time or a later one, if there is such a
+    /// pack.
+    pub(in crate::service) fn first_of_time(
+        &self,
+        timestamp_us: u64,
+    ) -> Result<Attempt<Option<Offset>>, LogError> {
+        let is_before = |pack: &StoredPack| {
+            pack.info.end <= self.offsets.start || pack.info.last_timestamp_us < timestamp_us
+        };
+        self.find(|copy| {
+            let pack = copy.packs.get(copy.packs.partition_point(is_before));
+            let first = pack
+                .map(|pack| pack.info.base.max(self.offsets.start))
+                .filter(|first| *first < self.offsets.end);
+            (first.is_some() || copy.packed_to() >= self.offsets.end).then_some(first)
+        })
+    }
+}

@@ -1,0 +1,265 @@
+//! Chooses the segments that leave the disk.
+//!
+//! A segment is evicted if the confirmed manifest has all its records in packs, none of them is held back by an open
+//! transaction, and the newest is older than the local age. Once a disk is filling up, the older half of such segments
+//! goes whatever its age. Holding cursors don't matter, since their records can still be read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::time::Duration;
+
+use super::served::ServedBucket;
+use crate::log::bucket::Manifest;
+use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
+use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
+use crate::service::{Logs, ServiceError};
+use crate::text::time::now_us;
+
+/// A cycle before its time has to have this much to evict.
+const MIN_URGENT_BYTES: u64 = 4 << 20;
+
+/// Which logs get a pack however few their new records are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EarlyPacks {
+    None,
+    /// Those that take the most of a disk that is filling up.
+    Largest,
+    All,
+}
+
+/// The confirmed manifest, and the logs of which the bucket has lost a pack.
+pub(super) type Backup<'a> = (&'a Manifest, &'a BTreeSet<LogId>);
+
+/// The timestamps of records. They never change, so each is read once.
+type Times = BTreeMap<(LogId, Offset), u64>;
+
+/// What a writer remembers between evictions.
+#[derive(Debug)]
+pub(super) struct Evictor {
+    times: Times,
+    /// Cleared if a disk was filling up and nothing could be evicted, so that further early cycles would be in vain.
+    pub(super) has_freed_space: bool,
+}
+
+/// A segment that the bucket has.
+#[derive(Debug)]
+struct Candidate {
+    log: LogRef,
+    end: Offset,
+    n_bytes: u64,
+    newest_us: u64,
+}
+
+impl Default for Evictor {
+    fn default() -> Evictor {
+        Evictor { times: Times::new(), has_freed_space: true }
+    }
+}
+
+impl Evictor {
+    pub(super) async fn has_work(
+        &mut self,
+        logs: &Logs,
+        served: &ServedBucket,
+        backup: Backup<'_>,
+        is_under_pressure: bool,
+    ) -> Result<bool, ServiceError> {
+        Ok(!self.choose(logs, served, backup, is_under_pressure).await?.is_empty())
+    }
+
+    /// Evicts what is due. The root has just been seen to name the manifest, and the catalog has confirmed that.
+    pub(super) async fn evict(
+        &mut self,
+        (logs, served, term): (&Logs, &ServedBucket, u64),
+        backup: Backup<'_>,
+        is_under_pressure: bool,
+    ) -> Result<(), ServiceError> {
+        let mut chosen = self.choose(logs, served, backup, is_under_pressure).await?;
+        // Evicting nothing brings a log's start up to date, so that it can drop the aborts of removed records.
+        for log in logs.with_table(with_outdated_start).await? {
+            chosen.entry(log).or_default();
+        }
+        for (log, before) in chosen {
+            match logs.backend.evict(term, &log, before).await {
+                // The log has just been deleted, or has become a compacted one.
+                Err(ServiceError::Failed(LogError::Catalog(
+                    CatalogError::NoSuchLog { .. }
+                    | CatalogError::LogReplaced { .. }
+                    | CatalogError::BadLogSettings(_),
+                ))) => {}
+                evicted => evicted?,
+            }
+            tracing::info!(
+                log = log.0.as_str(),
+                before = before.0,
+                "records that the bucket has were evicted"
+            );
+        }
+        Ok(())
+    }
+
+    /// For each log, the offset before which to evict.
+    async fn choose(
+        &mut self,
+        logs: &Logs,
+        served: &ServedBucket,
+        (manifest, incomplete): Backup<'_>,
+        is_under_pressure: bool,
+    ) -> Result<BTreeMap<LogRef, Offset>, ServiceError> {
+        let Some(local_age) = served.settings.local_age else { return Ok(BTreeMap::new()) };
+        let evictable = manifest.logs.iter().filter(|(id, log)| {
+            !incomplete.contains(id)
+                && !log.is_behind
+                && log.replacement.is_none()
+                && log.copy.compacted_to <= ONLY_GAPS
+        });
+        let limits = BTreeMap::from_iter(evictable.map(|(id, log)| (*id, log.copy.packed_to())));
+        let known = mem::take(&mut self.times);
+        let (mut candidates, times) =
+            logs.with_table(move |table| candidates(table, &limits, local_age, &known)).await?;
+        self.times = times;
+        candidates.sort_by_key(|candidate| (candidate.newest_us, candidate.end));
+        let all_bytes: u64 = candidates.iter().map(|candidate| candidate.n_bytes).sum();
+        let mut needed_bytes = if is_under_pressure { all_bytes.div_ceil(2) } else { 0 };
+        let mut chosen = BTreeMap::new();
+        for candidate in candidates {
+            if needed_bytes > 0 || age(candidate.newest_us) >= local_age {
+                needed_bytes = needed_bytes.saturating_sub(candidate.n_bytes);
+                let before: &mut Offset = chosen.entry(candidate.log).or_default();
+                *before = candidate.end.max(*before);
+            }
+        }
+        self.has_freed_space = !is_under_pressure || !chosen.is_empty();
+        Ok(chosen)
+    }
+}
+
+fn age(timestamp_us: u64) -> Duration {
+    Duration::from_micros(now_us().saturating_sub(timestamp_us))
+}
+
+fn size(segment: &SegmentInfo) -> u64 {
+    segment.store_bytes + segment.index_bytes
+}
+
+/// The segments that end at or before their log's limit, and the timestamps that were needed to describe them.
+fn candidates(
+    table: &dyn LogTable,
+    limits: &BTreeMap<LogId, Offset>,
+    local_age: Duration,
+    known: &Times,
+) -> Result<(Vec<Candidate>, Times), LogError> {
+    let mut candidates = Vec::new();
+    let mut times = Times::new();
+    for entry in table.catalog()?.logs().filter(|entry| !entry.may_be_compacted()) {
+        let Some((limit, log)) = limits.get(&entry.id).zip(table.log(entry).ok()) else { continue };
+        let mut time_at = |offset: Offset| {
+            let key = (entry.id, offset);
+            let time = match known.get(&key) {
+                Some(time) => *time,
+                None => log.timestamps(&[offset])?.pop().flatten().unwrap_or(0),
+            };
+            times.insert(key, time);
+            Ok(time)
+        };
+        // The upload reports a log that can't be read.
+        candidates.extend(
+            candidates_in(entry, &*log, *limit, local_age, &mut time_at).unwrap_or_default(),
+        );
+    }
+    Ok((candidates, times))
+}
+
+/// Also seals the active segment, once its oldest record is in a pack and has a quarter of the local age.
+fn candidates_in(
+    entry: &LogEntry,
+    log: &dyn ServedLog,
+    packed_to: Offset,
+    local_age: Duration,
+    time_at: &mut dyn FnMut(Offset) -> Result<u64, LogError>,
+) -> Result<Vec<Candidate>, LogError> {
+    let limit = packed_to.min(log.stable_offset());
+    if let Some(active) = log.segments().pop().filter(|active| active.base_offset < limit)
+        && age(time_at(active.base_offset.max(log.first_local()))?) >= local_age / 4
+    {
+        // On a full disk, evicting the other segments matters most.
+        log.seal_to_pack()
+            .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
+    }
+    let mut sealed = log.segments();
+    sealed.pop();
+    let packed = sealed.iter().take_while(|segment| segment.next_offset <= limit);
+    let candidate = |segment: &SegmentInfo| {
+        let newest_us = time_at(Offset(segment.next_offset.0.saturating_sub(1)))?;
+        Ok(Candidate {
+            log: (entry.name.clone(), entry.id),
+            end: segment.next_offset,
+            n_bytes: size(segment),
+            newest_us,
+        })
+    };
+    packed.map(candidate).collect()
+}
+
+/// The logs that keep aborts from an older offset on than their start.
+fn with_outdated_start(table: &dyn LogTable) -> Result<Vec<LogRef>, LogError> {
+    let catalog = table.catalog()?;
+    let is_outdated = |entry: &&LogEntry| {
+        entry.numbers.n_aborts() > 0
+            && table.log(entry).is_ok_and(|log| log.offsets().start > entry.eviction.start)
+    };
+    let logs = catalog.logs().filter(|_| catalog.evicts()).filter(is_outdated);
+    Ok(logs.map(|entry| (entry.name.clone(), entry.id)).collect())
+}
+
+/// The size on the disk of each log that may be evicted.
+fn local_sizes(table: &dyn LogTable) -> Result<BTreeMap<LogId, u64>, LogError> {
+    let of_log = |entry: &LogEntry| {
+        Some((entry.id, table.log(entry).ok()?.segments().iter().map(size).sum()))
+    };
+    Ok(table
+        .catalog()?
+        .logs()
+        .filter(|entry| !entry.may_be_compacted())
+        .filter_map(of_log)
+        .collect())
+}
+
+pub(super) fn is_worth_a_cycle(table: &dyn LogTable) -> Result<bool, LogError> {
+    Ok(local_sizes(table)?.values().sum::<u64>() >= MIN_URGENT_BYTES)
+}
+
+/// Returns the logs that get an early pack. If the server `evicts`, this seals them, so that their packs will have
+/// whole segments. The largest logs are those of at least the mean size.
+pub(super) fn prepare_early_packs(
+    table: &dyn LogTable,
+    early: EarlyPacks,
+    evicts: bool,
+) -> Result<BTreeSet<LogId>, LogError> {
+    let catalog = table.catalog()?;
+    let chosen = match early {
+        EarlyPacks::None => return Ok(BTreeSet::new()),
+        EarlyPacks::All => BTreeSet::from_iter(catalog.logs().map(|entry| entry.id)),
+        EarlyPacks::Largest => {
+            let sizes = local_sizes(table)?;
+            let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
+            sizes
+                .into_iter()
+                .filter(|(_, n_bytes)| *n_bytes >= mean.max(1))
+                .map(|(id, _)| id)
+                .collect()
+        }
+    };
+    for entry in catalog
+        .logs()
+        .filter(|entry| evicts && chosen.contains(&entry.id) && !entry.may_be_compacted())
+    {
+        let has_records = |log: &dyn ServedLog| {
+            log.segments().last().is_some_and(|it| it.base_offset < it.next_offset)
+        };
+        // A log that can't be sealed is still uploaded, and its appends report the cause.
+        let _ =
+            table.log(entry).ok().filter(|log| has_records(&**log)).map(|log| log.seal_to_pack());
+    }
+    Ok(chosen)
+}

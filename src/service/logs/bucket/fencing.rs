@@ -1,0 +1,152 @@
+//! Decides whether a server may write to its bucket, and commits a manifest.
+//!
+//! A server continues only from a manifest that its own catalog names. It adds a manifest's name to the catalog before
+//! it replaces the root, so it recognizes its own manifest even if it never learns that the replacement has succeeded.
+
+use std::sync::Arc;
+
+use super::served::ServedBucket;
+use crate::bucket::{VersionedRoot, find_missing};
+use crate::log::bucket::{Committed, Key, Manifest, Root};
+use crate::log::{BucketState, Catalog, Change, LogError, ObjectId};
+use crate::service::{Logs, ServiceError};
+use crate::text::time::now_us;
+
+/// What a cycle continues from.
+pub(super) struct Base {
+    pub(super) root: Option<VersionedRoot>,
+    /// The server's own manifest. It is empty if the backup begins anew.
+    pub(super) manifest: Arc<Manifest>,
+    own: Option<ObjectId>,
+    /// What the catalog says, with this server's URL.
+    state: BucketState,
+    is_stored: bool,
+}
+
+/// The result of reading the root.
+pub(super) enum Admission {
+    Writer(Box<Base>),
+    /// The reason, and what to do.
+    Fenced(String),
+}
+
+impl Base {
+    /// Reads the root and the manifest to continue from. With `takes_over`, another server's root is no obstacle.
+    pub(super) async fn read(
+        logs: &Logs,
+        served: &ServedBucket,
+        takes_over: bool,
+    ) -> Result<Admission, ServiceError> {
+        let url = &served.bucket.url;
+        let root = served.bucket.root().await?;
+        // A deposed leader mustn't take its successor's manifest for a stranger's, so the catalog is read second.
+        let catalog = logs.backend.read_barrier().await?;
+        let stored = catalog.bucket.as_deref().cloned().unwrap_or_default();
+        let own = match root.as_ref().map(|it| &it.root) {
+            Some(root) if stored.names(root.current.id) => Some(root.current.id),
+            Some(root) if takes_over => own_for_takeover(served, &catalog, root).await?,
+            Some(_) => {
+                return Ok(Admission::Fenced(format!(
+                    "{url} has another server's backup, so this one is fenced: stop this server, or give it another \
+                     --bucket, or stop the other one and run `proglog bucket take-over --yes`"
+                )));
+            }
+            None if has_evicted(&catalog) || stored.confirmed.is_some() && stored.url == *url => {
+                return Ok(Admission::Fenced(format!(
+                    "{url} lacks this server's backup: check AWS_ENDPOINT_URL, or bring its objects back; a server \
+                     that has evicted nothing may begin anew with another --bucket"
+                )));
+            }
+            None => None,
+        };
+        let manifest = match (own, served.manifests.loaded()) {
+            (None, _) => Arc::default(),
+            (Some(own), Some(loaded)) if loaded.id == own => loaded,
+            (Some(own), _) => Arc::new(served.bucket.manifest(own).await?),
+        };
+        let evicts = stored.evicts || served.settings.local_age.is_some();
+        let state = BucketState { url: url.clone(), evicts, ..stored.clone() };
+        let is_stored = state == stored && stored.confirmed == own && stored.attempts.is_empty();
+        Ok(Admission::Writer(Box::new(Base { root, manifest, own, state, is_stored })))
+    }
+
+    /// The number of the cycle that continues from here.
+    pub(super) fn next_cycle(&self) -> u64 {
+        self.root.as_ref().map_or(1, |it| it.root.current.id.cycle + 1)
+    }
+
+    /// Whether the root and the catalog agree on the manifest, and nothing else in the catalog is to be changed.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.is_stored
+            && self.own.is_some()
+            && self.own == self.root.as_ref().map(|it| it.root.current.id)
+    }
+
+    /// Gives a catalog its first state of a bucket. That fails while a node is too old, before anything is uploaded.
+    pub(super) async fn announce(&self, logs: &Logs, term: u64) -> Result<(), ServiceError> {
+        if logs.backend.cached_catalog().is_some_and(|catalog| catalog.bucket.is_some()) {
+            return Ok(());
+        }
+        store(logs, term, self.state.clone()).await
+    }
+
+    /// Makes a manifest the current one, and returns the new root. With `must_save`, that saves the previous manifest.
+    pub(super) async fn commit(
+        &self,
+        (logs, served, term): (&Logs, &ServedBucket, u64),
+        manifest: &Arc<Manifest>,
+        must_save: bool,
+    ) -> Result<Root, ServiceError> {
+        served.bucket.put(Key::Manifest(manifest.id), manifest.encode()?).await?;
+        let state = self.state.attempting(self.own, manifest.id);
+        store(logs, term, state.clone()).await?;
+        let current = Committed { id: manifest.id, cut_us: manifest.cut_us, saved_us: 0 };
+        let root = match &self.root {
+            Some(old) => old.root.followed_by(current, must_save, served.settings.keep, now_us()),
+            None => Root { current, saved: Vec::new() },
+        };
+        served.bucket.replace_root(self.root.as_ref(), &root).await?;
+        store(logs, term, state.confirming(manifest.id)).await?;
+        served.manifests.put(Arc::clone(manifest));
+        Ok(root)
+    }
+}
+
+/// Changes the catalog, unless this server has ceased to lead in `term`.
+async fn store(logs: &Logs, term: u64, state: BucketState) -> Result<(), ServiceError> {
+    logs.backend.commit_as_leader(term, Change::SetBucket(Arc::new(state))).await
+}
+
+fn has_evicted(catalog: &Catalog) -> bool {
+    catalog.logs().any(|log| log.eviction.has_records())
+}
+
+/// The manifest from which a fenced server continues: its confirmed one, if the other server's sweeps can't have
+/// touched that. Otherwise a server that still has all its records begins anew.
+async fn own_for_takeover(
+    served: &ServedBucket,
+    catalog: &Catalog,
+    root: &Root,
+) -> Result<Option<ObjectId>, LogError> {
+    let confirmed = catalog.bucket.as_ref().and_then(|state| state.confirmed);
+    if let Some(id) =
+        confirmed.filter(|id| (root.oldest_cycle()..=root.current.id.cycle).contains(&id.cycle))
+    {
+        match served.bucket.manifest(id).await {
+            Ok(manifest) if find_missing(&served.bucket, &manifest).await?.is_empty() => {
+                return Ok(Some(id));
+            }
+            Ok(_) | Err(LogError::BucketDamaged { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    if !has_evicted(catalog) {
+        return Ok(None);
+    }
+    let reason = format!(
+        "{} no longer keeps this server's last manifest, and so may lack the records that it has evicted: restore a \
+         new server with `proglog restore {0} --take-over --yes`",
+        served.bucket.url
+    );
+    Err(LogError::BucketRejected { reason })
+}

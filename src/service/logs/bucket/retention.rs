@@ -1,0 +1,94 @@
+//! Shows retention a log's evicted records as its oldest segments, so that one limit covers the bucket and the disk.
+//! Retention never waits for the bucket: until the manifest is in memory, it goes by the local segments alone.
+
+use std::ops::Range;
+
+use super::served::ServedBucket;
+use crate::log::bucket::StoredPack;
+use crate::log::{LogEntry, LogError, Offset, SegmentInfo};
+use crate::service::logs::backend::ServedLog;
+use crate::service::retention::enforcer::RetainedLog;
+
+/// A log together with the packs of its evicted records.
+pub(in crate::service::logs) struct WholeLog<'a> {
+    log: &'a dyn ServedLog,
+    packs: &'a [StoredPack],
+    evicted: Range<Offset>,
+}
+
+impl<'a> WholeLog<'a> {
+    /// `packs` are all that a manifest has of the log.
+    pub(in crate::service::logs) fn new(
+        log: &'a dyn ServedLog,
+        packs: &'a [StoredPack],
+    ) -> WholeLog<'a> {
+        let evicted = log.offsets().start..log.first_local();
+        let packs = &packs[packs.partition_point(|pack| pack.info.end <= evicted.start)..];
+        let n_evicted = if evicted.is_empty() {
+            0
+        } else {
+            packs.partition_point(|pack| pack.info.base < evicted.end)
+        };
+        WholeLog { log, packs: &packs[..n_evicted], evicted }
+    }
+
+    pub(in crate::service::logs) fn has_packs(&self) -> bool {
+        !self.packs.is_empty()
+    }
+
+    /// The evicted part of a pack. Records that are on the disk, too, must count only once.
+    fn segment_of(&self, pack: &StoredPack) -> SegmentInfo {
+        let base_offset = pack.info.base.max(self.evicted.start);
+        let next_offset = pack.info.end.min(self.evicted.end);
+        let share = u128::from(pack.info.n_bytes) * u128::from(next_offset.since(base_offset));
+        let store_bytes = (share / u128::from(pack.info.end.since(pack.info.base))) as u64;
+        SegmentInfo { base_offset, next_offset, store_bytes: store_bytes.max(1), index_bytes: 0 }
+    }
+}
+
+impl RetainedLog for WholeLog<'_> {
+    fn segments(&self) -> Vec<SegmentInfo> {
+        self.packs.iter().map(|pack| self.segment_of(pack)).chain(self.log.segments()).collect()
+    }
+
+    /// An evicted record gets the newest time of its pack.
+    fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
+        let is_local = |offset: &Offset| *offset >= self.evicted.end;
+        let local = Vec::from_iter(offsets.iter().copied().filter(is_local));
+        let mut local =
+            if local.is_empty() { Vec::new() } else { self.log.timestamps(&local)? }.into_iter();
+        let of_pack = |offset: &Offset| {
+            let pack =
+                self.packs.get(self.packs.partition_point(|pack| pack.info.end <= *offset))?;
+            Some(pack.info.last_timestamp_us).filter(|time| *time > 0)
+        };
+        Ok(offsets
+            .iter()
+            .map(|offset| if is_local(offset) { local.next().flatten() } else { of_pack(offset) })
+            .collect())
+    }
+
+    fn seal(&self) -> Result<(), LogError> {
+        self.log.seal()
+    }
+
+    fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
+        self.log.truncate_before(offset)
+    }
+}
+
+/// Seals the active segment of an evicting server's log if it has the size of a pack, or if the leader has evicted
+/// some of it. Every node does this, since only whole segments leave a disk.
+pub(in crate::service::logs) fn seal_for_eviction(
+    served: &ServedBucket,
+    entry: &LogEntry,
+    log: &dyn ServedLog,
+) {
+    let is_due = |active: SegmentInfo| {
+        active.store_bytes >= served.settings.pack_bytes || active.base_offset < log.first_local()
+    };
+    if !entry.may_be_compacted() && log.segments().pop().is_some_and(is_due) {
+        // The next tick tries again, and appends report why a log can't be written.
+        let _ = log.seal_to_pack();
+    }
+}

@@ -1,0 +1,162 @@
+//! The bucket of a running server: its settings, and the state that the writer, readers and the packer share.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use crate::bucket::{Bucket, ManifestCache, PieceCache};
+use crate::locks::Mutex;
+use crate::log::LogError;
+use crate::service::error::ServiceError;
+use crate::telemetry::{BucketStats, Metrics, WriterStats};
+use crate::text::bucket_status::BucketStatus;
+use crate::text::time::now_us;
+
+/// How a server uses its bucket.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BucketSettings {
+    /// The time between two cycles.
+    pub(crate) interval: Duration,
+    /// How long the root saves older manifests.
+    pub(crate) keep: Duration,
+    pub(crate) cache_bytes: u64,
+    /// The age from which records are evicted. Without one, none is.
+    pub(crate) local_age: Option<Duration>,
+    /// The disk usage from which records are evicted whatever their age.
+    pub(crate) pressure_percent: u8,
+    /// The most frames in a pack and in an increment, and the size at which an evicting server seals a segment.
+    pub(crate) pack_bytes: u64,
+}
+
+impl Default for BucketSettings {
+    fn default() -> BucketSettings {
+        BucketSettings {
+            interval: Duration::from_secs(60),
+            keep: Duration::from_secs(3 * 24 * 3600),
+            cache_bytes: 128 << 20,
+            local_age: None,
+            pressure_percent: 80,
+            pack_bytes: 64 << 20,
+        }
+    }
+}
+
+/// What an operator can ask of the writer. Each request ends with the status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BucketAction {
+    Status,
+    /// Packs all logs, commits, sweeps and evicts.
+    Flush,
+    /// Makes a fenced server the writer again.
+    TakeOver,
+}
+
+/// What the writer's cycles have to achieve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// The bucket gets what has changed.
+    Backup,
+    Flush,
+    TakeOver,
+}
+
+/// A request to the writer's task.
+pub(super) type Request = (Goal, oneshot::Sender<Result<(), ServiceError>>);
+
+/// The bucket of a running server.
+#[derive(Debug)]
+pub(crate) struct ServedBucket {
+    pub(crate) bucket: Arc<Bucket>,
+    pub(crate) settings: BucketSettings,
+    pub(crate) manifests: Arc<ManifestCache>,
+    pub(super) pieces: Arc<PieceCache>,
+    /// `None` unless this server leads.
+    pub(super) progress: Mutex<Option<Progress>>,
+    /// Set once the writer's task runs.
+    pub(super) requests: OnceLock<mpsc::Sender<Request>>,
+    pauses_compaction: AtomicBool,
+}
+
+/// What the writer knows about the backup.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// The status without its age.
+    pub(super) status: BucketStatus,
+    /// The last time at which the bucket was known to have everything, in Unix microseconds.
+    pub(super) current_at_us: u64,
+    /// Whether anything is known to have changed since then.
+    pub(super) is_behind: bool,
+}
+
+impl ServedBucket {
+    pub(crate) fn new(bucket: Arc<Bucket>, settings: BucketSettings) -> Arc<ServedBucket> {
+        Arc::new(ServedBucket {
+            manifests: ManifestCache::new(Arc::clone(&bucket)),
+            pieces: PieceCache::new(Arc::clone(&bucket), settings.cache_bytes),
+            bucket,
+            settings,
+            progress: Mutex::default(),
+            requests: OnceLock::new(),
+            pauses_compaction: AtomicBool::new(false),
+        })
+    }
+
+    /// Whether the packer should begin no compaction now. It would remove records whose successors the unfinished cut
+    /// lacks, and the cut would have to begin again.
+    pub(crate) fn pauses_compaction(&self) -> bool {
+        self.pauses_compaction.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn pause_compaction(&self, is_paused: bool) {
+        self.pauses_compaction.store(is_paused, Ordering::SeqCst);
+    }
+
+    /// The writer's status; `None` unless this server leads.
+    fn status(&self) -> Option<BucketStatus> {
+        let progress = self.progress.lock();
+        let Progress { status, current_at_us, is_behind } = progress.as_ref()?;
+        let age_us = if *is_behind { now_us().saturating_sub(*current_at_us) } else { 0 };
+        Some(BucketStatus { age_seconds: age_us / 1_000_000, ..status.clone() })
+    }
+
+    /// Serves an operator's request on the server that leads.
+    pub(crate) async fn ask(
+        served: Option<&Arc<ServedBucket>>,
+        action: BucketAction,
+    ) -> Result<BucketStatus, ServiceError> {
+        let reason = "this server, or the leader of its cluster, runs without --bucket".to_owned();
+        let served = served.ok_or(LogError::BucketRejected { reason })?;
+        match action {
+            BucketAction::Status => {}
+            BucketAction::Flush => served.reach(Goal::Flush).await?,
+            BucketAction::TakeOver => served.reach(Goal::TakeOver).await?,
+        }
+        Ok(served.status().ok_or(LogError::NoLeader)?)
+    }
+
+    /// Lets the writer run cycles until it has reached a goal, or fails.
+    pub(super) async fn reach(&self, goal: Goal) -> Result<(), ServiceError> {
+        let (sender, reached) = oneshot::channel();
+        let requests = self.requests.get().ok_or(LogError::NoLeader)?;
+        requests.send((goal, sender)).await.map_err(|_| ServiceError::Closed)?;
+        reached.await.unwrap_or(Err(ServiceError::Closed))
+    }
+
+    /// Exports the metrics of the bucket.
+    pub(crate) fn export(self: &Arc<Self>, metrics: &Metrics) {
+        let served = Arc::clone(self);
+        metrics.watch_bucket(move || {
+            let (n_requests, n_failed_requests) = served.bucket.counts();
+            let writer = served.status().map(|status| WriterStats {
+                age_seconds: status.age_seconds,
+                waiting_bytes: status.waiting_bytes,
+                stored_bytes: status.stored_bytes,
+                is_fenced: status.fenced,
+                n_problems: status.problems.len() as u64,
+            });
+            BucketStats { n_requests, n_failed_requests, writer }
+        });
+    }
+}

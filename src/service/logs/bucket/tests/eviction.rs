@@ -1,0 +1,163 @@
+//! When records leave the disk, and when they must not.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use super::disk_call::Call;
+use super::memory_disk::End;
+use super::producers::{fill_disk, has};
+use super::scene::{DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, large, numbers};
+use crate::bucket::Scope;
+use crate::log::Offset;
+use crate::service::logs::bucket::served::Goal;
+use crate::service::{BucketSettings, DiskUse, DiskWatch};
+use crate::text::time::now_us;
+
+fn after_an_hour() -> BucketSettings {
+    BucketSettings { local_age: Some(HOUR), ..backing_up() }
+}
+
+#[tokio::test]
+async fn only_records_older_than_the_local_age_are_evicted() {
+    for (settings, first_local) in [(backing_up(), 0), (after_an_hour(), 2)] {
+        let scene = Scene::new(settings).await;
+        scene.fill_at("a", 0..2, now_us() - 2 * HOUR_US).await;
+        scene.fill("a", 2..4).await;
+        scene.flush().await;
+        assert_eq!(scene.starts("a").await, (0, first_local));
+    }
+}
+
+#[tokio::test]
+async fn records_that_only_an_increment_has_are_not_evicted() {
+    let scene = Scene::new(evicting()).await;
+    scene.fill("a", 0..5).await;
+    scene.back_up().await;
+    assert_eq!(scene.starts("a").await, (0, 3), "EVICTED");
+}
+
+#[tokio::test]
+async fn nothing_is_evicted_before_the_root_is_replaced() {
+    let scene = Scene::evicted().await;
+    scene.fill("a", 6..9).await;
+    scene.fail_at_root(Goal::Flush, FAIL).await;
+    assert_eq!(scene.starts("a").await, (0, 6), "EVICTED");
+}
+
+#[tokio::test]
+async fn nothing_is_evicted_before_the_catalog_has_confirmed_the_manifest() {
+    let scene = Scene::evicted().await;
+    scene.fill("a", 6..9).await;
+    let is_committed = Arc::new(AtomicBool::new(false));
+    let noted = Arc::clone(&is_committed);
+    scene.memory.set_faults(move |method, name| {
+        noted.fetch_or((method, name) == ("PUT", "root"), SeqCst);
+        None
+    });
+    scene.disk.intercept(move |call, path| {
+        if call == Call::Write && has(path, "catalog") && is_committed.swap(false, SeqCst) {
+            return Err(io::Error::other("a bad sector"));
+        }
+        Ok(())
+    });
+    let problems = scene.attempt(Goal::Flush).await.problems;
+    assert_eq!(scene.starts("a").await, (0, 6), "EVICTED");
+    assert!(problems[0].contains("a bad sector"));
+}
+
+#[tokio::test]
+async fn no_record_is_lost_at_a_power_cut_at_any_call_of_a_cycle() {
+    for n_calls in 0.. {
+        let scene = Scene::new(evicting()).await;
+        scene.fill("a", 0..4).await;
+        scene.set_cursor("a", 4, false).await;
+        scene.back_up().await;
+        scene.disk.end_after(n_calls);
+        let _ = scene.writer().run(Some(Goal::Flush)).await;
+        let is_done = !scene.disk.has_ended();
+        let next = Scene::of(scene.after(End::PowerCut, n_calls), &scene.memory, evicting());
+        assert_eq!(next.read("a").await, numbers(0..4), "call {n_calls}");
+        next.flush().await;
+        assert_eq!((next.starts("a").await, next.read("a").await), ((0, 4), numbers(0..4)));
+        if is_done {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_open_transaction_stops_eviction_until_it_ends() {
+    let scene = Scene::new(evicting()).await;
+    scene.fill("a", 0..1).await;
+    let client = scene.init("t").await;
+    client.send("a", 0, &large(1)).await;
+    scene.fill("a", 2..3).await;
+    let mut writer = scene.writer();
+    writer.run(Some(Goal::Flush)).await.unwrap();
+    assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 1), vec![0]));
+    client.commit().await.unwrap();
+    writer.run(None).await.unwrap();
+    assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 3), numbers(0..3)));
+}
+
+#[tokio::test]
+async fn a_hold_does_not_stop_eviction() {
+    let scene = Scene::new(evicting()).await;
+    scene.fill("a", 0..3).await;
+    scene.set_cursor("a", 0, true).await;
+    scene.flush().await;
+    assert_eq!(scene.starts("a").await, (0, 3), "HELD");
+}
+
+#[tokio::test]
+async fn a_log_is_not_evicted_if_the_bucket_has_lost_one_of_its_packs() {
+    let scene = Scene::new(backing_up()).await;
+    scene.fill("a", 0..3).await;
+    scene.flush().await;
+    scene.memory.edit(&scene.manifest().await.objects().next().unwrap().0.to_string(), |_| None);
+    let scene = scene.restart(evicting());
+    scene.fill("b", 0..3).await;
+    assert!(scene.attempt(Goal::Flush).await.problems[0].contains("has lost objects"));
+    assert_eq!((scene.starts("a").await, scene.starts("b").await), ((0, 0), (0, 3)));
+}
+
+#[tokio::test]
+async fn a_disk_that_fills_up_loses_its_oldest_records_whatever_their_age() {
+    let scene = Scene::new(after_an_hour()).await;
+    scene.fill("a", 0..2).await;
+    let mut writer = scene.writer();
+    writer.run(None).await.unwrap();
+    assert_eq!(scene.starts("a").await, (0, 0));
+    let usage = DiskUse { used_bytes: 85 << 30, available_bytes: 15 << 30, size_bytes: 100 << 30 };
+    let watch = DiskWatch { gauge: Box::new(move || Ok(usage)), watermarks: None, pause: HOUR };
+    scene.set.watch_disk(watch).unwrap();
+    scene.fill("a", 2..3).await;
+    writer.run(None).await.unwrap();
+    assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 2), numbers(0..3)));
+}
+
+#[tokio::test]
+async fn eviction_frees_a_disk_without_a_free_byte() {
+    let scene = Scene::evicted().await;
+    scene.fill("a", 6..10).await;
+    fill_disk(&scene);
+    scene.back_up().await;
+    assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 9), numbers(0..10)));
+}
+
+#[tokio::test]
+async fn time_does_not_go_back_in_a_log_whose_records_are_all_evicted() {
+    let scene = Scene::evicted().await;
+    scene.fill(DEFAULT, 0..6).await;
+    scene.flush().await;
+    for next in [scene.restart(evicting()), scene.restore_with(Scope::TakeOver, None).await] {
+        for name in ["a", DEFAULT] {
+            assert_eq!(next.starts(name).await, (0, 6));
+            let log = next.log(name).await;
+            let newest_us = log.read(Offset(5)).await.unwrap().timestamp_us;
+            next.fill_at(name, 6..7, now_us() - HOUR_US).await;
+            assert!(log.read(Offset(6)).await.unwrap().timestamp_us >= newest_us, "TIME GOES BACK");
+        }
+    }
+}

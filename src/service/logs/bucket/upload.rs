@@ -1,0 +1,348 @@
+//! Uploads the frames of a cut, and makes the manifest that lists them.
+//!
+//! Logs take turns. In one turn, a log uploads one pack, or adds its new records to the increment. A log that was
+//! compacted also uploads one pack of its new copy, which replaces the old one when a cut is finished.
+
+use std::mem;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::cut::{Cut, CutLog};
+use super::local_frames::{self, Built, Plan, Replacing, Survey};
+use super::served::ServedBucket;
+use crate::log::bucket::{
+    BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
+};
+use crate::log::{LogEntry, LogError, LogId, ONLY_GAPS, ObjectId, Offset, Outcomes};
+use crate::service::logs::backend::LogTable;
+use crate::service::{Logs, ServiceError};
+use crate::text::time::now_us;
+
+/// The uploads of one cycle.
+pub(super) struct Upload<'a> {
+    logs: &'a Logs,
+    served: &'a ServedBucket,
+    base: &'a Manifest,
+    /// The next manifest. It lists the packs in `increment` already.
+    manifest: Manifest,
+    increment: Increment,
+    /// How many more bytes the increment takes. A cycle has only one increment, and its turns end when that is full.
+    increment_room: u64,
+}
+
+/// Whether an error ends the cycle. All others concern one log.
+fn is_of_cycle(error: &ServiceError) -> bool {
+    matches!(error, ServiceError::Closed | ServiceError::Failed(LogError::BucketUnavailable { .. }))
+}
+
+impl<'a> Upload<'a> {
+    /// Begins the manifest of a cycle, as a continuation of `base`.
+    pub(super) fn new(
+        logs: &'a Logs,
+        served: &'a ServedBucket,
+        base: &'a Manifest,
+        cycle: u64,
+    ) -> Upload<'a> {
+        let manifest = Manifest { id: ObjectId::new(cycle), ..base.clone() };
+        let increment_room = served.settings.pack_bytes;
+        Upload { logs, served, base, manifest, increment: Increment::default(), increment_room }
+    }
+
+    /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest, and whether it has the
+    /// whole cut.
+    pub(super) async fn run(mut self, cut: &mut Cut) -> Result<(Manifest, bool), ServiceError> {
+        let deadline = Instant::now() + self.served.settings.interval;
+        while let Some(id) = cut.waiting.pop_front() {
+            let log = cut.logs[&id].clone();
+            let mut stored = self.manifest.logs.remove(&id).unwrap_or_else(|| empty_at(log.start));
+            let has_work = log.has_work(&stored);
+            let has_more = if has_work { self.turn(&log, &mut stored).await } else { Ok(false) };
+            cut.is_overtaken |=
+                stored.replacement.as_ref().is_some_and(|new| new.compacted_to > log.decided_to);
+            self.manifest.logs.insert(id, stored);
+            match has_more {
+                Ok(has_more) => cut.waiting.extend(has_more.then_some(id)),
+                Err(error) if is_of_cycle(&error) => return Err(error),
+                Err(error) => cut.leave_out(&log.entry, &error),
+            }
+            if has_work && (Instant::now() >= deadline || self.increment_room == 0) {
+                break;
+            }
+        }
+        self.add_outcomes(cut).await?;
+        self.put_increment().await?;
+        let is_finished = self.finish(cut);
+        self.manifest.drop_packed_increments();
+        Ok((self.manifest, is_finished))
+    }
+
+    /// Gives a log its turn, and returns whether it needs another one.
+    async fn turn(&mut self, log: &CutLog, stored: &mut ManifestLog) -> Result<bool, ServiceError> {
+        let entry = log.entry.clone();
+        let copied = (stored.copy.packed_to(), stored.copy.end, stored.copy.last_tag);
+        let end = log.end;
+        let survey = self
+            .logs
+            .with_table(move |table| local_frames::survey(table, &entry, copied, end))
+            .await?;
+        raise_start(stored, survey.start);
+        local_frames::check_local(&stored.copy, &survey)?;
+        match self.advance(log, stored, &survey).await {
+            // Retention has removed records since the survey, and the next one finds the new start.
+            Err(ServiceError::OutOfRange { offset, lowest, .. })
+                if offset < lowest && lowest > survey.first_local =>
+            {
+                Ok(true)
+            }
+            advanced => advanced,
+        }
+    }
+
+    async fn advance(
+        &mut self,
+        log: &CutLog,
+        stored: &mut ManifestLog,
+        survey: &Survey,
+    ) -> Result<bool, ServiceError> {
+        let mut is_blocked = false;
+        let is_full = survey.unpacked_bytes >= self.served.settings.pack_bytes
+            && stored.copy.packed_to() < log.end;
+        let is_compacted = survey.compacted_to > stored.copy.compacted_to.max(ONLY_GAPS)
+            && survey.start == survey.first_local;
+        let mut has_packed = false;
+        if (is_full || log.is_pack_due(stored)) && !is_compacted {
+            has_packed = self.extend_by_pack(log, &mut stored.copy, survey).await?;
+        }
+        if !has_packed && stored.copy.end < log.end {
+            is_blocked = !self.extend_by_increment(log, &mut stored.copy).await?;
+        }
+        if is_blocked && survey.start < survey.first_local {
+            let reason = "it has evicted records, and this node has compacted it".to_owned();
+            return Err(LogError::BucketRejected { reason }.into());
+        }
+        if is_compacted || is_blocked || stored.replacement.is_some() {
+            return self.extend_replacement(log, stored, survey).await;
+        }
+        Ok(stored.copy.end < log.end || has_packed && stored.copy.packed_to() < log.end)
+    }
+
+    async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
+        let entry = log.entry.clone();
+        self.logs.with_table(move |table| local_frames::build(table, &entry, &plan)).await
+    }
+
+    async fn put_pack(
+        &self,
+        log: LogId,
+        built: Built,
+        copy: &mut BucketCopy,
+    ) -> Result<(), LogError> {
+        let pack = StoredPack { id: ObjectId::new(self.manifest.id.cycle), info: built.info };
+        self.served.bucket.put(pack.key(log), built.bytes).await?;
+        if built.info.end >= copy.end {
+            copy.last_tag = built.last_tag;
+        }
+        copy.compacted_to = copy.compacted_to.max(built.compacted_to);
+        copy.add_pack(pack);
+        Ok(())
+    }
+
+    /// Uploads the next pack of a copy. Returns `false` if compaction is in the way.
+    async fn extend_by_pack(
+        &self,
+        log: &CutLog,
+        copy: &mut BucketCopy,
+        survey: &Survey,
+    ) -> Result<bool, ServiceError> {
+        let mut plan = Plan::of(copy.packed_to()..log.end, self.served.settings.pack_bytes);
+        for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
+            // A damaged pack stays as it is, and so do those before it. The sweep and `bucket verify` report it.
+            let reader = match self.served.bucket.pack(log.entry.id, older).await {
+                Err(LogError::Corrupt(_)) => break,
+                downloaded => downloaded?,
+            };
+            plan.absorbed.0.insert(0, reader);
+            plan.absorbed.1 = older.info.base.max(copy.start);
+        }
+        let has_absorbed = !plan.absorbed.0.is_empty();
+        let offsets = plan.offsets.clone();
+        let built = match self.build(log, plan).await {
+            Err(ServiceError::Corrupt(_)) if has_absorbed => {
+                self.build(log, Plan::of(offsets, self.served.settings.pack_bytes)).await?
+            }
+            built => built?,
+        };
+        let Some(built) = built else { return Ok(false) };
+        self.put_pack(log.entry.id, built, copy).await?;
+        Ok(true)
+    }
+
+    /// The packs that a new one of `n_bytes` absorbs: each that has less than twice the size of all after it. So a slow
+    /// log has few packs. Retention removes only whole packs, so none may span more than a quarter of its age limit.
+    fn absorbed<'b>(
+        &self,
+        log: &CutLog,
+        copy: &'b BucketCopy,
+        mut n_bytes: u64,
+    ) -> &'b [StoredPack] {
+        let max_age = self.logs.backend.default_retention().with(&log.entry.settings).max_age;
+        let is_young = |pack: &StoredPack| {
+            let age = Duration::from_micros(now_us().saturating_sub(pack.info.first_timestamp_us));
+            max_age.is_none_or(|max_age| age <= max_age / 4)
+        };
+        let is_absorbed = |pack: &&StoredPack| {
+            let is_small = pack.info.frame_bytes < 2 * n_bytes;
+            n_bytes += pack.info.frame_bytes;
+            is_small
+                && n_bytes <= self.served.settings.pack_bytes
+                && is_young(pack)
+                && copy.compacted_to <= ONLY_GAPS
+        };
+        let n_absorbed = copy.packs.iter().rev().take_while(is_absorbed).count();
+        &copy.packs[copy.packs.len() - n_absorbed..]
+    }
+
+    /// Adds the records after a copy's end to the increment. Returns `false` if compaction is in the way.
+    async fn extend_by_increment(
+        &mut self,
+        log: &CutLog,
+        copy: &mut BucketCopy,
+    ) -> Result<bool, ServiceError> {
+        let plan = Plan::of(copy.end..log.end, self.increment_room);
+        let Some(built) = self.build(log, plan).await? else { return Ok(false) };
+        let has_all = built.info.end == log.end;
+        self.increment_room =
+            if has_all { self.increment_room.saturating_sub(built.info.n_bytes) } else { 0 };
+        self.increment.packs.push((log.entry.id, built.info, built.bytes));
+        copy.end = built.info.end;
+        copy.last_tag = built.last_tag;
+        copy.compacted_to = copy.compacted_to.max(built.compacted_to);
+        copy.unpacked.get_or_insert(Unpacked { cycle: self.manifest.id.cycle, since_us: now_us() });
+        Ok(true)
+    }
+
+    async fn put_increment(&mut self) -> Result<(), LogError> {
+        if self.increment.packs.is_empty() {
+            return Ok(());
+        }
+        let id = ObjectId::new(self.manifest.id.cycle);
+        let bytes = mem::take(&mut self.increment).encode(id)?;
+        self.manifest.increments.push(StoredIncrement { id, n_bytes: bytes.len() as u64 });
+        self.served.bucket.put(Key::Increment(id), bytes).await
+    }
+
+    /// Uploads the next pack of a compacted log's new copy, and returns whether that has further ones.
+    async fn extend_replacement(
+        &self,
+        log: &CutLog,
+        stored: &mut ManifestLog,
+        survey: &Survey,
+    ) -> Result<bool, ServiceError> {
+        let fresh =
+            || BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) };
+        let new = stored.replacement.get_or_insert_with(fresh);
+        if new.end >= log.end {
+            return Ok(false);
+        }
+        let replacing = Some(Replacing { clean_to: new.clean_to });
+        let plan =
+            Plan { replacing, ..Plan::of(new.end..log.end, self.served.settings.pack_bytes) };
+        match self.build(log, plan).await? {
+            Some(built) => {
+                let clean_to = new.clean_to.into_iter().chain(built.clean_to).min();
+                self.put_pack(log.entry.id, built, new).await?;
+                new.clean_to = clean_to;
+            }
+            // The log has purged delete markers whose values the copy may have.
+            None => *new = fresh(),
+        }
+        Ok(new.end < log.end)
+    }
+
+    /// Gives each log its outcomes and then its start as they are now, so that the outcomes cover all of its frames. A
+    /// log whose outcomes can't be read goes back to what the previous manifest has.
+    async fn add_outcomes(&mut self, cut: &mut Cut) -> Result<(), ServiceError> {
+        let known = |entry: &LogEntry| {
+            Some((entry.clone(), self.manifest.logs.get(&entry.id)?.outcomes.clone()))
+        };
+        let known = Vec::from_iter(cut.catalog.logs().filter_map(known));
+        let read = move |table: &dyn LogTable| {
+            Ok(Vec::from_iter(
+                known
+                    .into_iter()
+                    .map(|(entry, known)| (outcomes_and_start(table, &entry, known), entry)),
+            ))
+        };
+        for (read, entry) in self.logs.with_table(read).await? {
+            let Some(stored) = self.manifest.logs.get_mut(&entry.id) else { continue };
+            match read {
+                Ok((outcomes, start)) => {
+                    stored.outcomes = outcomes;
+                    raise_start(stored, start);
+                }
+                Err(LogError::Closed) => return Err(ServiceError::Closed),
+                Err(error) => {
+                    *stored = self.base.logs.get(&entry.id).cloned().unwrap_or_default();
+                    // After a takeover from this manifest, these offsets would get other records.
+                    self.increment.packs.retain(|(id, ..)| *id != entry.id);
+                    cut.leave_out(&entry, &error.into());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the manifest the cut's catalog, if all logs have reached their ends. Until then a restore would have half
+    /// a transaction, or a cursor ahead of its worker's output.
+    fn finish(&mut self, cut: &Cut) -> bool {
+        let logs = &mut self.manifest.logs;
+        cut.failed.keys().for_each(|id| logs.entry(*id).or_default().is_behind = true);
+        let has_reached = |(id, log): (&LogId, &CutLog)| {
+            // A log that is marked as behind has to pass its check first.
+            let is_checked = |it: &&ManifestLog| !it.is_behind || !cut.waiting.contains(id);
+            logs.get(id)
+                .filter(is_checked)
+                .is_some_and(|it| it.copy.end >= log.end || log.has_replacement(it))
+        };
+        if !cut.logs.iter().all(has_reached) {
+            return false;
+        }
+        for (id, stored) in logs {
+            let Some(log) = cut.logs.get(id) else { continue };
+            stored.is_behind = false;
+            if log.has_replacement(stored) {
+                stored.copy = stored.replacement.take().unwrap_or_default();
+            }
+        }
+        self.manifest.finish_cut(cut.catalog.clone(), cut.time_us, &cut.deleted);
+        true
+    }
+}
+
+fn empty_at(start: Offset) -> ManifestLog {
+    ManifestLog { copy: BucketCopy::at(start), ..ManifestLog::default() }
+}
+
+fn raise_start(stored: &mut ManifestLog, start: Offset) {
+    stored.copy.raise_start(start);
+    stored.replacement.iter_mut().for_each(|new| new.raise_start(start));
+}
+
+/// Opens the log only if its transactions have changed since the `known` outcomes.
+fn outcomes_and_start(
+    table: &dyn LogTable,
+    entry: &LogEntry,
+    mut known: Option<Outcomes>,
+) -> Result<(Option<Outcomes>, Offset), LogError> {
+    let catalog = table.catalog()?;
+    let numbers = catalog.find(&entry.name, Some(entry.id))?.numbers.without_aborts();
+    let log = table.log(entry)?;
+    if known.as_ref().map_or(!numbers.is_unused(), |known| *known.numbers() != numbers) {
+        let kept_from = catalog.aborts_kept_from(&entry.name);
+        log.with_files(&mut |files| {
+            files.folded_outcomes(kept_from).map(|outcomes| known = outcomes)
+        })?;
+    }
+    Ok((known, log.offsets().start))
+}

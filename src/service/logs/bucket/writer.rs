@@ -1,0 +1,310 @@
+//! The cycles of one writer, in one term. `mod.rs` lists their steps.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::cut::{Cut, Shapes};
+use super::eviction::{self, EarlyPacks, Evictor};
+use super::fencing::{Admission, Base};
+use super::served::{Goal, Progress, ServedBucket};
+use super::upload::Upload;
+use crate::bucket::sweep;
+use crate::log::bucket::{Key, Manifest, Root};
+use crate::log::{LogError, LogId};
+use crate::service::{Logs, NO_LEADER, ServiceError};
+use crate::text::bucket_status::BucketStatus;
+use crate::text::time::{display_time, now_us};
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// The pause after a sweep that has failed.
+const SWEEP_RETRY: Duration = Duration::from_secs(3600);
+
+/// The most logs that the status names.
+const MAX_NAMED_LOGS: usize = 20;
+
+/// The state of a writer between its cycles.
+pub(super) struct Writer<'a> {
+    logs: &'a Logs,
+    served: &'a ServedBucket,
+    pub(super) term: u64,
+    /// The unfinished cut.
+    cut: Option<Cut>,
+    shapes: Shapes,
+    /// The manifest that the root named when the last cycle ended well.
+    current: Option<Arc<Manifest>>,
+    /// Whether it has committed since its start or its last takeover. Until then it saves the manifest that it replaces.
+    /// A takeover's manifest may need objects that no saved one has, and the sweep has to keep those.
+    has_committed: bool,
+    sweep_at: Instant,
+    evictor: Evictor,
+    /// The logs that must not evict, because the bucket has lost one of their packs.
+    incomplete: BTreeSet<LogId>,
+    problems: Problems,
+}
+
+/// What is wrong, as sentences for an operator.
+#[derive(Default)]
+struct Problems {
+    of_cycle: Option<String>,
+    of_sweep: Option<String>,
+    of_logs: Vec<String>,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket, term: u64) -> Writer<'a> {
+        let evicts = served.settings.local_age.is_some();
+        let status =
+            BucketStatus { url: served.bucket.url.clone(), evicts, ..BucketStatus::default() };
+        *served.progress.lock() =
+            Some(Progress { status, current_at_us: now_us(), is_behind: true });
+        Writer {
+            logs,
+            served,
+            term,
+            cut: None,
+            shapes: Shapes::new(),
+            current: None,
+            has_committed: false,
+            sweep_at: Instant::now(),
+            evictor: Evictor::default(),
+            incomplete: BTreeSet::new(),
+            problems: Problems::default(),
+        }
+    }
+
+    fn publish(&self, change: impl FnOnce(&mut Progress)) {
+        self.served.progress.lock().as_mut().map(change);
+    }
+
+    /// Whether a disk is filling up, so that records are evicted whatever their age.
+    fn is_under_pressure(&self) -> bool {
+        let settings = &self.served.settings;
+        settings.local_age.is_some()
+            && self.logs.backend.disk_percent().is_some_and(|it| it >= settings.pressure_percent)
+    }
+
+    /// Whether a cycle should run before its time, because it can free a disk that is filling up.
+    pub(super) async fn is_urgent(&self) -> bool {
+        self.is_under_pressure()
+            && self.evictor.has_freed_space
+            && self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false)
+    }
+
+    /// Runs one cycle, or with a `goal` as many as it takes. Returns whether the next one should follow at once.
+    pub(super) async fn run(&mut self, goal: Option<Goal>) -> Result<bool, ServiceError> {
+        if let Some(goal) = goal {
+            self.cut = None;
+            self.has_committed &= goal != Goal::TakeOver;
+            self.sweep_at = if goal == Goal::Flush { Instant::now() } else { self.sweep_at };
+        }
+        let mut cycled = self.cycle(goal.unwrap_or(Goal::Backup)).await;
+        // A takeover is done with its first commit.
+        while let (Ok(true), Some(goal @ (Goal::Backup | Goal::Flush))) = (&cycled, goal) {
+            cycled = self.cycle(goal).await;
+        }
+        if cycled.is_err() {
+            self.cut = None;
+            self.current = None;
+        }
+        // An absent bucket must not stop compaction.
+        self.served.pause_compaction(matches!(cycled, Ok(true)));
+        self.report(cycled.as_ref().err());
+        cycled
+    }
+
+    async fn cycle(&mut self, goal: Goal) -> Result<bool, ServiceError> {
+        let mut cut = match self.cut.take() {
+            Some(cut) => cut,
+            None => self.begin_cut(goal).await?,
+        };
+        let known = self.current.clone();
+        let may_skip = goal != Goal::TakeOver && Instant::now() < self.sweep_at;
+        if let Some(current) = known.filter(|current| may_skip && cut.is_in(current)) {
+            self.note_current(&cut);
+            self.served.pause_compaction(false);
+            // Without anything to evict, an idle server sends no request at all.
+            if !self
+                .evictor
+                .has_work(
+                    self.logs,
+                    self.served,
+                    (&current, &self.incomplete),
+                    self.is_under_pressure(),
+                )
+                .await?
+            {
+                return Ok(false);
+            }
+            let base = self.read_base(false).await?;
+            if base.is_confirmed() {
+                return self.evict(&base.manifest).await.map(|()| false);
+            }
+        }
+        self.publish(|progress| {
+            progress.is_behind = true;
+            progress.status.waiting_bytes =
+                cut.waiting_bytes(self.served.manifests.loaded().as_deref());
+        });
+        let base = self.read_base(goal == Goal::TakeOver).await?;
+        let (manifest, is_finished) = self.upload(&base, &mut cut).await?;
+        let must_save = !self.has_committed;
+        let root = base.commit((self.logs, self.served, self.term), &manifest, must_save).await?;
+        self.has_committed = goal != Goal::TakeOver;
+        self.note_commit(&manifest, &cut, is_finished);
+        let is_replacing = cut
+            .logs
+            .keys()
+            .any(|id| manifest.logs.get(id).is_some_and(|log| log.replacement.is_some()));
+        let has_more = !is_finished || !cut.waiting.is_empty() || is_replacing;
+        self.served.pause_compaction(has_more);
+        self.cut = (!is_finished && !cut.is_overtaken).then_some(cut);
+        // A flush sweeps last, so that it deletes all that its own cycles have made unneeded.
+        if Instant::now() >= self.sweep_at && !(has_more && goal == Goal::Flush) {
+            self.sweep(&root, &manifest).await;
+        }
+        self.evict(&manifest).await.map(|()| has_more)
+    }
+
+    async fn begin_cut(&self, goal: Goal) -> Result<Cut, ServiceError> {
+        let early = match goal {
+            Goal::Flush => EarlyPacks::All,
+            _ if self.is_under_pressure() => EarlyPacks::Largest,
+            _ => EarlyPacks::None,
+        };
+        // While the bucket is away, a cycle may hang for long, and the next one follows soon.
+        self.served.pause_compaction(self.problems.of_cycle.is_none());
+        let mut cut = Cut::begin(self.logs, self.served, early, &self.shapes).await?;
+        cut.sync(self.logs).await;
+        Ok(cut)
+    }
+
+    /// Fails if this server is fenced.
+    async fn read_base(&self, takes_over: bool) -> Result<Base, ServiceError> {
+        let admission = Base::read(self.logs, self.served, takes_over).await?;
+        self.publish(|progress| progress.status.fenced = matches!(admission, Admission::Fenced(_)));
+        match admission {
+            Admission::Writer(base) => Ok(*base),
+            Admission::Fenced(reason) => Err(LogError::BucketRejected { reason }.into()),
+        }
+    }
+
+    async fn upload(
+        &self,
+        base: &Base,
+        cut: &mut Cut,
+    ) -> Result<(Arc<Manifest>, bool), ServiceError> {
+        if !self.has_committed {
+            self.served.bucket.check_conditions(base.next_cycle()).await?;
+            base.announce(self.logs, self.term).await?;
+        }
+        let upload = Upload::new(self.logs, self.served, &base.manifest, base.next_cycle());
+        let (manifest, is_finished) = upload.run(cut).await?;
+        Ok((Arc::new(manifest), is_finished))
+    }
+
+    fn note_current(&self, cut: &Cut) {
+        self.publish(|progress| {
+            progress.current_at_us = cut.time_us;
+            progress.is_behind = false;
+        });
+    }
+
+    fn note_commit(&mut self, manifest: &Arc<Manifest>, cut: &Cut, is_finished: bool) {
+        self.current = Some(Arc::clone(manifest));
+        self.publish(|Progress { status, .. }| {
+            status.cycle = manifest.id.cycle;
+            status.cut_time = manifest.catalog.as_ref().map(|_| display_time(manifest.cut_us));
+            status.stored_bytes = manifest.objects().map(|(_, n_bytes)| n_bytes).sum();
+            status.waiting_bytes = cut.waiting_bytes(Some(manifest));
+        });
+        if !is_finished {
+            return;
+        }
+        self.note_current(cut);
+        // A log that is still waiting may not have been looked at.
+        self.shapes = cut.shapes();
+        cut.waiting.iter().for_each(|id| _ = self.shapes.remove(id));
+        let failed = cut.failed.values().take(MAX_NAMED_LOGS);
+        let of_logs = Vec::from_iter(
+            failed.map(|(log, reason)| format!("the log {log} isn't backed up: {reason}")),
+        );
+        for problem in of_logs.iter().filter(|problem| !self.problems.of_logs.contains(problem)) {
+            tracing::error!("{problem}");
+        }
+        self.problems.of_logs = of_logs;
+    }
+
+    /// A sweep that fails only costs space, so the cycle goes on.
+    async fn sweep(&mut self, root: &Root, manifest: &Manifest) {
+        let swept = sweep(&self.served.bucket, root, manifest).await;
+        self.sweep_at = Instant::now() + if swept.is_ok() { SWEEP_INTERVAL } else { SWEEP_RETRY };
+        self.problems.of_sweep = match swept {
+            Ok(swept) => {
+                tracing::info!(
+                    objects = swept.n_deleted,
+                    "the sweep has deleted what the bucket no longer needs"
+                );
+                let log_of =
+                    |key: &Key| if let Key::Pack { log, .. } = key { Some(*log) } else { None };
+                self.incomplete = swept.missing.iter().filter_map(log_of).collect();
+                swept.missing.first().map(|first| {
+                    format!(
+                        "the bucket has lost objects of the backup, {} in all, such as {first}: `proglog bucket verify \
+                         {}` lists them",
+                        swept.missing.len(),
+                        self.served.bucket.url
+                    )
+                })
+            }
+            Err(error) => Some(format!("old objects can't be deleted: {error}")),
+        };
+        self.problems.of_sweep.as_ref().inspect(|problem| tracing::error!("{problem}"));
+    }
+
+    async fn evict(&mut self, manifest: &Manifest) -> Result<(), ServiceError> {
+        let is_under_pressure = self.is_under_pressure();
+        self.evictor
+            .evict(
+                (self.logs, self.served, self.term),
+                (manifest, &self.incomplete),
+                is_under_pressure,
+            )
+            .await
+    }
+
+    /// Publishes the problems, and logs the failure of a cycle unless the last one has failed in the same way.
+    fn report(&mut self, failure: Option<&ServiceError>) {
+        // A failover is no problem of the bucket, and the backup's age shows one that lasts.
+        let failure = failure.filter(|error| ![NO_LEADER, "closed"].contains(&error.code()));
+        let problem = failure.map(|error| match error {
+            ServiceError::Failed(LogError::UpgradeNeeded) => {
+                "the bucket is used once all nodes are upgraded".to_owned()
+            }
+            _ => error.to_string(),
+        });
+        match (&self.problems.of_cycle, &problem) {
+            (before, Some(problem)) if before.as_ref() != Some(problem) => {
+                tracing::error!("the backup has stopped: {problem}")
+            }
+            (Some(_), None) if self.current.is_some() => tracing::warn!("the backup continues"),
+            _ => {}
+        }
+        self.problems.of_cycle = problem;
+        let Problems { of_cycle, of_sweep, of_logs } = &self.problems;
+        self.publish(|progress| {
+            progress.status.problems =
+                of_cycle.iter().chain(of_sweep).chain(of_logs).cloned().collect()
+        });
+    }
+}
+
+impl Drop for Writer<'_> {
+    fn drop(&mut self) {
+        self.served.pause_compaction(false);
+        *self.served.progress.lock() = None;
+    }
+}

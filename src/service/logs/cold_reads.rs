@@ -1,0 +1,122 @@
+//! Cold reads: reads of evicted records, for both backends.
+//!
+//! Every read tries the disk first. If that begins after the offset, the same work runs on the pack in the bucket, as
+//! far as its pieces are in the cache. So a record that is evicted during a read is read again, cold.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::bucket::evicted::{Attempt, Evicted, unavailable};
+use super::local_copy::LocalCopy;
+use super::read_permits::wait_for_download;
+use crate::bucket::{Access, Arrival};
+use crate::log::{CommittedLog, LogError, Offset};
+use crate::service::ServiceError;
+
+/// How long a read waits for the bucket.
+const MAX_WAIT: Duration = Duration::from_secs(30);
+
+/// Replaces the result of a read from the disk, if it has missed an evicted offset, by that of `work` on its pack.
+pub(super) async fn unless_evicted<T: Send + 'static>(
+    log: &impl LocalCopy,
+    local: Result<T, ServiceError>,
+    (offset, access): (Offset, Access),
+    work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Clone + Send + 'static,
+) -> Result<T, ServiceError> {
+    let Err(ServiceError::OutOfRange { offset: missed, lowest, next }) = local else {
+        return local;
+    };
+    let deadline = Instant::now() + MAX_WAIT;
+    loop {
+        match attempt(log, (offset, access), work.clone()).await? {
+            Some(Attempt::Done(read)) => return Ok(read),
+            Some(Attempt::Waiting(arrival)) => wait(arrival, deadline).await?,
+            None => {
+                // Without evicted records, the start may have been raised since the disk was read.
+                let start = log.evicted()?.map_or(lowest, |evicted| evicted.offsets.start);
+                return Err(ServiceError::OutOfRange {
+                    offset: missed.min(offset),
+                    lowest: start,
+                    next,
+                });
+            }
+        }
+    }
+}
+
+async fn wait(arrival: Arrival, deadline: Instant) -> Result<(), LogError> {
+    let has_arrived = wait_for_download(arrival, deadline).await;
+    has_arrived
+        .then_some(())
+        .ok_or_else(|| unavailable("the evicted records haven't arrived within 30 s"))
+}
+
+/// Runs `work` on the pack that has an offset, and never waits for the bucket. `None` if the offset isn't evicted.
+pub(super) async fn attempt<T: Send + 'static>(
+    log: &impl LocalCopy,
+    (offset, access): (Offset, Access),
+    work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
+) -> Result<Option<Attempt<T>>, ServiceError> {
+    let has_offset = |evicted: &Evicted| evicted.offsets.contains(&offset);
+    let Some(evicted) = log.evicted()?.filter(has_offset) else { return Ok(None) };
+    let file = match evicted.pack_of(offset)? {
+        Attempt::Done(file) => file,
+        Attempt::Waiting(arrival) => return Ok(Some(Attempt::Waiting(arrival))),
+    };
+    let opened = Arc::clone(&file);
+    let offsets = evicted.offsets.clone();
+    // The pack's errors are kept apart, since a node would take them for damage of its own disk.
+    let read = log.with_records(move |local| {
+        Ok(opened.open().and_then(|pack| pack.read(offsets, local, work)))
+    });
+    let error = match read.await? {
+        Ok(read) => {
+            file.after_success(access);
+            return Ok(Some(Attempt::Done(read)));
+        }
+        Err(error) => error,
+    };
+    let arrival = match file.after_failure(error) {
+        // The sweep deletes a pack that a newer one has absorbed.
+        Err(lost @ LogError::Corrupt(_)) => evicted.reload()?.ok_or(lost)?,
+        Err(LogError::OutOfRange { .. }) if log.evicted()?.filter(has_offset).is_none() => {
+            return Ok(None);
+        }
+        Err(LogError::OutOfRange { .. }) => {
+            return Err(unavailable("this server has dropped the aborts of these records").into());
+        }
+        waiting => waiting?,
+    };
+    Ok(Some(Attempt::Waiting(arrival)))
+}
+
+/// The first evicted offset of a time, if there is one. `local` is what the search on the disk has found.
+pub(super) async fn offset_at_time(
+    log: &impl LocalCopy,
+    timestamp_us: u64,
+    local: Offset,
+) -> Result<Option<Offset>, ServiceError> {
+    let deadline = Instant::now() + MAX_WAIT;
+    let may_have = |evicted: &Evicted| {
+        local <= evicted.offsets.end && timestamp_us <= evicted.last_timestamp_us
+    };
+    while let Some(evicted) = log.evicted()?.filter(may_have) {
+        let found = match evicted.first_of_time(timestamp_us)? {
+            Attempt::Done(Some(first)) => {
+                attempt(log, (first, Access::Random), move |pack| pack.offset_at_time(timestamp_us))
+                    .await?
+            }
+            Attempt::Done(None) => break,
+            Attempt::Waiting(arrival) => Some(Attempt::Waiting(arrival)),
+        };
+        match found {
+            Some(Attempt::Done(offset)) => return Ok(Some(offset)),
+            Some(Attempt::Waiting(arrival)) => wait(arrival, deadline).await?,
+            // Retention has removed the pack meanwhile.
+            None => {}
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,51 @@
+//! The copy of a log that a server reads, as both backends offer it.
+
+use super::bucket::evicted::Evicted;
+use crate::log::{CommittedLog, LogError, Offset, Revision};
+use crate::service::{Chunk, Meter, ScanLimits, ServiceError};
+
+/// The copy of a log that a server reads. The defaults are those of a standalone server.
+pub(crate) trait LocalCopy: Sync {
+    /// Whether other servers have copies of damaged records.
+    const HAS_PEERS: bool = false;
+
+    fn meter(&self) -> &Meter;
+
+    /// The revision of this copy. `None` unless it is open and may be read. Never waits.
+    fn revision(&self) -> Option<Revision>;
+
+    /// Whether this copy is open, and knows that the transaction with this number has committed. Never waits.
+    fn has_committed(&self, number: u64) -> bool;
+
+    /// The log's evicted records, if it has any. Never waits.
+    fn evicted(&self) -> Result<Option<Evicted>, LogError>;
+
+    /// Reads the records that clients may see, on a thread that may block.
+    fn with_records<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
+    ) -> impl Future<Output = Result<T, ServiceError>> + Send;
+
+    /// Waits until the end of this copy isn't stale, unless it has the record at `offset`.
+    fn read_barrier(
+        &self,
+        _offset: Option<Offset>,
+    ) -> impl Future<Output = Result<(), ServiceError>> + Send {
+        async { Ok(()) }
+    }
+
+    /// Fetches a chunk that ends after `from` from a peer, if `error` means that this copy is unreadable.
+    fn peer_copy(
+        &self,
+        _from: Offset,
+        _limits: ScanLimits,
+        _error: &ServiceError,
+    ) -> impl Future<Output = Option<Chunk>> + Send {
+        async { None }
+    }
+
+    /// Why a peer's copy has no record at `offset`.
+    fn explain_gap(&self, offset: Offset) -> LogError {
+        LogError::Compacted { offset }
+    }
+}

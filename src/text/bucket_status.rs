@@ -1,0 +1,26 @@
+//! The state of a server's bucket as JSON, for HTTP and the command line alike.
+
+use serde::Serialize;
+
+/// The state of the backup in a server's bucket, as the leader knows it.
+#[derive(Clone, Debug, Default, Serialize, utoipa::ToSchema)]
+pub(crate) struct BucketStatus {
+    pub(crate) url: String,
+    /// The number of the last cycle that this leader has committed; 0 before its first.
+    pub(crate) cycle: u64,
+    /// The time of the state that a restore would give, in RFC 3339; `null` until this leader has committed a cycle
+    /// after the first upload of all logs.
+    pub(crate) cut_time: Option<String>,
+    /// How old that state is, if anything is known to have changed since. Otherwise 0.
+    pub(crate) age_seconds: u64,
+    /// About the size on the disk of the records that the bucket lacked at the last cycle.
+    pub(crate) waiting_bytes: u64,
+    /// The size of the objects that the current manifest needs.
+    pub(crate) stored_bytes: u64,
+    /// Whether the server may not write, because the bucket has another server's backup or has lost this one's.
+    pub(crate) fenced: bool,
+    /// Whether the server evicts records.
+    pub(crate) evicts: bool,
+    /// What is wrong, for people.
+    pub(crate) problems: Vec<String>,
+}
