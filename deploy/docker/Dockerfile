@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# A static program in an otherwise empty image:
+# A static program and the public CAs in an otherwise empty image:
 #
 #   docker build -f deploy/docker/Dockerfile -t proglog .
 #
@@ -10,13 +10,14 @@ WORKDIR /src
 COPY rust-toolchain.toml Cargo.toml Cargo.lock build.rs ./
 COPY proto proto
 COPY src src
-COPY deploy/licenses deploy/
+COPY deploy/licenses deploy/ca-certificates deploy/
 # The C library is linked statically. Packed relocations save a megabyte.
 # Whoever runs the program can write to /data.
 RUN cargo rustc --release --locked --bin proglog -- \
         -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs \
     && install -D target/release/proglog /image/proglog \
     && deploy/licenses /image/licenses \
+    && deploy/ca-certificates /image \
     && install -d -m 0777 /image/data
 
 FROM scratch

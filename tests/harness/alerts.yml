@@ -221,3 +221,39 @@ tests:
       - expr: count by (instance) (ALERTS{alertname="ProglogBackupUnitFailed", alertstate="firing"})
         eval_time: 1m
         exp_samples: [{labels: '{instance="a"}', value: 1}]
+  - name: a backup in a bucket raises an alert if it is old or fenced, or has a problem that lasts
+    interval: 1m
+    input_series:
+      # Server a gets over an outage of three minutes. The bucket of b stays away, and c is fenced.
+      - {series: 'proglog_bucket_age_seconds{instance="a"}', values: '0 60 120 180 0x16'}
+      - {series: 'proglog_bucket_problems{instance="a"}', values: '0 1 1 1 0x16'}
+      - {series: 'proglog_bucket_fenced{instance="a"}', values: '0x20'}
+      - {series: 'proglog_bucket_age_seconds{instance="b"}', values: '0+60x20'}
+      - {series: 'proglog_bucket_problems{instance="b"}', values: '1x20'}
+      - {series: 'proglog_bucket_fenced{instance="b"}', values: '0x20'}
+      - {series: 'proglog_bucket_problems{instance="c"}', values: '1x20'}
+      - {series: 'proglog_bucket_fenced{instance="c"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: ProglogBucketProblems}
+      - {eval_time: 15m, alertname: ProglogBucketBehind}
+      - eval_time: 2m
+        alertname: ProglogBucketFenced
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: c}
+            exp_annotations:
+              summary: "c may not write to its bucket, so its new records have no backup"
+              description: "The bucket has another server's backup, or has lost this one's. `proglog bucket status` says what to do."
+      - eval_time: 6m
+        alertname: ProglogBucketProblems
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: "The backup of b in its bucket has a problem"
+              description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, or a log may be damaged."
+      - eval_time: 16m
+        alertname: ProglogBucketBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: "The backup of b in its bucket is 16m 0s old"
+              description: "A loss of all machines would cost the newer records. `proglog bucket status` shows what is waiting, and why."

@@ -94,7 +94,7 @@ external:
   annotations: {}
 
 networkPolicy:
-  # Restricts the peer port to the cluster's own pods.
+  # Restricts the peer port to the cluster's own pods. Outgoing connections, as to a bucket, aren't restricted.
   enabled: true
   # Who may connect as a client, as the `from` of a network policy. Empty: everybody.
   clients: []
@@ -109,6 +109,27 @@ metrics:
 disruptionBudget:
   # How many pods may be evicted at a time. The chart rejects a number that would break the quorum.
   maxUnavailable: 1
+
+# A backup in an S3 bucket, which the leader keeps current: docs/kubernetes.md, "Keep a backup in a bucket".
+bucket:
+  # s3://NAME/PREFIX. Empty: no bucket.
+  url: ""
+  # https://HOST or http://HOST:PORT. Empty: Amazon S3.
+  endpoint: ""
+  region: ""
+  # A secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty if `serviceAccountName` has a role.
+  keysSecret: ""
+  # A secret with ca.crt, if the endpoint's certificate is from a private CA.
+  caSecret: ""
+  interval: 1m
+  keep: 3d
+  # Counts towards `resources.limits.memory`, as do about 200 MiB for uploads.
+  cache: 128MiB
+  # Evicts older records from the volumes, so that the bucket has their only copy. Empty: nothing is evicted.
+  localAge: ""
+
+# A service account of your own, such as one with a cloud's role for the bucket. Empty: the default one.
+serviceAccountName: ""
 
 # A CronJob that runs `proglog backup`: docs/kubernetes.md, "Backup and restore".
 backup:
@@ -137,7 +158,8 @@ test:
   # A secret with tls.crt and tls.key.
   certificateSecret: ""
 
-# Covers a preStop pause of 5 s, the leadership transfer, and requests in flight (`settings.grace`, 10 s by default).
+# Covers a preStop pause of 5 s, the leadership transfer, requests in flight (`settings.grace`, 10 s by default), and up
+# to 10 s for a last upload to the bucket.
 terminationGracePeriodSeconds: 60
 
 nodeSelector: {}

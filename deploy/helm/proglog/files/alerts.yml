@@ -137,6 +137,28 @@ groups:
           summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its {{ with $labels.method }}{{ . }} {{ end }}requests"
   - name: proglog-backup
     rules:
+      - alert: ProglogBucketBehind
+        # Raise this if --bucket-interval is above five minutes.
+        expr: proglog_bucket_age_seconds > 15 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} in its bucket is {{ $value | humanizeDuration }} old"
+          description: "A loss of all machines would cost the newer records. `proglog bucket status` shows what is waiting, and why."
+      - alert: ProglogBucketFenced
+        expr: proglog_bucket_fenced == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} may not write to its bucket, so its new records have no backup"
+          description: "The bucket has another server's backup, or has lost this one's. `proglog bucket status` says what to do."
+      - alert: ProglogBucketProblems
+        # The server retries by itself, so a short outage raises no alert.
+        expr: proglog_bucket_problems > 0 unless proglog_bucket_fenced == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} in its bucket has a problem"
+          description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, or a log may be damaged."
       - alert: ProglogBackupJobFailed
         # From kube-state-metrics: a job has failed since the CronJob's last success, or since its creation.
         expr: |

@@ -34,6 +34,14 @@
 {{- fail (printf "%s.user and %s.tokenSecret both say who is calling: leave one out" $name $name) -}}
 {{- end -}}
 {{- end -}}
+{{- with .Values.bucket -}}
+{{- if and (not .url) (or .endpoint .keysSecret .localAge) -}}
+{{- fail "bucket.url is missing, so there would be no backup: set it to s3://NAME/PREFIX" -}}
+{{- end -}}
+{{- if and .url (not .keysSecret) (not $.Values.serviceAccountName) -}}
+{{- fail "bucket.url needs credentials: set bucket.keysSecret, or a serviceAccountName that has a role" -}}
+{{- end -}}
+{{- end -}}
 {{- if .Values.external.enabled -}}
 {{- if not .Values.external.domain -}}
 {{- fail "external.domain is missing: the nodes advertise names in it to external clients" -}}
@@ -66,6 +74,9 @@
 {{- $losesAuthentication := and (regexMatch "--users-file|--token-key|--tls-client-ca" $installed) (not (include "proglog.authenticates" $)) -}}
 {{- if or $losesTls $losesAuthentication -}}
 {{- fail (printf "tls, auth: these values turn off TLS or authentication: for that, uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
+{{- end -}}
+{{- if and (contains "--bucket=" $installed) (not ($.Values.bucket).url) -}}
+{{- fail (printf "bucket: these values end the backup, and make evicted records unreadable: for that, uninstall the release, which keeps the volumes, and install it again. %s" $hint) -}}
 {{- end -}}
 {{- if ne $isCluster (contains "--node-name" $installed) -}}
 {{- fail (printf "replicas: a standalone server can't become a cluster, nor the reverse: back it up, and restore it to a new installation (docs/kubernetes.md, \"Migrate from one replica to three\"). %s" $hint) -}}

@@ -5,6 +5,7 @@
 {{- $isCluster := gt (int .Values.replicas) 1 }}
 {{- $tls := include "proglog.tlsSecret" . }}
 {{- $peerTls := include "proglog.peerTlsSecret" . }}
+{{- $bucket := ternary .Values.bucket dict (not (empty (.Values.bucket).url)) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -27,6 +28,9 @@ spec:
         kubectl.kubernetes.io/default-container: proglog
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       # Their PROGLOG_* variables would be taken for settings.
       enableServiceLinks: false
@@ -142,6 +146,11 @@ spec:
             {{- if .Values.auth.policyModel }}
             - --acl-model-file=/etc/proglog/policy/model.conf
             {{- end }}
+            {{- range $flag, $key := dict "bucket" "url" "bucket-interval" "interval" "bucket-keep" "keep" "bucket-cache" "cache" "local-age" "localAge" }}
+            {{- with get $bucket $key }}
+            - {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
+            {{- end }}
+            {{- end }}
             {{- with include "proglog.unprotected" . }}
             # Missing: {{ . }}.
             - --insecure
@@ -164,6 +173,21 @@ spec:
             # A subdirectory, since the volume's root may have a `lost+found`.
             - {name: PROGLOG_DIR, value: /data/log}
             - {name: PROGLOG_LOG_FORMAT, value: json}
+            {{- with $bucket.endpoint }}
+            - {name: AWS_ENDPOINT_URL, value: {{ quote . }}}
+            {{- end }}
+            {{- with $bucket.region }}
+            - {name: AWS_REGION, value: {{ quote . }}}
+            {{- end }}
+            {{- with $secret := $bucket.keysSecret }}
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ . }}
+              valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}}}
+            {{- end }}
+            {{- end }}
+            {{- if $bucket.caSecret }}
+            - {name: SSL_CERT_FILE, value: /etc/proglog/bucket-ca/ca.crt}
+            {{- end }}
           ports:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8400}
@@ -222,7 +246,10 @@ spec:
             {{- if .Values.auth.policySecret }}
             - {name: policy, mountPath: /etc/proglog/policy, readOnly: true}
             {{- end }}
-      {{- if or $tls (and $isCluster $peerTls) .Values.auth.usersSecret .Values.auth.tokenSecret }}
+            {{- if $bucket.caSecret }}
+            - {name: bucket-ca, mountPath: /etc/proglog/bucket-ca, readOnly: true}
+            {{- end }}
+      {{- if or $tls (and $isCluster $peerTls) .Values.auth.usersSecret .Values.auth.tokenSecret $bucket.caSecret }}
       # Only the pod's group may read the secrets.
       volumes:
         {{- if $tls }}
@@ -244,6 +271,10 @@ spec:
         {{- with .Values.auth.policySecret }}
         - name: policy
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $bucket.caSecret }}
+        - name: bucket-ca
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
       {{- end }}
   volumeClaimTemplates:
