@@ -5,13 +5,15 @@
 //! - `call_log`: the line that it writes about each gRPC call
 //! - here: metrics
 //!
-//! `collector` receives traces, `names` finds metrics in texts, and `support` has a server with metrics.
+//! `collector` receives traces, `names` finds metrics in texts, and `support` has a server with metrics. `with_bucket`
+//! scrapes a server that has a bucket.
 
 mod call_log;
 mod collector;
 mod names;
 mod support;
 mod traces;
+mod with_bucket;
 
 use std::collections::BTreeSet;
 
@@ -24,8 +26,8 @@ const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../deploy/helm/proglog/files/dashboard.json");
 const DOCUMENTATION: &str = include_str!("../../docs/metrics.md");
 
-/// Returns all metrics of a server after one request of each kind, those of a server with transactions, and those of a
-/// cluster node.
+/// Returns all metrics of a server after one request of each kind, those of a server with transactions or a
+/// bucket, and those of a cluster node.
 async fn all_shown() -> BTreeSet<String> {
     let server = Server::start().await;
     server.use_all().await;
@@ -33,6 +35,7 @@ async fn all_shown() -> BTreeSet<String> {
     server.stop().await;
     let scene = Scene::new();
     shown.extend(shown_in(&scrape(scene.server.http, "*/*").await.text));
+    shown.extend(shown_in(&with_bucket::metrics().await));
     let nodes = Nodes::bootstrap(&["a"]).await;
     nodes.leader().await;
     shown.extend(shown_in(&nodes.scrape(0)));
