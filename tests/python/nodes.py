@@ -76,19 +76,25 @@ class Nodes:
 
 
 @contextlib.contextmanager
+def running(nodes: Nodes) -> Iterator[Nodes]:
+    """Kills the nodes at the end. After a failure, it prints their last messages."""
+    try:
+        yield nodes
+    except Exception:
+        for log in sorted(nodes.folder.glob(f"[{NAMES}].log")):
+            print(f"{log.stem} said:", *log.read_text().splitlines()[-15:], sep="\n    ")
+        raise
+    finally:
+        for name in list(nodes.processes):
+            nodes.stop(name, 9)
+
+
+@contextlib.contextmanager
 def cluster(binary: str, *flags: str) -> Iterator[Nodes]:
     """Yields three ready nodes. PROGLOG_BENCH_DIR names a directory for them."""
-    with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
-        nodes = Nodes(Path(folder))
-        try:
-            for name in NAMES:
-                nodes.start(name, binary, *flags)
-            nodes.wait_ready()
-            yield nodes
-        except Exception:
-            for name in NAMES:
-                print(f"{name} said:", *(nodes.folder / f"{name}.log").read_text().splitlines()[-15:], sep="\n    ")
-            raise
-        finally:
-            for name in list(nodes.processes):
-                nodes.stop(name, 9)
+    parent = os.environ.get("PROGLOG_BENCH_DIR")
+    with tempfile.TemporaryDirectory(dir=parent) as folder, running(Nodes(Path(folder))) as nodes:
+        for name in NAMES:
+            nodes.start(name, binary, *flags)
+        nodes.wait_ready()
+        yield nodes

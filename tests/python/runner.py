@@ -24,7 +24,7 @@ def passes(name: str, check: Callable[[], None], binary: str) -> bool:
     return is_passed
 
 
-def main(usage: str, modules: list[str], only_if_named: str) -> None:
+def main(usage: str, modules: list[str], only_if_named: str, clean_up: Callable[[], None] = lambda: None) -> None:
     """The arguments are the program, and names of the modules' functions `check_NAME`."""
     checks = {}
     for module in modules:
@@ -37,7 +37,10 @@ def main(usage: str, modules: list[str], only_if_named: str) -> None:
         sys.exit(f"{usage}\nChecks: {' '.join(checks)}")
     logging.disable()
     names = sys.argv[2:] or [name for name in checks if name not in only_if_named.split()]
-    results = [passes(name, checks[name], os.path.realpath(sys.argv[1])) for name in names]
+    try:
+        results = [passes(name, checks[name], os.path.realpath(sys.argv[1])) for name in names]
+    finally:
+        clean_up()
     print(f"{sum(results)} passed, {results.count(False)} failed", flush=True)
     # Without waiting for clients that a failed check has left behind.
     os._exit(not all(results))
