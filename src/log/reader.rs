@@ -234,8 +234,8 @@ impl LogReader {
         stable_offset_at_time(&self.view, timestamp_us)
     }
 
-    /// Like [`LogReader::offset_at_time`], but fails if the offset may be that of an evicted record. A truncation at the
-    /// first local offset would remove all evicted records, however new they are.
+    /// Like [`LogReader::offset_at_time`], but fails if the offset may be that of an evicted record. A truncation at
+    /// the first local offset would remove all evicted records, however new they are.
     #[cfg(feature = "text")]
     pub(crate) fn exact_offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = self.offset_at_time(timestamp_us)?;

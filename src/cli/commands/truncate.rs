@@ -106,7 +106,8 @@ fn print(
             let amount =
                 format!("{}, {amount}, {}", counted(segments, "segment"), binary_bytes(bytes));
             let sentence = match (segments, dry_run) {
-                (0, _) => {
+                // Evicted records are removed without any segment.
+                (0, _) if records == 0 => {
                     "nothing to remove: no segment is wholly before it; the log starts".into()
                 }
                 (_, true) => format!("would remove {amount}; the log would start"),
