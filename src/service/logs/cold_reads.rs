@@ -13,10 +13,11 @@ use super::local_copy::LocalCopy;
 use super::read_permits::wait_for_download;
 use crate::bucket::{Access, Arrival};
 use crate::log::{CommittedLog, LogError, Offset};
-use crate::service::ServiceError;
+use crate::service::types::chunk;
+use crate::service::{Chunk, Missing, ScanLimits, ServiceError};
 
-/// How long a read waits for the bucket.
-const MAX_WAIT: Duration = Duration::from_secs(30);
+/// How long a read waits for the bucket. Clients give up after 30 s, and have to learn the cause before that.
+const MAX_WAIT: Duration = Duration::from_secs(25);
 
 /// Replaces the result of a read from the disk, if it has missed an evicted offset, by that of `work` on its pack.
 pub(super) async fn unless_evicted<T: Send + 'static>(
@@ -46,11 +47,33 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
     }
 }
 
+/// [`unless_evicted`] for a chunk. A reader that skips damage also gets past a pack that can't be read at all.
+pub(super) async fn chunk_unless_evicted(
+    log: &impl LocalCopy,
+    local: Result<Chunk, ServiceError>,
+    from: Offset,
+    limits: ScanLimits,
+) -> Result<Chunk, ServiceError> {
+    let skips_pack = limits.skips_corrupt && matches!(local, Err(ServiceError::OutOfRange { .. }));
+    let of_pack = move |pack: &CommittedLog| chunk::read(pack.scan(from)?, &limits);
+    let damage = match unless_evicted(log, local, (from, Access::Sequential), of_pack).await {
+        Err(ServiceError::Corrupt(damage)) if skips_pack => damage,
+        read => return read,
+    };
+    let end = log.evicted()?.and_then(|evicted| evicted.end_of_pack(from));
+    let end = end.map(|end| limits.end.map_or(end, |limit| limit.min(end)));
+    let Some(next) = end.filter(|end| from < *end) else {
+        return Err(ServiceError::Corrupt(damage));
+    };
+    let missing = Missing { offsets: from..next, reason: damage.to_string(), is_lost: false };
+    Ok(Chunk { records: Vec::new(), missing: vec![missing], next })
+}
+
 async fn wait(arrival: Arrival, deadline: Instant) -> Result<(), LogError> {
     let has_arrived = wait_for_download(arrival, deadline).await;
     has_arrived
         .then_some(())
-        .ok_or_else(|| unavailable("the evicted records haven't arrived within 30 s"))
+        .ok_or_else(|| unavailable("the evicted records haven't arrived within 25 s"))
 }
 
 /// Runs `work` on the pack that has an offset, and never waits for the bucket. `None` if the offset isn't evicted.

@@ -49,8 +49,7 @@ pub(crate) async fn scan<L: LocalCopy>(
             chunk = scan(limits).await;
         }
     }
-    let of_pack = move |pack: &CommittedLog| chunk::read(pack.scan(from)?, &limits);
-    let chunk = cold_reads::unless_evicted(log, chunk, (from, Access::Sequential), of_pack).await;
+    let chunk = cold_reads::chunk_unless_evicted(log, chunk, from, limits).await;
     log.meter().scanned(started, &chunk);
     chunk
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::served::ServedBucket;
 use crate::bucket::{Arrival, PieceFile};
-use crate::log::bucket::{BucketCopy, StoredPack};
+use crate::log::bucket::{BucketCopy, Manifest, StoredPack};
 use crate::log::{Catalog, LogError, LogId, LogName, ObjectId, Offset};
 
 /// The result of an attempt that may need a download.
@@ -28,6 +28,9 @@ pub(crate) struct Evicted {
     pub(crate) last_timestamp_us: u64,
     log: LogId,
     confirmed: Option<ObjectId>,
+    /// The manifest that was in memory. Another reader may load a newer one at any time, and a pack that only this one
+    /// lists must not pass for lost then.
+    loaded: Option<Arc<Manifest>>,
     served: Option<Arc<ServedBucket>>,
 }
 
@@ -50,6 +53,7 @@ impl Evicted {
             last_timestamp_us: eviction.last_timestamp_us,
             log,
             confirmed: catalog.bucket.as_ref().and_then(|state| state.confirmed),
+            loaded: served.and_then(|served| served.manifests.loaded()),
             served: served.cloned(),
         })
     }
@@ -60,12 +64,13 @@ impl Evicted {
         })
     }
 
+    fn copy(&self) -> Option<&BucketCopy> {
+        Some(&self.loaded.as_ref()?.logs.get(&self.log)?.copy)
+    }
+
     /// Finds something in the log's copy. If the manifest in memory doesn't have it, this loads the confirmed one.
     fn find<T>(&self, find: impl FnOnce(&BucketCopy) -> Option<T>) -> Result<Attempt<T>, LogError> {
-        let loaded = self.served()?.manifests.loaded();
-        if let Some(found) =
-            loaded.as_ref().and_then(|manifest| find(&manifest.logs.get(&self.log)?.copy))
-        {
+        if let Some(found) = self.copy().and_then(find) {
             return Ok(Attempt::Done(found));
         }
         self.reload()?
@@ -77,7 +82,7 @@ impl Evicted {
     pub(in crate::service) fn reload(&self) -> Result<Option<Arrival>, LogError> {
         let manifests = &self.served()?.manifests;
         let is_newer =
-            |id: &ObjectId| manifests.loaded().is_none_or(|loaded| loaded.id.cycle < id.cycle);
+            |id: &ObjectId| self.loaded.as_ref().is_none_or(|loaded| loaded.id.cycle < id.cycle);
         self.confirmed.filter(is_newer).map(|id| manifests.load(id)).transpose()
     }
 
@@ -88,6 +93,11 @@ impl Evicted {
     ) -> Result<Attempt<Arc<PieceFile>>, LogError> {
         let pieces = &self.served()?.pieces;
         self.find(|copy| Some(PieceFile::new(pieces, self.log, copy.pack_of(offset)?)))
+    }
+
+    /// The offset after the evicted records of the pack that has this one.
+    pub(in crate::service) fn end_of_pack(&self, offset: Offset) -> Option<Offset> {
+        Some(self.copy()?.pack_of(offset)?.info.end.min(self.offsets.end))
     }
 
     /// The first evicted offset of the oldest pack that has a record of this time or a later one, if there is such a
