@@ -1,0 +1,60 @@
+//! `backup` into a directory, from a source that has evicted records.
+
+use super::support::{ALL, LOCAL, Server, TOPIC, assert_fails, exit, lines, printed};
+use crate::kafka::{Batch, Record};
+
+#[test]
+fn a_backup_of_a_server_has_the_evicted_records_and_needs_no_bucket() {
+    let server = Server::with_evicted();
+    server.on_server("backup copy").success();
+    server.flush();
+    server.append(15..17);
+    server.on_server("backup copy --prune").success();
+    server.deny_access();
+    let read = server.run("--dir copy --log t read");
+    assert!(!read.stderr.contains("bucket"), "{}", read.stderr);
+    assert_eq!(read.success(), lines(0..17));
+    server.run("--dir copy verify --all").success();
+}
+
+#[test]
+fn a_backup_of_a_directory_fails_if_it_needs_an_evicted_record() {
+    let server = Server::with_evicted();
+    for flags in ["", " --accept-loss"] {
+        let run = server.on_directory(&format!("backup copy{flags}"));
+        assert_ne!(run.exit, Some(0), "OMITTED: the backup lacks the evicted records");
+        assert_fails(run, exit::NOT_IN_LOG, "--server");
+    }
+    server.on_server("backup copy").success();
+    assert_eq!(server.run("--dir copy --log t read").success(), lines(ALL));
+}
+
+#[test]
+fn a_backup_of_a_directory_continues_if_it_has_the_evicted_records() {
+    let server = Server::start();
+    server.append(0..LOCAL.start);
+    server.on_directory("backup copy").success();
+    server.flush();
+    server.append(LOCAL);
+    server.on_directory("backup copy").success();
+    assert_eq!(server.run("--dir copy --log t read").success(), lines(ALL));
+}
+
+#[test]
+fn pruning_removes_truncated_records_but_not_evicted_ones() {
+    let server = Server::start_with(&[]);
+    let mut kafka = server.kafka();
+    kafka.create_topic(TOPIC, 1, &[("segment.bytes", "1024".to_owned())]).expect("created");
+    for _ in 0..4 {
+        kafka.produce(TOPIC, &Batch::of(&[Record::of(&[7; 900])]).encode()).expect("stored");
+    }
+    server.on_directory("backup copy").success();
+    server.flush();
+    let lowest_after_pruning = || {
+        server.on_directory("backup copy --prune").success();
+        printed(server.run("--dir copy --log t --output json info"))["lowest_offset"].clone()
+    };
+    assert_eq!(lowest_after_pruning(), 0, "PRUNED: the source has only evicted these records");
+    assert_eq!(kafka.delete_records(TOPIC, 2), Ok(2));
+    assert_eq!(lowest_after_pruning(), 2);
+}

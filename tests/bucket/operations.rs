@@ -1,0 +1,125 @@
+//! `proglog bucket` and its routes, the start and the end of a server, and fencing.
+
+use super::support::{ALL, JSON_BODY, Server, assert_fails, command_in, exit, lines, printed};
+use crate::broker::support::{block_on, write_private};
+use crate::servers::proglog;
+use crate::serving::Serving;
+
+const ANY_PORTS: &str = "--http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0";
+
+#[test]
+fn the_status_shows_a_failing_bucket_until_it_is_back() {
+    let server = Server::with_evicted();
+    let status = printed(server.on_server("--output json bucket flush"));
+    assert_eq!(status, server.document("/v1/bucket"));
+    assert_eq!((&status["evicts"], &status["waiting_bytes"]), (&true.into(), &0.into()));
+
+    server.deny_access();
+    server.append(15..16);
+    assert_fails(server.on_server("bucket flush --retry-for 0s"), exit::FAILED, "403");
+    assert_eq!(server.call("POST /v1/bucket/flush", JSON_BODY, "{}").0, 503);
+    let status = server.on_server("bucket status");
+    assert_eq!(status.exit, Some(exit::FAILED));
+    assert!(
+        status.stdout.contains("problem:") && status.stdout.contains("403"),
+        "{}",
+        status.stdout
+    );
+    assert_eq!(server.document("/v1/logs/t")["first_local_offset"], 15, "nothing more is evicted");
+
+    server.s3.set_faults(|_, _| None);
+    server.flush();
+    let status = server.on_server("bucket status").success();
+    assert!(status.contains("current") && status.contains(&server.url), "{status}");
+    assert!(!server.servers.said(0).contains("made-up"), "a key is in the server's log");
+}
+
+#[test]
+fn the_status_needs_metrics_and_changes_need_admin_on_all_logs() {
+    let files = tempfile::tempdir().expect("a directory");
+    let key = write_private(&files, "key", "0f4e9a1c7b3d58e2a6c0f91d4b7e3a85c2d6f0b9e8a14c73");
+    let rules = "p, root, *, admin\np, monitor, *, metrics\np, owner, @default, admin\np, owner, t*, admin\n";
+    let policy = write_private(&files, "policy", rules);
+    let server = Server::start_with(&["--token-key", &key, "--acl-policy-file", &policy]);
+    for (who, may_look, may_change) in
+        [("root", false, true), ("monitor", true, false), ("owner", false, false)]
+    {
+        let issue = ["token", "issue", "--sub", who, "--ttl", "1h", "--key", &key];
+        let token = block_on(proglog(&issue)).expect("a token");
+        let file = write_private(&files, who, &token);
+        for (action, is_allowed) in
+            [("status", may_look), ("flush", may_change), ("take-over --yes", may_change)]
+        {
+            let run =
+                server.on_server(&format!("--output json bucket {action} --token-file {file}"));
+            let is_denied = run.stderr.contains("permission_denied");
+            assert_eq!(
+                (run.exit == Some(0), is_denied),
+                (is_allowed, !is_allowed),
+                "{who}: {action}"
+            );
+        }
+        let headers = format!("Authorization: Bearer {}\r\n{JSON_BODY}", token.trim());
+        for (line, is_allowed) in
+            [("GET /v1/bucket", may_look), ("POST /v1/bucket/flush", may_change)]
+        {
+            let wanted = if is_allowed { 200 } else { 403 };
+            assert_eq!(server.call(line, &headers, "").0, wanted, "{who}: {line}");
+        }
+    }
+}
+
+#[test]
+fn a_server_that_stops_uploads_its_last_records_and_cursors() {
+    let mut server = Server::with_evicted();
+    server.on_server("--log t cursors set c 12").success();
+    server.stop();
+    server.run(&format!("--dir copy restore {}", server.url)).success();
+    assert_eq!(server.run("--dir copy --log t read").success(), lines(ALL));
+    assert_eq!(server.run("--dir copy --log t read --cursor c").success(), lines(12..15));
+}
+
+#[test]
+fn a_new_directory_on_a_used_bucket_exits_and_its_hint_brings_the_records_back() {
+    let server = Server::stopped_with_evicted();
+    let names = server.s3.names();
+    let serve = format!("serve --bucket {} {ANY_PORTS}", server.url);
+    let said = assert_fails(server.run(&serve), exit::PRECONDITION, "has a backup");
+    assert_fails(server.run(&serve), exit::PRECONDITION, "has a backup");
+    assert_eq!(server.s3.names(), names);
+
+    let restored = server.run(command_in(&said));
+    assert_eq!(restored.exit, Some(0), "{}", restored.stderr);
+    let new = Serving::start(
+        &mut server.command(&format!("{} {ANY_PORTS}", command_in(&restored.stderr))),
+    );
+    assert_eq!(server.run(&format!("--log t read --server {}", new.grpc)).success(), lines(ALL));
+    server.run(&format!("bucket flush --server {}", new.grpc)).success();
+}
+
+#[test]
+fn a_new_directory_exits_if_it_cannot_read_the_bucket() {
+    let server = Server::start();
+    server.deny_access();
+    let serve = format!("serve --bucket {} {ANY_PORTS}", server.s3.url("other"));
+    assert_fails(server.run(&serve), exit::FAILED, "403");
+}
+
+#[test]
+fn a_fenced_server_goes_on_serving_and_its_hint_makes_it_the_writer_again() {
+    let server = Server::with_evicted();
+    server.run(&format!("--dir new restore {} --take-over --yes", server.url)).success();
+    let names = server.s3.names();
+    let said = assert_fails(server.on_server("bucket flush"), exit::PRECONDITION, "is fenced");
+    assert_eq!(server.document("/v1/bucket")["fenced"], true);
+    server.append(15..17);
+    assert_eq!(server.on_server("--log t read").success(), lines(0..17));
+    assert_fails(server.on_server("bucket take-over"), exit::USAGE, "--yes");
+    assert_eq!(server.s3.names(), names, "a fenced server writes nothing");
+
+    server.on_server(command_in(&said)).success();
+    server.flush();
+    assert_eq!(server.document("/v1/bucket")["fenced"], false);
+    server.run(&format!("--dir copy restore {}", server.url)).success();
+    assert_eq!(server.run("--dir copy --log t read").success(), lines(0..17));
+}
