@@ -4,6 +4,7 @@ Arguments: a new working directory, then nothing, `all`, or names of scenarios.
 Each scenario starts and ends with three ready nodes.
 """
 
+import atexit
 import contextlib
 import json
 import os
@@ -20,6 +21,9 @@ from clients import TEST_RECORD, Clients
 from manual import ROOT, blocks, example, expect_failure, port_forward, run, wait_until
 from pods import Pods
 
+sys.path.append(str(ROOT / "tests/python"))
+import seaweed  # noqa: E402
+
 # Bounds while one node at a time stops. A leadership transfer takes under a second, an election a few.
 LONGEST_PAUSE_SECONDS = 15
 # A running pod may fail a probe, which comes every second, while another one is down.
@@ -30,6 +34,8 @@ UNREADY_SECONDS = 3
 UPGRADE = "helm upgrade proglog deploy/helm/proglog -f log.yaml"
 RELEASE = "0d847dc"
 RECOVERY = "Disaster recovery: quorum lost"
+# The address at which pods reach the node of `one-node`.
+NODE = "10.244.0.1"
 
 
 class Scenarios:
@@ -113,7 +119,8 @@ class Scenarios:
 
     def tls(self) -> None:
         """Turns on TLS, tokens and an ACL, by a new installation on the old volumes."""
-        *secrets, values, credentials = blocks("TLS and authentication")
+        # The last two blocks are about passwords.
+        *secrets, values, credentials = blocks("TLS and authentication")[:-2]
         run("".join(secrets))
         Path("policy.csv").write_text("".join(f"p, me, *, {action}\n" for action in ("produce", "consume", "admin")))
         run("kubectl create secret generic log-policy --from-file=policy.csv")
@@ -321,12 +328,45 @@ class Scenarios:
         # Later scenarios need the values of the default namespace again.
         self.set_values("")
 
+    def bucket(self) -> None:
+        """Evicts to a bucket, loses all volumes, and restores them. The bucket stays, so this scenario comes last."""
+        s3 = start_s3()
+        secret, values, upgrade, flush = blocks("Keep a backup in a bucket")
+        with seaweed.environment(s3.variables()):
+            run(secret)
+        endpoint = f'"http://{s3.address}"'
+        self.set_values(values.replace("}", f", endpoint: {endpoint}, localAge: 0s}}"))
+        run(upgrade)
+        assert "eviction:  on" in run(self._credentials + flush)
+        expect_failure(f"{UPGRADE} --set bucket=null", "these values end the backup")
+        old = self.pods.uids()
+        run("".join(blocks("Uninstall")))
+        job = example("restore-from-bucket.yaml")
+        job = job.replace("env: [", f"env: [{{name: AWS_ENDPOINT_URL, value: {endpoint}}}, ")
+        Path("restore-from-bucket.yaml").write_text(job)
+        run("".join(blocks("Restore from the bucket")))
+        with self.clients.load():
+            self.pods.wait_ready(3, old)
+        self.expect_voters(3)
+        server = f"--server {self.pods.by_name['proglog-1'].address}:8400"
+        assert "only in the bucket" in run(f"{self._credentials}proglog info {server}; proglog bucket flush {server}")
+
+
+def start_s3() -> seaweed.Seaweed:
+    """Starts an S3 server that the pods reach, for the rest of the run."""
+    seaweed.HOST = NODE
+    os.mkdir("objects")
+    server = seaweed.Seaweed(Path("objects").resolve())
+    atexit.register(server.stop)
+    server.start()
+    return server
+
 
 QUICK = ["rolling_upgrade", "lost_volume"]
 ALL = [
     *QUICK, "kafka", "tls", "failed_test", "drain", "restart_all", "scale", "rejected_upgrades", "kubectl_scale",
     "resize", "recovery", "backup", "stuck_backup", "recovery_from_fourth", "release_names", "placement",
-    "migration",
+    "migration", "bucket",
 ]
 
 
