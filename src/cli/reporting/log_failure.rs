@@ -147,6 +147,9 @@ pub(crate) fn hint_by_code(code: &str, fields: &Map<String, Value>) -> Option<St
 /// The hint for a failure of a log in a directory.
 fn hint(error: &LogError) -> Option<String> {
     let hint = match error {
+        LogError::Corrupt(damage) if damage.path.starts_with("s3://") => {
+            "`proglog bucket verify URL` lists all damage; bring the object back, or restore an earlier state with --at"
+        }
         LogError::Corrupt(_) => {
             "`proglog verify` lists all damage and says what can be done, `proglog read --skip-corrupt` skips it"
         }
@@ -183,7 +186,8 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::Catalog(CatalogError::Damaged { .. }) => {
             "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \
              backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
-             replace the files of each new directory by the old ones; settings and cursors have to be set again"
+             replace the files of each new directory by the old ones; settings and cursors have to be set again. If the \
+             server has evicted records to a bucket, that would lose them: use `proglog restore URL --take-over --yes`"
         }
         LogError::Catalog(CatalogError::LogMissing { .. }) => {
             "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`"
