@@ -21,7 +21,7 @@ async fn scene_with(settings: BucketSettings) -> Scene {
     scene
 }
 
-/// Runs a pass. A delete marker is purged by the second one that finds it.
+/// Runs a pass. A delete marker is purged after a few of them.
 async fn compact(scene: &Scene) {
     let entry = scene.catalog().get(&name("a")).unwrap().clone();
     let retain_deletes = Some(Duration::ZERO);
@@ -68,10 +68,10 @@ async fn the_old_copy_stays_until_the_new_one_is_whole() {
     put(&scene, 10..12).await;
     compact(&scene).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap() && scene.served.pauses_compaction());
+    assert!(writer.run(None).await.unwrap() && scene.served.is_compaction_paused());
     assert_eq!(scene.restore().await.read("a").await, numbers(0..10));
     while writer.run(None).await.unwrap() {}
-    assert!(!scene.served.pauses_compaction());
+    assert!(!scene.served.is_compaction_paused());
     assert_eq!(scene.restore().await.read("a").await, numbers(4..12));
 }
 
@@ -105,10 +105,11 @@ async fn a_new_copy_begins_again_if_a_delete_marker_is_purged_before_it_is_uploa
     marker.records[0].headers.push(Header { name: "proglog-null-value".into(), value: Vec::new() });
     scene.log("a").await.submit(marker).await.unwrap().await.unwrap();
     put(&scene, 11..12).await;
-    compact(&scene).await;
-    compact(&scene).await;
-    while writer.run(None).await.unwrap() {}
+    for _ in 0..4 {
+        compact(&scene).await;
+    }
     assert_eq!(scene.read("a").await, [4, 5, 6, 7, 8, 9, 11]);
+    while writer.run(None).await.unwrap() {}
     assert_eq!(scene.restore().await.read("a").await, scene.read("a").await);
 }
 
@@ -119,10 +120,10 @@ async fn an_absent_bucket_does_not_stop_compaction() {
     let scene = Scene::of(server, &MemoryBucket::default(), stepping());
     scene.fill("a", 0..9).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap() && scene.served.pauses_compaction());
+    assert!(writer.run(None).await.unwrap() && scene.served.is_compaction_paused());
     scene.memory.set_faults(|_, _| Some(FAIL));
     writer.run(None).await.unwrap_err();
-    assert!(!scene.served.pauses_compaction(), "PAUSED");
+    assert!(!scene.served.is_compaction_paused(), "PAUSED");
     scene.configure("a", compacted()).await;
     until("the log is compacted", async || scene.read("a").await.len() < 9).await;
 }

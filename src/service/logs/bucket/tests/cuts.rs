@@ -1,10 +1,14 @@
 //! Cuts that take several cycles, and logs that fail or are deleted meanwhile.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
 use super::DIR;
-use super::producers::name;
+use super::producers::{name, until};
 use super::random::Random;
-use super::scene::{DEFAULT, Scene, backing_up, large, numbers, stepping};
+use super::scene::{DEFAULT, HOUR, Scene, backing_up, large, let_an_hour_pass, numbers, stepping};
 use crate::bucket::Scope;
+use crate::bucket::memory::Fault;
 use crate::log::{LogSettings, Offset};
 use crate::service::logs::bucket::served::Goal;
 
@@ -114,6 +118,32 @@ async fn a_log_that_is_replaced_during_a_cut_leaves_it() {
 }
 
 #[tokio::test]
+async fn an_increment_has_no_records_that_its_manifest_leaves_out() {
+    let old = Scene::new(backing_up()).await;
+    old.fill("a", 0..1).await;
+    let mut writer = old.writer();
+    writer.run(None).await.unwrap();
+    old.fill("a", 1..2).await;
+    old.fill("b", 0..9).await;
+    // The log `a` is deleted after its turn, while the first pack of `b` takes the whole interval.
+    let is_uploading = Arc::new(AtomicBool::new(false));
+    let noted = Arc::clone(&is_uploading);
+    old.memory.set_faults(move |_, name| {
+        (name.starts_with("logs/") && !noted.swap(true, SeqCst)).then_some(Fault::Delay(HOUR))
+    });
+    let delete = async {
+        until("the pack is uploaded", async || is_uploading.load(SeqCst)).await;
+        old.logs.delete(&name("a"), None).await.unwrap();
+        let_an_hour_pass().await;
+    };
+    assert!(tokio::join!(writer.run(None), delete).0.unwrap());
+    let new = old.restore_with(Scope::TakeOver, None).await;
+    new.fill("a", 20..21).await;
+    new.back_up().await;
+    assert_eq!(new.restore().await.read("a").await, [0, 20], "STALE");
+}
+
+#[tokio::test]
 async fn a_truncation_during_a_cut_is_no_failure() {
     for before in [5, 11] {
         let scene = Scene::new(stepping()).await;
@@ -162,9 +192,11 @@ async fn a_log_that_has_other_records_than_its_copy_does_not_continue_it() {
     // The log is first shorter than its copy, then as long, and then longer.
     for value in 11..14 {
         scene.fill("a", value..value + 1).await;
+        scene.set_cursor("a", 2, false).await;
         let problems = scene.attempt(Goal::Backup).await.problems;
         assert!(problems.concat().contains("other records"), "{value}: {problems:?}");
-        assert_eq!(scene.restore().await.read("a").await, [0, 1, 2]);
+        let restored = scene.restore().await;
+        assert_eq!((restored.read("a").await, restored.cursor("a")), (vec![0, 1, 2], None));
     }
     scene.truncate("a", 3).await;
     scene.back_up().await;

@@ -40,8 +40,12 @@ async fn records_that_only_an_increment_has_are_not_evicted() {
 #[tokio::test]
 async fn nothing_is_evicted_before_the_root_is_replaced() {
     let scene = Scene::evicted().await;
+    // A writer evicts nothing anyway until it has listed the bucket.
+    let mut writer = scene.writer();
+    writer.run(None).await.unwrap();
     scene.fill("a", 6..9).await;
-    scene.fail_at_root(Goal::Flush, FAIL).await;
+    scene.memory.set_faults(|method, name| ((method, name) == ("PUT", "root")).then_some(FAIL));
+    writer.run(Some(Goal::Flush)).await.unwrap_err();
     assert_eq!(scene.starts("a").await, (0, 6), "EVICTED");
 }
 
@@ -160,4 +164,34 @@ async fn time_does_not_go_back_in_a_log_whose_records_are_all_evicted() {
             assert!(log.read(Offset(6)).await.unwrap().timestamp_us >= newest_us, "TIME GOES BACK");
         }
     }
+}
+
+#[tokio::test]
+async fn a_lost_pack_stops_eviction_even_if_the_sweep_fails() {
+    let scene = Scene::new(backing_up()).await;
+    scene.fill("a", 0..6).await;
+    scene.flush().await;
+    let names = scene.memory.names();
+    scene.memory.edit(names.iter().find(|name| name.starts_with("logs/")).unwrap(), |_| None);
+    let scene = scene.restart(evicting());
+    for failing in ["LIST", "DELETE"] {
+        scene.memory.set_faults(move |method, _| (method == failing).then_some(FAIL));
+        assert!(!scene.attempt(Goal::Flush).await.problems.is_empty());
+        assert_eq!(scene.starts("a").await, (0, 0), "EVICTED after a failed {failing}");
+    }
+}
+
+#[tokio::test]
+async fn a_log_that_cannot_evict_stops_no_other() {
+    let scene = Scene::new(evicting()).await;
+    scene.fill("a", 0..3).await;
+    scene.fill("b", 0..3).await;
+    scene.disk.intercept(|call, path| {
+        if call == Call::Remove && has(path, "logs/a@") {
+            return Err(io::Error::other("a bad sector"));
+        }
+        Ok(())
+    });
+    assert!(scene.attempt(Goal::Flush).await.problems.concat().contains("a can't evict"));
+    assert_eq!((scene.starts("b").await, scene.read("a").await), ((0, 3), numbers(0..3)));
 }

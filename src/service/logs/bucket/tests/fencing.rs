@@ -2,30 +2,14 @@
 
 use std::time::Duration;
 
-use tokio::time;
-
 use super::producers::Server;
-use super::scene::{FAIL, HOUR, Scene, backing_up, evicting, numbers};
+use super::scene::{
+    FAIL, HOUR, Scene, assert_fenced, backing_up, evicting, let_an_hour_pass, numbers,
+};
 use crate::bucket::Scope;
 use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::service::BucketSettings;
 use crate::service::logs::bucket::served::Goal;
-
-/// Checks that a flush writes, deletes and evicts nothing.
-pub(super) async fn assert_fenced(scene: &Scene) {
-    let starts = scene.starts("a").await;
-    let requests = scene.watch_requests();
-    assert!(scene.attempt(Goal::Flush).await.fenced, "NOT FENCED");
-    assert_eq!(*requests.lock(), ["GET root"]);
-    assert_eq!(scene.starts("a").await, starts);
-}
-
-/// Lets the requests take effect that are late by an hour.
-async fn let_an_hour_pass() {
-    time::pause();
-    time::advance(HOUR).await;
-    time::resume();
-}
 
 #[tokio::test]
 async fn an_older_copy_of_the_disk_is_fenced_and_goes_on_serving() {
@@ -154,4 +138,39 @@ async fn a_takeover_uploads_all_again_if_a_sweep_may_delete_records_that_the_dis
     scene.reach(Goal::TakeOver).await;
     let_an_hour_pass().await;
     assert_eq!(scene.restore().await.read("a").await, numbers(0..6));
+}
+
+#[tokio::test]
+async fn the_root_saves_the_manifest_of_a_takeover() {
+    let scene = Scene::evicted().await;
+    scene.copy(evicting()).back_up().await;
+    let mut writer = scene.writer();
+    writer.run(Some(Goal::TakeOver)).await.unwrap();
+    let id = scene.manifest().await.id;
+    scene.fill("a", 6..7).await;
+    writer.run(None).await.unwrap();
+    let root = scene.client().root().await.unwrap().unwrap().root;
+    assert!(root.saved.iter().any(|saved| saved.id == id), "UNSAVED");
+}
+
+#[tokio::test]
+async fn cold_reads_follow_a_takeover_of_a_root_with_a_lower_cycle() {
+    let scene = Scene::new(evicting()).await;
+    scene.back_up().await;
+    let mut first_root = Vec::new();
+    scene.memory.edit("root", |root| {
+        first_root.clone_from(&root);
+        Some(root)
+    });
+    for value in 0..4 {
+        scene.fill("a", value..value + 1).await;
+        scene.truncate("a", value + 1).await;
+        scene.back_up().await;
+    }
+    scene.memory.edit("root", |_| Some(first_root));
+    assert_fenced(&scene).await;
+    scene.reach(Goal::TakeOver).await;
+    scene.fill("a", 4..7).await;
+    scene.flush().await;
+    assert_eq!((scene.starts("a").await, scene.read("a").await), ((4, 7), vec![4, 5, 6]));
 }

@@ -1,18 +1,23 @@
 //! Restores from a bucket: whole, of one log, of an earlier time, as a takeover, and interrupted.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::fencing::assert_fenced;
+use tempfile::TempDir;
+
 use super::memory_disk::End;
 use super::producers::name;
 use super::random::Random;
-use super::scene::{DEFAULT, FAIL, Scene, backing_up, large, new_disk, numbers, run_restore};
+use super::scene::{
+    DEFAULT, FAIL, Scene, assert_fenced, backing_up, large, new_disk, numbers, run_restore,
+};
 use super::{DIR, config};
 use crate::bucket::{Restore, Scope};
 use crate::log::backup::is_incomplete;
 use crate::log::fs::{FileSystem, OsFileSystem};
-use crate::log::{LogSet, LogSettings, Offset};
+use crate::log::{LogError, LogSet, LogSettings, Offset};
+use crate::service::logs::bucket::served::Goal;
 use crate::text::time::now_us;
 
 #[tokio::test]
@@ -75,6 +80,40 @@ async fn a_takeover_fences_the_old_writer_and_downloads_no_pack() {
 }
 
 #[tokio::test]
+async fn a_takeover_keeps_the_offsets_of_truncated_logs() {
+    let old = Scene::evicted().await;
+    old.fill("b", 0..2).await;
+    old.truncate("a", 4).await;
+    old.truncate("b", 2).await;
+    old.back_up().await;
+    let new = old.restore_with(Scope::TakeOver, None).await;
+    assert_eq!((new.starts("a").await, new.read("a").await), ((4, 6), vec![4, 5]));
+    assert_eq!((new.starts("b").await, new.offsets("b").await), ((2, 2), (2, 2)));
+}
+
+#[tokio::test]
+async fn a_takeover_fails_if_the_old_writer_has_committed_since_its_manifest_was_chosen() {
+    let scene = Scene::evicted().await;
+    let parent = tempfile::tempdir().unwrap();
+    let dir = &parent.path().join("restored");
+    let prepare = || Restore::prepare(scene.client(), Scope::TakeOver, None, dir);
+    let run =
+        async |restore: Restore| restore.run((Arc::new(OsFileSystem), dir), false, &|_| {}).await;
+    let stale = prepare().await.unwrap();
+    scene.fill("a", 6..7).await;
+    scene.back_up().await;
+    assert_eq!(run(stale).await.expect_err("STALE").code(), "bucket_unavailable");
+
+    // The second attempt is interrupted after it has fenced the old writer, and the third completes it.
+    scene.memory.set_faults(|_, name| name.starts_with("increments").then_some(FAIL));
+    run(prepare().await.unwrap()).await.unwrap_err();
+    assert_fenced(&scene).await;
+    run(prepare().await.unwrap()).await.unwrap();
+    let log = LogSet::open(dir, config()).unwrap().get(&name("a")).unwrap();
+    assert_eq!(log.next_offset(), Offset(7));
+}
+
+#[tokio::test]
 async fn a_restore_aborts_open_transactions_also_where_their_records_stay_in_the_bucket() {
     let scene = Scene::new(backing_up()).await;
     let client = scene.init("t").await;
@@ -108,33 +147,62 @@ async fn a_restore_fails_if_an_object_is_lost() {
     }
 }
 
-#[tokio::test]
-async fn an_interrupted_restore_continues_with_its_own_manifest() {
+async fn restore_into(scene: &Scene, scope: Scope, dir: &Path) -> Result<(), LogError> {
+    let restore = Restore::prepare(scene.client(), scope, None, dir).await?;
+    restore.run((Arc::new(OsFileSystem), dir), false, &|_| {}).await
+}
+
+/// A server with seven records, and a real directory whose restore has failed before the last one.
+async fn interrupted(scope: Scope) -> (Scene, TempDir) {
     let scene = Scene::evicted().await;
     scene.fill("a", 6..7).await;
     scene.back_up().await;
-    let parent = tempfile::tempdir().unwrap();
-    let dir = &parent.path().join("restored");
-    let restore = async |scope| {
-        let restore = Restore::prepare(scene.client(), scope, None, dir).await?;
-        restore.run((Arc::new(OsFileSystem), dir), false, &|_| {}).await
-    };
+    let dir = tempfile::tempdir().unwrap();
     scene.memory.set_faults(|_, name| name.starts_with("increments").then_some(FAIL));
-    assert_eq!(restore(Scope::All).await.unwrap_err().code(), "bucket_unavailable");
-    assert!(is_incomplete(dir));
+    let error = restore_into(&scene, scope, dir.path()).await.unwrap_err();
+    assert_eq!((error.code(), is_incomplete(dir.path())), ("bucket_unavailable", true));
     scene.memory.set_faults(|_, _| None);
-    scene.fill("a", 7..9).await;
-    scene.flush().await;
-    assert_eq!(restore(Scope::TakeOver).await.unwrap_err().code(), "bucket_rejected");
-    restore(Scope::All).await.unwrap();
+    (scene, dir)
+}
+
+/// The local offsets of the log `a` in a complete directory.
+fn local_offsets(dir: &Path) -> Range<u64> {
     assert!(!is_incomplete(dir));
     let log = LogSet::open(dir, config()).unwrap().get(&name("a")).unwrap();
-    assert_eq!(log.lowest_offset()..log.next_offset(), Offset(0)..Offset(7));
+    log.lowest_offset().0..log.next_offset().0
+}
+
+#[tokio::test]
+async fn an_interrupted_restore_continues_with_its_own_manifest() {
+    let (scene, dir) = interrupted(Scope::All).await;
+    scene.fill("a", 7..9).await;
+    scene.flush().await;
+    let error = restore_into(&scene, Scope::TakeOver, dir.path()).await.unwrap_err();
+    assert_eq!(error.code(), "bucket_rejected");
+    restore_into(&scene, Scope::All, dir.path()).await.unwrap();
+    assert_eq!(local_offsets(dir.path()), 0..7);
     scene.back_up().await;
 }
 
 #[tokio::test]
-async fn a_restore_is_whole_or_can_be_continued_after_a_power_cut_at_any_call() {
+async fn an_interrupted_takeover_continues_without_another_commit() {
+    let (scene, dir) = interrupted(Scope::TakeOver).await;
+    let committed = scene.manifest().await.id;
+    restore_into(&scene, Scope::TakeOver, dir.path()).await.unwrap();
+    assert_eq!((local_offsets(dir.path()), scene.manifest().await.id), (6..7, committed));
+}
+
+#[tokio::test]
+async fn an_interrupted_takeover_does_not_fence_a_later_writer() {
+    let (scene, dir) = interrupted(Scope::TakeOver).await;
+    scene.reach(Goal::TakeOver).await;
+    let error = restore_into(&scene, Scope::TakeOver, dir.path()).await.unwrap_err();
+    assert_eq!(error.code(), "bucket_rejected");
+    scene.back_up().await;
+}
+
+#[tokio::test]
+async fn a_restore_is_whole_or_marked_as_incomplete_after_a_power_cut_at_any_call() {
     let scene = Scene::evicted().await;
     let client = scene.init("t").await;
     client.send("a", 0, "6").await;
@@ -143,19 +211,29 @@ async fn a_restore_is_whole_or_can_be_continued_after_a_power_cut_at_any_call() 
     scene.append("a", "8").await;
     scene.back_up().await;
     let restore = scene.prepare(Scope::All, None).await.unwrap();
+    let mut n_rejected = 0;
     for n_calls in 0.. {
         let disk = new_disk();
         disk.end_after(n_calls);
         let is_done = run_restore(&restore, &disk).await.is_ok();
         let disk = disk.after(End::PowerCut, &mut Random::new(n_calls)).with_file_ids();
         let has = |file: &str| disk.is_dir(&Path::new(DIR).join(file)).is_ok();
-        if has("incomplete") || !has("0.store") {
-            run_restore(&restore, &disk).await.unwrap_or_else(|it| panic!("call {n_calls}: {it}"));
+        if (has("incomplete") || !has("0.store"))
+            && let Err(error) = run_restore(&restore, &disk).await
+        {
+            // The last write of the catalog drops the name of the manifest. If the power fails before the file
+            // `incomplete` is removed, the restore has to begin again.
+            assert!(
+                has("incomplete") && error.to_string().contains("empty it"),
+                "call {n_calls}: {error}"
+            );
+            n_rejected += 1;
+            continue;
         }
         let values = scene.on(disk, backing_up()).read("a").await;
         assert_eq!(values, [0, 1, 2, 3, 4, 5, 8], "call {n_calls}");
         if is_done {
-            break;
+            return assert!(n_rejected < 8, "{n_rejected} of {n_calls} can't be continued");
         }
     }
 }

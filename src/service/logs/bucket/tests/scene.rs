@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time;
+
 use super::DIR;
 use super::memory_disk::{End, MemoryDisk};
 use super::producers::{LIMITS, Server, batch, name};
@@ -262,4 +264,20 @@ impl Scene {
 
 pub(super) async fn run_restore(restore: &Restore, disk: &MemoryDisk) -> Result<(), LogError> {
     restore.run((Arc::new(disk.clone()), Path::new(DIR)), false, &|_| {}).await
+}
+
+/// Checks that a flush writes, deletes and evicts nothing.
+pub(super) async fn assert_fenced(scene: &Scene) {
+    let starts = scene.starts("a").await;
+    let requests = scene.watch_requests();
+    assert!(scene.attempt(Goal::Flush).await.fenced, "NOT FENCED");
+    assert_eq!(*requests.lock(), ["GET root"]);
+    assert_eq!(scene.starts("a").await, starts);
+}
+
+/// Moves the clock of the runtime, which the writer and the faults of the bucket go by.
+pub(super) async fn let_an_hour_pass() {
+    time::pause();
+    time::advance(HOUR).await;
+    time::resume();
 }
