@@ -1,6 +1,7 @@
 //! Restores a directory from a bucket alone.
 //!
-//! 1. Choose a manifest. For a takeover, commit a copy of it, which fences the old writer.
+//! 1. Choose a manifest. For a takeover, commit a copy of it, which fences the old writer. That fails if the old writer
+//!    has committed since the choice, because its newest records would be dropped unnoticed.
 //! 2. Mark the directory as incomplete, and note the manifest in its catalog. A restore that was interrupted continues
 //!    with that manifest, even if the bucket has a newer one by then.
 //! 3. Append the packs of each log, and then the increments. A takeover leaves the packs in the bucket, unless their
@@ -17,7 +18,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 
-use super::client::Bucket;
+use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
 use crate::log::backup::{self, BackupDir};
 use crate::log::bucket::{BucketCopy, Committed, Key, Manifest};
@@ -47,6 +48,8 @@ pub(crate) enum Scope {
 pub(crate) struct Restore {
     bucket: Arc<Bucket>,
     scope: Scope,
+    /// The root when the manifest was chosen.
+    root: VersionedRoot,
     pub(crate) manifest: Manifest,
     /// The logs to restore, as they will be in the catalog.
     pub(crate) logs: Vec<LogEntry>,
@@ -60,7 +63,13 @@ impl Restore {
         at_us: Option<u64>,
         dir: &Path,
     ) -> Result<Restore, LogError> {
-        let chosen = download::choose(&download::root(&bucket).await?.root, at_us)?;
+        let mut root = download::root(&bucket).await?;
+        if scope == Scope::TakeOver {
+            // The check may take seconds, in which the old writer may commit.
+            bucket.check_conditions(root.root.current.id.cycle + 1).await?;
+            root = download::root(&bucket).await?;
+        }
+        let chosen = download::choose(&root.root, at_us)?;
         let begun =
             backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
         let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
@@ -76,7 +85,7 @@ impl Restore {
         if let (Scope::Only(only), []) = (&scope, &logs[..]) {
             return Err(CatalogError::NoSuchLog { name: only.to_string() }.into());
         }
-        Ok(Restore { bucket, scope, manifest, logs })
+        Ok(Restore { bucket, scope, root, manifest, logs })
     }
 
     /// The records that the backup has of a log.
@@ -106,9 +115,10 @@ impl Restore {
         let first_offset = default.map_or(Offset(0), |log| self.first_local(log));
         let mut target = BackupDir::open_on(fs, dir, first_offset)?;
         target.compresses = compresses;
-        self.mark_begun(&target, first_offset, dir)?;
-        let confirmed =
-            if self.scope == Scope::TakeOver { Some(self.take_over().await?) } else { None };
+        let is_resumed = self.check_target(&target, first_offset, dir)?;
+        let takes_over = self.scope == Scope::TakeOver;
+        let confirmed = if takes_over { Some(self.take_over(is_resumed).await?) } else { None };
+        target.put_bucket(self.mark(confirmed.unwrap_or(self.manifest.id)))?;
         let mut ends = BTreeMap::new();
         for log in &self.logs {
             ends.insert(log.id, self.copy_packs(&target, log, progress).await?);
@@ -136,16 +146,21 @@ impl Restore {
         target.close()
     }
 
-    /// Notes the manifest and the scope in the catalog. Fails if the directory has the beginning of another copy.
-    fn mark_begun(
+    /// What the catalog of an unfinished restore says about its manifest and its scope.
+    fn mark(&self, manifest: ObjectId) -> BucketState {
+        let url = self.bucket.url.clone();
+        let evicts = self.scope == Scope::TakeOver;
+        BucketState { url, confirmed: None, attempts: vec![manifest], evicts }
+    }
+
+    /// Returns whether the directory has the beginning of this restore. Fails if it has that of another copy.
+    fn check_target(
         &self,
         target: &BackupDir,
         first_offset: Offset,
         dir: &Path,
-    ) -> Result<(), LogError> {
-        let url = self.bucket.url.clone();
-        let evicts = self.scope == Scope::TakeOver;
-        let mark = BucketState { url, confirmed: None, attempts: vec![self.manifest.id], evicts };
+    ) -> Result<bool, LogError> {
+        let mark = self.mark(self.manifest.id);
         let catalog = target.catalog()?;
         let is_selected =
             |own: &LogEntry| own.name.is_default() || self.logs.iter().any(|log| log.id == own.id);
@@ -153,7 +168,7 @@ impl Restore {
         let is_new = catalog.bucket.is_none() && catalog.n_named() == 0 && default.is_empty();
         let is_same = catalog.bucket.as_deref() == Some(&mark) && catalog.logs().all(is_selected);
         if default.start == first_offset && (is_new || is_same) {
-            return target.put_bucket(mark);
+            return Ok(is_same);
         }
         let reason = format!(
             "{} has the beginning of another restore: empty it, or use a new directory",
@@ -162,19 +177,21 @@ impl Restore {
         Err(LogError::BucketRejected { reason })
     }
 
-    /// Commits a copy of the manifest, and returns its id. Only the new directory's catalog will name it.
-    async fn take_over(&self) -> Result<ObjectId, LogError> {
-        let old = download::root(&self.bucket).await?;
-        // No pack is downloaded, so nothing else would show that a sweep has begun to delete the manifest's.
-        if self.manifest.id.cycle < old.root.oldest_cycle() {
+    /// Commits a copy of the manifest, and returns its id. Only the new directory's catalog will name it. A restore that
+    /// `is_resumed` has that copy as its manifest already.
+    async fn take_over(&self, is_resumed: bool) -> Result<ObjectId, LogError> {
+        let old = &self.root;
+        if is_resumed && old.root.current.id == self.manifest.id {
+            return Ok(self.manifest.id);
+        }
+        if is_resumed {
             let reason = format!(
-                "{} no longer keeps the backup that this restore began with: empty the directory, and run it again",
+                "another server has written to {} since this restore began: empty the directory, and run it again",
                 self.bucket.url
             );
             return Err(LogError::BucketRejected { reason });
         }
         let id = ObjectId::new(old.root.current.id.cycle + 1);
-        self.bucket.check_conditions(id.cycle).await?;
         // The new server writes other records at the offsets that only unfinished uploads have reached.
         let mut manifest = Manifest { id, ..self.manifest.clone() };
         manifest.drop_unlisted_logs();
@@ -182,7 +199,7 @@ impl Restore {
         self.bucket.put(Key::Manifest(id), manifest.encode()?).await?;
         let current = Committed { id, cut_us: manifest.cut_us, saved_us: 0 };
         self.bucket
-            .replace_root(Some(&old), &old.root.followed_by(current, true, Duration::MAX, now_us()))
+            .replace_root(Some(old), &old.root.followed_by(current, true, Duration::MAX, now_us()))
             .await?;
         Ok(id)
     }

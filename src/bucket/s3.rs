@@ -6,7 +6,7 @@
 use std::error::Error as StdError;
 use std::ops::Range;
 use std::time::Duration;
-use std::{fmt, iter};
+use std::{fmt, io, iter};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -88,7 +88,13 @@ impl S3 {
         }
         let client = builder.with_bucket_name(&url.name).build();
         let client = client.map_err(|error| {
-            format!("the AWS_* variables can't be used: {}", describe(&error, &secrets))
+            let cause = describe(&error, &secrets);
+            if cause.contains("CA certificates") {
+                return format!(
+                    "{cause}: install the system's, or name a file of them in SSL_CERT_FILE"
+                );
+            }
+            format!("the AWS_* variables can't be used: {cause}")
         })?;
         Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets })
     }
@@ -154,11 +160,15 @@ fn is_missing(error: &Error) -> bool {
 /// Describes the cause of an error as a clause.
 fn describe(error: &Error, secrets: &[String]) -> String {
     let causes = iter::successors(Some(error as &dyn StdError), |error| (*error).source());
-    let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+    let cause = causes.last();
+    let is_of_connection = cause.is_some_and(<dyn StdError>::is::<io::Error>);
+    let cause = cause.map(ToString::to_string).unwrap_or_default();
     let hide =
         |text: &str| secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, "…"));
     match (code_in(&cause), cause.split_once("status code: ")) {
-        (Some("NoSuchBucket"), _) => "the server has no bucket of this name: create it".to_owned(),
+        (Some("NoSuchBucket"), _) => {
+            "the server has no bucket of this name: check the URL, or create the bucket".to_owned()
+        }
         // Without s3:ListBucket, this is also the response for an object that doesn't exist.
         (Some("AccessDenied"), _) => {
             "the server denies access: check the keys and the bucket's policy, which has to allow s3:ListBucket, too"
@@ -171,6 +181,9 @@ fn describe(error: &Error, secrets: &[String]) -> String {
         (Some(code), _) => format!("the server responds with {}", hide(code)),
         (None, Some((_, status))) => {
             format!("the server responds with {}", status.split(':').next().unwrap_or_default())
+        }
+        (None, None) if is_of_connection => {
+            format!("{}: check AWS_ENDPOINT_URL and the network", hide(&cause))
         }
         (None, None) => {
             hide(cause.split(|it: char| it == '<' || it.is_control()).next().unwrap_or_default())

@@ -10,20 +10,13 @@ use super::client::Bucket;
 use crate::log::LogError;
 use crate::log::bucket::{Key, Manifest, Root};
 
-/// The result of a sweep.
-#[derive(Debug)]
-pub(crate) struct Swept {
-    pub(crate) n_deleted: usize,
-    /// The objects of the current manifest that are missing, or have another size.
-    pub(crate) missing: Vec<Key>,
-}
-
 /// Sweeps after `root` was committed with the `current` manifest. Deletes nothing if a manifest can't be read.
+/// Returns the number of deleted objects.
 pub(crate) async fn sweep(
     bucket: &Bucket,
     root: &Root,
     current: &Manifest,
-) -> Result<Swept, LogError> {
+) -> Result<usize, LogError> {
     let mut needed = HashSet::<Key>::from_iter(current.objects().map(|(key, _)| key));
     needed.extend(root.manifests().map(|manifest| Key::Manifest(manifest.id)));
     for saved in &root.saved {
@@ -34,9 +27,9 @@ pub(crate) async fn sweep(
     let unneeded = Vec::from_iter(
         listed.iter().map(|(key, _)| *key).filter(|key| is_old(key) && !needed.contains(key)),
     );
-    let missing = missing_in(listed, current);
+
     bucket.delete(&unneeded).await?;
-    Ok(Swept { n_deleted: unneeded.len(), missing })
+    Ok(unneeded.len())
 }
 
 /// The objects of a manifest that are missing, or have another size.
@@ -44,14 +37,7 @@ pub(crate) async fn find_missing(
     bucket: &Bucket,
     manifest: &Manifest,
 ) -> Result<Vec<Key>, LogError> {
-    Ok(missing_in(bucket.list().await?, manifest))
-}
-
-fn missing_in(listed: Vec<(Key, u64)>, manifest: &Manifest) -> Vec<Key> {
-    let listed = HashMap::<Key, u64>::from_iter(listed);
-    manifest
-        .objects()
-        .filter(|(key, n_bytes)| listed.get(key) != Some(n_bytes))
-        .map(|(key, _)| key)
-        .collect()
+    let listed = HashMap::<Key, u64>::from_iter(bucket.list().await?);
+    let missing = manifest.objects().filter(|(key, n_bytes)| listed.get(key) != Some(n_bytes));
+    Ok(missing.map(|(key, _)| key).collect())
 }

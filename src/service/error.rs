@@ -196,7 +196,8 @@ impl ServiceError {
                 "ask for an offset from `lowest` on and below `next`; an open transaction may hold back later records"
             }
             ServiceError::Corrupt(_) => {
-                "the other records can still be read; stop the server and run `proglog verify`, which says what to do"
+                "the other records can still be read; stop the server and run `proglog verify`, which says what to do, \
+                 or for an object in a bucket `proglog bucket verify`"
             }
             ServiceError::Lost { .. } => "the records before and after it can be read",
             ServiceError::InUse(_) => "stop the other writer, or use another directory",

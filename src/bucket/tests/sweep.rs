@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::bucket::memory::{Fault, MemoryBucket};
-use crate::bucket::sweep::Swept;
 use crate::bucket::{find_missing, sweep};
 use crate::log::bucket::testing::pack;
 use crate::log::bucket::{
@@ -73,12 +72,12 @@ impl Scene {
         names.iter().for_each(|name| self.memory.edit(name, |_| Some(vec![0])));
     }
 
-    async fn sweep(&self) -> Result<Swept, LogError> {
+    async fn sweep(&self) -> Result<usize, LogError> {
         sweep(&self.memory.client(), &self.root, &self.manifests[2]).await
     }
 
     /// Sweeps, and returns the result and the names that are gone.
-    async fn deleted(&self) -> (Result<Swept, LogError>, Vec<String>) {
+    async fn deleted(&self) -> (Result<usize, LogError>, Vec<String>) {
         let mut names = self.memory.names();
         let swept = self.sweep().await;
         let left = self.memory.names();
@@ -91,7 +90,7 @@ impl Scene {
 async fn all_that_a_saved_or_the_current_manifest_needs_stays() {
     let (swept, deleted) = Scene::new().deleted().await;
     assert!(deleted.is_empty(), "NEEDED objects are deleted: {deleted:?}");
-    assert_eq!(swept.unwrap().missing, []);
+    swept.unwrap();
 }
 
 #[tokio::test]
@@ -102,7 +101,7 @@ async fn orphans_are_deleted_up_to_the_cycle_of_the_oldest_manifest() {
     let mut expected = [4, 5].map(orphans).concat();
     expected.sort();
     assert_eq!(deleted, expected, "the BOUND is wrong");
-    assert_eq!(swept.unwrap().n_deleted, 6);
+    assert_eq!(swept.unwrap(), 6);
 }
 
 #[tokio::test]
@@ -126,7 +125,7 @@ async fn objects_with_foreign_names_stay() {
     scene.add(&orphans(1).map(|name| format!("staging/{name}")));
     scene.add(&orphans(1).map(|name| format!("{name}.bak")));
     let (swept, deleted) = scene.deleted().await;
-    assert_eq!((swept.unwrap().n_deleted, deleted), (0, Vec::new()));
+    assert_eq!((swept.unwrap(), deleted), (0, Vec::new()));
 }
 
 #[tokio::test]
@@ -156,7 +155,7 @@ async fn the_next_sweep_deletes_what_a_failure_has_left() {
         scene.memory.set_faults(move |method, _| (method == failing).then_some(fault));
         scene.sweep().await.unwrap_err();
         scene.memory.set_faults(|_, _| None);
-        assert_eq!(scene.sweep().await.unwrap().n_deleted, 3);
+        assert_eq!(scene.sweep().await.unwrap(), 3);
     }
 }
 
@@ -168,6 +167,6 @@ async fn an_object_that_is_missing_or_has_another_size_is_reported_and_not_delet
     scene.memory.edit(&keys[1].to_string(), |bytes| Some(bytes[1..].to_vec()));
     scene.put(keys[2], vec![0; 11]);
     let (swept, deleted) = scene.deleted().await;
-    assert_eq!((swept.unwrap().missing, deleted), (keys.clone(), Vec::new()));
+    assert_eq!((swept.unwrap(), deleted), (0, Vec::new()));
     assert_eq!(find_missing(&scene.memory.client(), &scene.manifests[2]).await.unwrap(), keys);
 }

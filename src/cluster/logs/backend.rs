@@ -156,8 +156,12 @@ impl Backend for Frontend {
     }
 
     fn disk_percent(&self) -> Option<u8> {
-        let gossiped =
-            |id| u8::try_from(self.state.peer_table.get(id)?.gossip?.0.disk_used_percent?).ok();
+        let peers = &self.state.peer_table;
+        // A node that is down doesn't fill its disk any further.
+        let gossiped = |id| {
+            let peer = peers.get(id).filter(|_| peers.has_recent_gossip(id))?;
+            u8::try_from(peer.gossip?.0.disk_used_percent?).ok()
+        };
         let voters =
             self.member.consensus.status().members.into_iter().filter(|member| member.is_voter);
         voters.map(|voter| gossiped(voter.id)).fold(self.member.disk.used_percent(), Option::max)

@@ -98,7 +98,8 @@ impl LogEntry {
         before: Offset,
         removed: Range<Offset>,
     ) -> Option<Eviction> {
-        // Evicted records take no disk space, so a hold keeps any number of them.
+        // Evicted records take no disk space, so they don't count for the limit of a hold. They go only once local
+        // records after them exceed that limit.
         let unheld = self.hold().map_or(before, |hold| hold.min(before));
         let start = if removed.is_empty() { unheld.min(removed.start) } else { removed.end };
         (self.eviction.has_records() && start > self.eviction.start)

@@ -1,6 +1,6 @@
 //! Hints for the errors of a log that `ServiceError` has no variant for.
 
-use crate::log::{CatalogError, LogError, ProducerError, TransactionError};
+use crate::log::{CatalogError, ConfigError, LogError, ProducerError, TransactionError};
 
 pub(super) const fn failure_hint(error: &LogError) -> &'static str {
     match error {
@@ -23,10 +23,10 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
             "read a range from this offset on, which begins with the next record"
         }
         LogError::BucketUnavailable { .. } => {
-            "retry later; `proglog bucket status` shows the state of the bucket"
+            "retry later; if it lasts, check the server's --bucket, and `proglog bucket status`"
         }
         LogError::BucketDamaged { .. } | LogError::BucketRejected { .. } => {
-            "`proglog bucket status` shows the state of the bucket"
+            "docs/bucket.md says how to set up a bucket, and what to do about each failure"
         }
         LogError::KeyRequired { .. } => "give each record a key, or use a log that isn't compacted",
         LogError::UpgradeNeeded => {
@@ -42,6 +42,9 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
     match error {
         CatalogError::BadLogName { .. } => {
             "a name has 1 to 249 of A-Z a-z 0-9 . _ -, and @default is the default log"
+        }
+        CatalogError::BadLogSettings(ConfigError::CompactedAndEvicted) => {
+            "copy the records to a new log that is compacted"
         }
         CatalogError::BadLogSettings(_) => {
             "correct the setting; no log takes larger records than the server's --max-record-bytes"

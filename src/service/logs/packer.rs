@@ -248,7 +248,7 @@ impl Packer {
         let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
         let stable_before = compact_before.map(|limit| limit.min(compactable_to(log)));
         // This is asked after the stable offset was read, so a cut that begins later has decided all below that.
-        let is_paused = self.table.bucket().is_some_and(|served| served.pauses_compaction());
+        let is_paused = self.table.bucket().is_some_and(|served| served.is_compaction_paused());
         if options.compact && is_paused && !run::lacks_space(&*self.table, log) {
             return Ok(());
         }

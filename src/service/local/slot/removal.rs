@@ -76,12 +76,15 @@ impl Slot {
 
     /// The log start offset, if the log's files begin at `first_local`. Never blocks.
     pub(super) fn log_start(&self, first_local: Offset) -> Offset {
-        let catalog = self
-            .owner
-            .as_ref()
-            .filter(|_| first_local > Offset(0))
-            .and_then(|owner| owner.cached_catalog());
-        catalog.map_or(first_local, |catalog| catalog.eviction(&self.name).log_start(first_local))
+        let Some(owner) = self.owner.as_ref().filter(|_| first_local > Offset(0)) else {
+            return first_local;
+        };
+        match owner.cached_catalog() {
+            Some(catalog) => catalog.eviction(&self.name).log_start(first_local),
+            // A read from the start has to report the damaged catalog, and not skip the evicted records.
+            None if owner.bucket().is_some() => Offset(0),
+            None => first_local,
+        }
     }
 
     /// See [`Catalog::aborts_kept_from`](crate::log::Catalog::aborts_kept_from). Without a catalog, all are kept.

@@ -16,7 +16,7 @@ use crate::service::logs::backend::LogTable;
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
-/// A log gets a pack once its oldest record in an increment is a day old, so that old increments can be deleted.
+/// A log gets a pack before its oldest record in an increment is a day old, so that old increments can be deleted.
 const MAX_UNPACKED_US: u64 = 24 * 3600 * 1_000_000;
 
 /// How many logs are synced at a time.
@@ -33,8 +33,9 @@ pub(super) struct Cut {
     /// The logs that have left the cut, each with the reason.
     pub(super) failed: BTreeMap<LogId, (LogName, String)>,
     pub(super) deleted: Vec<LogName>,
-    /// Set if a log was compacted for records that this cut hasn't decided. It can't be finished then.
-    pub(super) is_overtaken: bool,
+    /// Set if compaction has removed a record in favour of one whose transaction this cut's catalog lacks. The cut
+    /// can't be finished then.
+    pub(super) is_abandoned: bool,
 }
 
 /// One log of a cut.
@@ -52,7 +53,7 @@ pub(super) struct CutLog {
 }
 
 /// For each compacted log, a hash of its sealed segments when the writer last looked at it.
-pub(super) type Shapes = BTreeMap<LogId, u64>;
+pub(super) type SegmentHashes = BTreeMap<LogId, u64>;
 
 impl Cut {
     /// Notes a cut. The caller has paused compaction, so no pass goes beyond the stable offsets that are read here.
@@ -60,11 +61,11 @@ impl Cut {
         logs: &Logs,
         served: &ServedBucket,
         early: EarlyPacks,
-        shapes: &Shapes,
+        segment_hashes: &SegmentHashes,
     ) -> Result<Cut, ServiceError> {
-        let seals = served.settings.local_age.is_some();
+        let settings = served.settings;
         let early = logs
-            .with_table(move |table| eviction::prepare_early_packs(table, early, seals))
+            .with_table(move |table| eviction::prepare_early_packs(table, early, &settings))
             .await?;
         let stable = logs.with_table(stable_offsets).await?;
         let time_us = now_us();
@@ -80,7 +81,7 @@ impl Cut {
             waiting: VecDeque::new(),
             failed: BTreeMap::new(),
             deleted: Vec::new(),
-            is_overtaken: false,
+            is_abandoned: false,
         };
         for (entry, log) in catalog.logs().zip(noted.await?) {
             let Ok(mut log) = log.map_err(|error| cut.leave_out(entry, &error.into())) else {
@@ -89,8 +90,8 @@ impl Cut {
             log.decided_to =
                 entry.numbers.stable_limit().or(stable.get(&entry.id).copied()).unwrap_or_default();
             log.packs_early = early.contains(&entry.id);
-            log.may_be_rewritten =
-                entry.may_be_compacted() && shapes.get(&entry.id) != Some(&log.shape());
+            log.may_be_rewritten = entry.may_be_compacted()
+                && segment_hashes.get(&entry.id) != Some(&log.segment_hash());
             cut.waiting.push_back(entry.id);
             cut.logs.insert(entry.id, log);
         }
@@ -151,9 +152,9 @@ impl Cut {
         self.logs.iter().map(of_log).sum()
     }
 
-    pub(super) fn shapes(&self) -> Shapes {
+    pub(super) fn segment_hashes(&self) -> SegmentHashes {
         let compacted = self.logs.iter().filter(|(_, log)| log.entry.may_be_compacted());
-        compacted.map(|(id, log)| (*id, log.shape())).collect()
+        compacted.map(|(id, log)| (*id, log.segment_hash())).collect()
     }
 }
 
@@ -172,7 +173,7 @@ impl CutLog {
         })
     }
 
-    fn shape(&self) -> u64 {
+    fn segment_hash(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         let sealed = &self.segments[..self.segments.len().saturating_sub(1)];
         sealed
@@ -183,10 +184,12 @@ impl CutLog {
 
     /// Whether the log gets a pack although its unpacked frames are fewer than a pack holds.
     pub(super) fn is_pack_due(&self, stored: &ManifestLog) -> bool {
+        // The packs of logs that began together are spread over three hours, so that they don't hold up one cut.
+        let max_age_us = MAX_UNPACKED_US - self.entry.id.0 % (MAX_UNPACKED_US / 8);
         let is_old = stored
             .copy
             .unpacked
-            .is_some_and(|it| now_us().saturating_sub(it.since_us) >= MAX_UNPACKED_US);
+            .is_some_and(|it| now_us().saturating_sub(it.since_us) >= max_age_us);
         stored.copy.packed_to() < self.end && (self.packs_early || is_old)
     }
 

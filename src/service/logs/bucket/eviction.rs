@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use super::served::ServedBucket;
+use super::served::{BucketSettings, ServedBucket};
 use crate::log::bucket::Manifest;
 use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
@@ -39,6 +39,8 @@ pub(super) struct Evictor {
     times: Times,
     /// Cleared if a disk was filling up and nothing could be evicted, so that further early cycles would be in vain.
     pub(super) has_freed_space: bool,
+    /// Why the last eviction has failed for a log, as a sentence for an operator.
+    pub(super) problem: Option<String>,
 }
 
 /// A segment that the bucket has.
@@ -52,7 +54,7 @@ struct Candidate {
 
 impl Default for Evictor {
     fn default() -> Evictor {
-        Evictor { times: Times::new(), has_freed_space: true }
+        Evictor { times: Times::new(), has_freed_space: true, problem: None }
     }
 }
 
@@ -75,26 +77,37 @@ impl Evictor {
         is_under_pressure: bool,
     ) -> Result<(), ServiceError> {
         let mut chosen = self.choose(logs, served, backup, is_under_pressure).await?;
-        // Evicting nothing brings a log's start up to date, so that it can drop the aborts of removed records.
+        // An eviction also stores the log's start in the catalog, even if it has no records to remove. Only then can
+        // the log drop the aborts of the records that retention has removed.
         for log in logs.with_table(with_outdated_start).await? {
             chosen.entry(log).or_default();
         }
+        let mut problem = None;
+        let mut has_evicted = false;
         for (log, before) in chosen {
             match logs.backend.evict(term, &log, before).await {
+                Ok(()) => {
+                    tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
+                    has_evicted |= before > Offset(0);
+                }
                 // The log has just been deleted, or has become a compacted one.
                 Err(ServiceError::Failed(LogError::Catalog(
                     CatalogError::NoSuchLog { .. }
                     | CatalogError::LogReplaced { .. }
                     | CatalogError::BadLogSettings(_),
                 ))) => {}
-                evicted => evicted?,
+                Err(error @ (ServiceError::Closed | ServiceError::Failed(LogError::NoLeader))) => {
+                    return Err(error);
+                }
+                // The other logs have to go on, or the disk would fill up.
+                Err(error) => problem = Some(format!("the log {} can't evict: {error}", log.0)),
             }
-            tracing::info!(
-                log = log.0.as_str(),
-                before = before.0,
-                "records that the bucket has were evicted"
-            );
         }
+        if let Some(problem) = problem.as_ref().filter(|_| problem != self.problem) {
+            tracing::error!("{problem}");
+        }
+        self.has_freed_space &= has_evicted || problem.is_none();
+        self.problem = problem;
         Ok(())
     }
 
@@ -229,13 +242,14 @@ pub(super) fn is_worth_a_cycle(table: &dyn LogTable) -> Result<bool, LogError> {
     Ok(local_sizes(table)?.values().sum::<u64>() >= MIN_URGENT_BYTES)
 }
 
-/// Returns the logs that get an early pack. If the server `evicts`, this seals them, so that their packs will have
+/// Returns the logs that get an early pack. If the server evicts, this seals them, so that their packs will have
 /// whole segments. The largest logs are those of at least the mean size.
 pub(super) fn prepare_early_packs(
     table: &dyn LogTable,
     early: EarlyPacks,
-    evicts: bool,
+    settings: &BucketSettings,
 ) -> Result<BTreeSet<LogId>, LogError> {
+    let evicts = settings.local_age.is_some();
     let catalog = table.catalog()?;
     let chosen = match early {
         EarlyPacks::None => return Ok(BTreeSet::new()),
@@ -243,9 +257,11 @@ pub(super) fn prepare_early_packs(
         EarlyPacks::Largest => {
             let sizes = local_sizes(table)?;
             let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
+            // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
+            let min_bytes = mean.max(settings.pack_bytes.div_ceil(256));
             sizes
                 .into_iter()
-                .filter(|(_, n_bytes)| *n_bytes >= mean.max(1))
+                .filter(|(_, n_bytes)| *n_bytes >= min_bytes)
                 .map(|(id, _)| id)
                 .collect()
         }

@@ -72,7 +72,9 @@ impl Base {
 
     /// The number of the cycle that continues from here.
     pub(super) fn next_cycle(&self) -> u64 {
-        self.root.as_ref().map_or(1, |it| it.root.current.id.cycle + 1)
+        // After a takeover of an older root, readers must still take the next manifest for the newest.
+        let current = self.root.as_ref().map(|it| it.root.current.id);
+        current.max(self.state.confirmed).map_or(1, |id| id.cycle + 1)
     }
 
     /// Whether the root and the catalog agree on the manifest, and nothing else in the catalog is to be changed.

@@ -15,7 +15,7 @@
 //! 4. Upload a manifest. It gets the cut's catalog only once all logs have reached their ends.
 //! 5. Add the manifest's name to the catalog. A deposed leader can't do that.
 //! 6. Replace the root by compare-and-swap. This is the commit point.
-//! 7. Confirm the manifest in the catalog. Only then sweep and evict.
+//! 7. Confirm the manifest in the catalog. Only then evict and sweep.
 //!
 //! After any failure the next cycle begins with a new cut, and uses none of the uncommitted uploads again.
 //!
@@ -26,6 +26,7 @@
 //! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2 and 5 to 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
+//! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
 //! - `evicted`: reads of evicted records
 
 mod cut;
@@ -35,6 +36,7 @@ mod fencing;
 mod local_frames;
 pub(super) mod retention;
 pub(in crate::service) mod served;
+mod sweeper;
 pub(in crate::service) mod task;
 mod upload;
 mod writer;

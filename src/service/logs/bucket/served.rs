@@ -76,7 +76,7 @@ pub(crate) struct ServedBucket {
     pub(super) progress: Mutex<Option<Progress>>,
     /// Set once the writer's task runs.
     pub(super) requests: OnceLock<mpsc::Sender<Request>>,
-    pauses_compaction: AtomicBool,
+    is_compaction_paused: AtomicBool,
 }
 
 /// What the writer knows about the backup.
@@ -87,7 +87,7 @@ pub(super) struct Progress {
     /// The last time at which the bucket was known to have everything, in Unix microseconds.
     pub(super) current_at_us: u64,
     /// Whether anything is known to have changed since then.
-    pub(super) is_behind: bool,
+    pub(super) has_changes: bool,
 }
 
 impl ServedBucket {
@@ -99,25 +99,25 @@ impl ServedBucket {
             settings,
             progress: Mutex::default(),
             requests: OnceLock::new(),
-            pauses_compaction: AtomicBool::new(false),
+            is_compaction_paused: AtomicBool::new(false),
         })
     }
 
     /// Whether the packer should begin no compaction now. It would remove records whose successors the unfinished cut
     /// lacks, and the cut would have to begin again.
-    pub(crate) fn pauses_compaction(&self) -> bool {
-        self.pauses_compaction.load(Ordering::SeqCst)
+    pub(crate) fn is_compaction_paused(&self) -> bool {
+        self.is_compaction_paused.load(Ordering::SeqCst)
     }
 
     pub(super) fn pause_compaction(&self, is_paused: bool) {
-        self.pauses_compaction.store(is_paused, Ordering::SeqCst);
+        self.is_compaction_paused.store(is_paused, Ordering::SeqCst);
     }
 
     /// The writer's status; `None` unless this server leads.
     fn status(&self) -> Option<BucketStatus> {
         let progress = self.progress.lock();
-        let Progress { status, current_at_us, is_behind } = progress.as_ref()?;
-        let age_us = if *is_behind { now_us().saturating_sub(*current_at_us) } else { 0 };
+        let Progress { status, current_at_us, has_changes } = progress.as_ref()?;
+        let age_us = if *has_changes { now_us().saturating_sub(*current_at_us) } else { 0 };
         Some(BucketStatus { age_seconds: age_us / 1_000_000, ..status.clone() })
     }
 

@@ -15,6 +15,9 @@ use crate::service::{Logs, ServiceError};
 /// How often the task looks whether this server leads, and at the disks.
 const TICK: Duration = Duration::from_millis(250);
 
+/// The least time between two cuts, unless the interval is shorter.
+const MIN_PAUSE: Duration = Duration::from_secs(2);
+
 /// The pause after a first failure. It doubles with each further one, up to the interval.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -89,8 +92,8 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             n_failures = if cycled.is_ok() { 0 } else { n_failures + 1 };
             due = match cycled {
                 Ok(true) => Instant::now(),
-                // The tick lets the packer begin a compaction between two cuts.
-                Ok(false) => (began + interval).max(Instant::now() + interval.min(8 * TICK)),
+                // The pause lets the packer begin a compaction between two cuts, even if a cycle takes its whole interval.
+                Ok(false) => (began + interval).max(Instant::now() + interval.min(MIN_PAUSE)),
                 Err(_) => {
                     Instant::now() + interval.min(RETRY_PAUSE * (1 << (n_failures - 1).min(16)))
                 }

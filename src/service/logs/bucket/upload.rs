@@ -58,7 +58,7 @@ impl<'a> Upload<'a> {
             let mut stored = self.manifest.logs.remove(&id).unwrap_or_else(|| empty_at(log.start));
             let has_work = log.has_work(&stored);
             let has_more = if has_work { self.turn(&log, &mut stored).await } else { Ok(false) };
-            cut.is_overtaken |=
+            cut.is_abandoned |=
                 stored.replacement.as_ref().is_some_and(|new| new.compacted_to > log.decided_to);
             self.manifest.logs.insert(id, stored);
             match has_more {
@@ -118,7 +118,9 @@ impl<'a> Upload<'a> {
             is_blocked = !self.extend_by_increment(log, &mut stored.copy).await?;
         }
         if is_blocked && survey.start < survey.first_local {
-            let reason = "it has evicted records, and this node has compacted it".to_owned();
+            let reason =
+                "it has evicted records, and this node has compacted it: let another node lead"
+                    .to_owned();
             return Err(LogError::BucketRejected { reason }.into());
         }
         if is_compacted || is_blocked || stored.replacement.is_some() {

@@ -1,27 +1,18 @@
 //! The cycles of one writer, in one term. `mod.rs` lists their steps.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::time::Instant;
-
-use super::cut::{Cut, Shapes};
+use super::cut::{Cut, SegmentHashes};
 use super::eviction::{self, EarlyPacks, Evictor};
 use super::fencing::{Admission, Base};
 use super::served::{Goal, Progress, ServedBucket};
+use super::sweeper::Sweeper;
 use super::upload::Upload;
-use crate::bucket::sweep;
-use crate::log::bucket::{Key, Manifest, Root};
-use crate::log::{LogError, LogId};
+use crate::log::LogError;
+use crate::log::bucket::Manifest;
 use crate::service::{Logs, NO_LEADER, ServiceError};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
-
-const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
-
-/// The pause after a sweep that has failed.
-const SWEEP_RETRY: Duration = Duration::from_secs(3600);
 
 /// The most logs that the status names.
 const MAX_NAMED_LOGS: usize = 20;
@@ -33,16 +24,17 @@ pub(super) struct Writer<'a> {
     pub(super) term: u64,
     /// The unfinished cut.
     cut: Option<Cut>,
-    shapes: Shapes,
+    segment_hashes: SegmentHashes,
     /// The manifest that the root named when the last cycle ended well.
     current: Option<Arc<Manifest>>,
-    /// Whether it has committed since its start or its last takeover. Until then it saves the manifest that it replaces.
-    /// A takeover's manifest may need objects that no saved one has, and the sweep has to keep those.
+    /// Whether this writer has committed a manifest since its start or its last takeover, not counting the takeover's
+    /// own. If not, the root has to save the manifest that the next commit replaces: a takeover's may need objects that
+    /// no saved manifest has.
     has_committed: bool,
-    sweep_at: Instant,
+    sweeper: Sweeper,
     evictor: Evictor,
-    /// The logs that must not evict, because the bucket has lost one of their packs.
-    incomplete: BTreeSet<LogId>,
+    /// Whether the last cut gave logs early packs. Only such a cut can show that early cycles would free no space.
+    has_packed_early: bool,
     problems: Problems,
 }
 
@@ -50,7 +42,7 @@ pub(super) struct Writer<'a> {
 #[derive(Default)]
 struct Problems {
     of_cycle: Option<String>,
-    of_sweep: Option<String>,
+
     of_logs: Vec<String>,
 }
 
@@ -60,18 +52,19 @@ impl<'a> Writer<'a> {
         let status =
             BucketStatus { url: served.bucket.url.clone(), evicts, ..BucketStatus::default() };
         *served.progress.lock() =
-            Some(Progress { status, current_at_us: now_us(), is_behind: true });
+            Some(Progress { status, current_at_us: now_us(), has_changes: true });
         Writer {
             logs,
             served,
             term,
             cut: None,
-            shapes: Shapes::new(),
+            segment_hashes: SegmentHashes::new(),
             current: None,
             has_committed: false,
-            sweep_at: Instant::now(),
+            sweeper: Sweeper::default(),
             evictor: Evictor::default(),
-            incomplete: BTreeSet::new(),
+            has_packed_early: false,
+
             problems: Problems::default(),
         }
     }
@@ -90,7 +83,8 @@ impl<'a> Writer<'a> {
     /// Whether a cycle should run before its time, because it can free a disk that is filling up.
     pub(super) async fn is_urgent(&self) -> bool {
         self.is_under_pressure()
-            && self.evictor.has_freed_space
+            && self.sweeper.incomplete.is_some()
+            && (self.evictor.has_freed_space || !self.has_packed_early)
             && self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false)
     }
 
@@ -99,12 +93,19 @@ impl<'a> Writer<'a> {
         if let Some(goal) = goal {
             self.cut = None;
             self.has_committed &= goal != Goal::TakeOver;
-            self.sweep_at = if goal == Goal::Flush { Instant::now() } else { self.sweep_at };
+            self.sweeper.due.take_if(|_| goal == Goal::Flush);
         }
         let mut cycled = self.cycle(goal.unwrap_or(Goal::Backup)).await;
         // A takeover is done with its first commit.
         while let (Ok(true), Some(goal @ (Goal::Backup | Goal::Flush))) = (&cycled, goal) {
             cycled = self.cycle(goal).await;
+        }
+        // A deposed leader's catalog moves on without it, so that it may even seem to be fenced.
+        if let Err(error) = &cycled
+            && self.logs.backend.leading_term() != Some(self.term)
+        {
+            tracing::debug!(%error, "the cycle of a deposed leader has failed");
+            cycled = Err(LogError::NoLeader.into());
         }
         if cycled.is_err() {
             self.cut = None;
@@ -122,21 +123,12 @@ impl<'a> Writer<'a> {
             None => self.begin_cut(goal).await?,
         };
         let known = self.current.clone();
-        let may_skip = goal != Goal::TakeOver && Instant::now() < self.sweep_at;
+        let may_skip = goal != Goal::TakeOver && !self.sweeper.is_due();
         if let Some(current) = known.filter(|current| may_skip && cut.is_in(current)) {
             self.note_current(&cut);
             self.served.pause_compaction(false);
             // Without anything to evict, an idle server sends no request at all.
-            if !self
-                .evictor
-                .has_work(
-                    self.logs,
-                    self.served,
-                    (&current, &self.incomplete),
-                    self.is_under_pressure(),
-                )
-                .await?
-            {
+            if !self.has_eviction_due(&current).await? {
                 return Ok(false);
             }
             let base = self.read_base(false).await?;
@@ -145,7 +137,7 @@ impl<'a> Writer<'a> {
             }
         }
         self.publish(|progress| {
-            progress.is_behind = true;
+            progress.has_changes = true;
             progress.status.waiting_bytes =
                 cut.waiting_bytes(self.served.manifests.loaded().as_deref());
         });
@@ -161,23 +153,27 @@ impl<'a> Writer<'a> {
             .any(|id| manifest.logs.get(id).is_some_and(|log| log.replacement.is_some()));
         let has_more = !is_finished || !cut.waiting.is_empty() || is_replacing;
         self.served.pause_compaction(has_more);
-        self.cut = (!is_finished && !cut.is_overtaken).then_some(cut);
+        self.cut = (!is_finished && !cut.is_abandoned).then_some(cut);
         // A flush sweeps last, so that it deletes all that its own cycles have made unneeded.
-        if Instant::now() >= self.sweep_at && !(has_more && goal == Goal::Flush) {
-            self.sweep(&root, &manifest).await;
+        let is_due = self.sweeper.is_due() && !(has_more && goal == Goal::Flush);
+        let sweeps = is_due && self.sweeper.check(&self.served.bucket, &manifest).await;
+        self.evict(&manifest).await?;
+        if sweeps {
+            self.sweeper.sweep(&self.served.bucket, &root, &manifest).await;
         }
-        self.evict(&manifest).await.map(|()| has_more)
+        Ok(has_more)
     }
 
-    async fn begin_cut(&self, goal: Goal) -> Result<Cut, ServiceError> {
+    async fn begin_cut(&mut self, goal: Goal) -> Result<Cut, ServiceError> {
         let early = match goal {
             Goal::Flush => EarlyPacks::All,
             _ if self.is_under_pressure() => EarlyPacks::Largest,
             _ => EarlyPacks::None,
         };
-        // While the bucket is away, a cycle may hang for long, and the next one follows soon.
+        self.has_packed_early = early != EarlyPacks::None;
+        // After a failure compaction goes on, since each cycle may hang for long while the bucket is away.
         self.served.pause_compaction(self.problems.of_cycle.is_none());
-        let mut cut = Cut::begin(self.logs, self.served, early, &self.shapes).await?;
+        let mut cut = Cut::begin(self.logs, self.served, early, &self.segment_hashes).await?;
         cut.sync(self.logs).await;
         Ok(cut)
     }
@@ -209,7 +205,7 @@ impl<'a> Writer<'a> {
     fn note_current(&self, cut: &Cut) {
         self.publish(|progress| {
             progress.current_at_us = cut.time_us;
-            progress.is_behind = false;
+            progress.has_changes = false;
         });
     }
 
@@ -226,8 +222,8 @@ impl<'a> Writer<'a> {
         }
         self.note_current(cut);
         // A log that is still waiting may not have been looked at.
-        self.shapes = cut.shapes();
-        cut.waiting.iter().for_each(|id| _ = self.shapes.remove(id));
+        self.segment_hashes = cut.segment_hashes();
+        cut.waiting.iter().for_each(|id| _ = self.segment_hashes.remove(id));
         let failed = cut.failed.values().take(MAX_NAMED_LOGS);
         let of_logs = Vec::from_iter(
             failed.map(|(log, reason)| format!("the log {log} isn't backed up: {reason}")),
@@ -238,41 +234,18 @@ impl<'a> Writer<'a> {
         self.problems.of_logs = of_logs;
     }
 
-    /// A sweep that fails only costs space, so the cycle goes on.
-    async fn sweep(&mut self, root: &Root, manifest: &Manifest) {
-        let swept = sweep(&self.served.bucket, root, manifest).await;
-        self.sweep_at = Instant::now() + if swept.is_ok() { SWEEP_INTERVAL } else { SWEEP_RETRY };
-        self.problems.of_sweep = match swept {
-            Ok(swept) => {
-                tracing::info!(
-                    objects = swept.n_deleted,
-                    "the sweep has deleted what the bucket no longer needs"
-                );
-                let log_of =
-                    |key: &Key| if let Key::Pack { log, .. } = key { Some(*log) } else { None };
-                self.incomplete = swept.missing.iter().filter_map(log_of).collect();
-                swept.missing.first().map(|first| {
-                    format!(
-                        "the bucket has lost objects of the backup, {} in all, such as {first}: `proglog bucket verify \
-                         {}` lists them",
-                        swept.missing.len(),
-                        self.served.bucket.url
-                    )
-                })
-            }
-            Err(error) => Some(format!("old objects can't be deleted: {error}")),
-        };
-        self.problems.of_sweep.as_ref().inspect(|problem| tracing::error!("{problem}"));
-    }
-
     async fn evict(&mut self, manifest: &Manifest) -> Result<(), ServiceError> {
         let is_under_pressure = self.is_under_pressure();
+        let Some(incomplete) = &self.sweeper.incomplete else { return Ok(()) };
+        let writer = (self.logs, self.served, self.term);
+        self.evictor.evict(writer, (manifest, incomplete), is_under_pressure).await
+    }
+
+    async fn has_eviction_due(&mut self, manifest: &Manifest) -> Result<bool, ServiceError> {
+        let is_under_pressure = self.is_under_pressure();
+        let Some(incomplete) = &self.sweeper.incomplete else { return Ok(false) };
         self.evictor
-            .evict(
-                (self.logs, self.served, self.term),
-                (manifest, &self.incomplete),
-                is_under_pressure,
-            )
+            .has_work(self.logs, self.served, (manifest, incomplete), is_under_pressure)
             .await
     }
 
@@ -294,11 +267,13 @@ impl<'a> Writer<'a> {
             _ => {}
         }
         self.problems.of_cycle = problem;
-        let Problems { of_cycle, of_sweep, of_logs } = &self.problems;
-        self.publish(|progress| {
-            progress.status.problems =
-                of_cycle.iter().chain(of_sweep).chain(of_logs).cloned().collect()
-        });
+        let Problems { of_cycle, of_logs } = &self.problems;
+        let problems = of_cycle
+            .iter()
+            .chain(&self.sweeper.problems)
+            .chain(of_logs)
+            .chain(&self.evictor.problem);
+        self.publish(|progress| progress.status.problems = problems.cloned().collect());
     }
 }
 

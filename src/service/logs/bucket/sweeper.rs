@@ -1,0 +1,77 @@
+//! A writer's daily look at all objects: it finds those that are lost, and deletes those that are no longer needed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::bucket::{Bucket, find_missing, sweep};
+use crate::log::LogId;
+use crate::log::bucket::{Key, Manifest, Root};
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// The pause after a sweep that has failed.
+const SWEEP_RETRY: Duration = Duration::from_secs(3600);
+
+/// The pause after a listing that has failed. It is short, since eviction may be waiting for one.
+const LISTING_RETRY: Duration = Duration::from_secs(60);
+
+/// What a writer remembers between sweeps.
+#[derive(Debug, Default)]
+pub(super) struct Sweeper {
+    /// When the next sweep is due; `None` if it is due now.
+    pub(super) due: Option<Instant>,
+    /// The logs that must not evict, because the bucket has lost one of their packs. Until a listing has shown which
+    /// those are, this is `None`, and no log evicts.
+    pub(super) incomplete: Option<BTreeSet<LogId>>,
+    /// What is wrong, as sentences for an operator.
+    pub(super) problems: Vec<String>,
+}
+
+impl Sweeper {
+    pub(super) fn is_due(&self) -> bool {
+        self.due.is_none_or(|due| Instant::now() >= due)
+    }
+
+    /// Looks for lost objects of the current manifest, and returns whether the bucket could be listed.
+    pub(super) async fn check(&mut self, bucket: &Bucket, manifest: &Manifest) -> bool {
+        self.problems.clear();
+        let missing = match find_missing(bucket, manifest).await {
+            Ok(missing) => missing,
+            Err(error) => {
+                self.note(format!("the backup can't be checked for lost objects: {error}"));
+                self.due = Some(Instant::now() + LISTING_RETRY);
+                return false;
+            }
+        };
+        let log_of = |key: &Key| if let Key::Pack { log, .. } = key { Some(*log) } else { None };
+        self.incomplete = Some(missing.iter().filter_map(log_of).collect());
+        if let Some(first) = missing.first() {
+            self.note(format!(
+                "the bucket has lost objects of the backup, {} in all, such as {first}: `proglog bucket verify {}` \
+                 lists them",
+                missing.len(),
+                bucket.url
+            ));
+        }
+        true
+    }
+
+    /// Deletes what no manifest needs. A failure only costs space, so it doesn't fail the cycle.
+    pub(super) async fn sweep(&mut self, bucket: &Bucket, root: &Root, manifest: &Manifest) {
+        let swept = sweep(bucket, root, manifest).await;
+        self.due = Some(Instant::now() + if swept.is_ok() { SWEEP_INTERVAL } else { SWEEP_RETRY });
+        match swept {
+            Ok(objects) => {
+                tracing::info!(objects, "the sweep has deleted what the bucket no longer needs");
+            }
+            Err(error) => self.note(format!("old objects can't be deleted: {error}")),
+        }
+    }
+
+    fn note(&mut self, problem: String) {
+        tracing::error!("{problem}");
+        self.problems.push(problem);
+    }
+}
