@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proglog::cluster::ClusterLog;
+use proglog::log::LogName;
 use proglog::service::{self, CommitLog, NewRecord, Offset, ServiceError};
 use tokio::time::sleep;
 
@@ -14,7 +15,8 @@ use crate::world::{World, now};
 const MAX_PAUSE_MS: u64 = 150;
 
 async fn pause(world: &World) {
-    let pause = world.state().random.within(0..=MAX_PAUSE_MS);
+    let longest = MAX_PAUSE_MS * world.state().pause_factor;
+    let pause = world.state().random.within(0..=longest);
     sleep(Duration::from_millis(pause)).await;
 }
 
@@ -71,6 +73,10 @@ pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
         let found = match log.read(Offset(offset)).await {
             Ok(record) => Found::Record(record.value.to_vec()),
             Err(ServiceError::OutOfRange { lowest, .. }) if lowest.0 <= offset => Found::Nothing,
+            Err(ServiceError::OutOfRange { lowest, .. }) => {
+                world.see_start(LogName::default().as_str(), lowest.0);
+                continue;
+            }
             Err(_) => continue,
         };
         if offset == next && found != Found::Nothing {

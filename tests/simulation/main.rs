@@ -4,15 +4,18 @@
 //! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
 //! - `transacting`: transactions through Kafka's protocol, in a case of their own and amid the random faults
+//! - `bucket`: clusters that keep a backup in a faulty bucket, and evict their records
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
 //! `server`, with their `firewall`, their `clients`, the `owners` of named logs and one log with `compaction`; the
-//! `world` that they share with the test; and the `entropy` that the seed determines. `runs` starts a process for each
-//! cluster.
+//! `reading` of whole logs; the `world` that they share with the test; and the `entropy` that the seed determines.
+//! `runs` starts a process for each cluster.
 //!
-//! For `random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how many there are.
+//! For `random_faults` and `bucket::random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how
+//! many there are.
 
+mod bucket;
 mod cases;
 mod clients;
 mod cluster;
@@ -41,6 +44,7 @@ mod progress;
 #[path = "../support/random.rs"]
 mod random;
 mod random_faults;
+mod reading;
 mod runs;
 mod server;
 mod standstills;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use proglog::cluster::ClusterLogSet;
 use proglog::log::{CursorUpdate, Expected, LogId, LogName, LogSettings};
-use proglog::service::{Batch, CommitLog, NewRecord, Offset, Producer, ScanLimits, ServiceError};
+use proglog::service::{Batch, CommitLog, NewRecord, Offset, Producer, ServiceError};
 use tokio::time::{sleep, timeout};
 
-use crate::log_owner::{Answer, CURSOR, Call, N_LOGS, Owner, summary};
+use crate::log_owner::{Answer, CURSOR, Call, Owner, summary};
+use crate::reading::read_from;
 use crate::world::World;
 
 /// Short, so that many calls are repeated while their first attempt is still in flight.
@@ -21,6 +22,7 @@ pub(crate) struct Owners(Arc<Mutex<State>>);
 struct State {
     /// Those that have no call in flight.
     idle: Vec<Owner>,
+    n_owners: u64,
     wrong: Option<String>,
 }
 
@@ -43,9 +45,10 @@ impl Drop for Busy {
 }
 
 impl Owners {
-    pub(crate) fn new() -> Owners {
+    pub(crate) fn new(n_owners: u64) -> Owners {
         Owners(Arc::new(Mutex::new(State {
-            idle: (0..N_LOGS).map(Owner::new).collect(),
+            idle: (0..n_owners).map(Owner::new).collect(),
+            n_owners,
             wrong: None,
         })))
     }
@@ -67,7 +70,7 @@ impl Owners {
 
     pub(crate) fn are_settled(&self) -> bool {
         let state = self.state();
-        let are_idle = state.idle.len() as u64 == N_LOGS;
+        let are_idle = state.idle.len() as u64 == state.n_owners;
         state.wrong.is_some() || are_idle && state.idle.iter().all(Owner::is_settled)
     }
 
@@ -90,7 +93,8 @@ impl Owners {
                 let mut busy = Busy { all: self.clone(), owner, answer: Answer::Failed, random };
                 busy.answer = send(&logs, &busy.owner, &busy.owner.call).await;
             }
-            sleep(Duration::from_millis(pause % 200)).await;
+            let longest = 200 * world.state().pause_factor;
+            sleep(Duration::from_millis(pause % longest)).await;
         }
     }
 
@@ -120,6 +124,7 @@ async fn send(logs: &ClusterLogSet, owner: &Owner, call: &Call) -> Answer {
         "closed",
         "io",
         "disk_nearly_full",
+        "bucket_unavailable",
     ];
     match timeout(TIMEOUT, exchange(logs, owner, call)).await {
         Ok(Ok(answer)) => answer,
@@ -168,15 +173,8 @@ async fn exchange(
         Call::Read => {
             let log = logs.get(&name, None).await?;
             let lowest = log.info().lowest;
-            let limits = ScanLimits {
-                end: None,
-                max_records: 10_000,
-                max_bytes: 1 << 20,
-                skips_corrupt: false,
-            };
-            let records = log.scan(lowest, limits).await?.records.into_iter();
-            let values =
-                records.map(|record| String::from_utf8_lossy(&record.value).into()).collect();
+            let records = read_from(&log, lowest).await?.records.into_values();
+            let values = records.map(|value| String::from_utf8_lossy(&value).into()).collect();
             let cursor =
                 logs.cursors(&name, None, None).await?.pop().map(|found| found.cursor.offset.0);
             Answer::Log { id: log.id().to_string(), lowest: lowest.0, values, cursor }

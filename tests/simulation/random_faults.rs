@@ -21,7 +21,7 @@ const N_AT_ONCE: usize = 3;
 
 /// What goes wrong in a round.
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+pub(crate) enum Fault {
     CutOff,
     CutOneWay,
     CutPair,
@@ -55,7 +55,7 @@ const FAULTS: [Fault; 14] = [
     Fault::CallsBlocked,
 ];
 
-fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
+pub(crate) fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
     from[cluster.random.within(0..=from.len() as u64 - 1) as usize]
 }
 
@@ -74,6 +74,28 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
         cluster.run_for(REMOVAL_WAIT);
         cluster.complete();
     }
+    inflict(cluster, fault, victim, other);
+    let is_removing = change(cluster, fault, victim, other);
+    let time = Duration::from_millis(cluster.random.within(100..=6000));
+    cluster.run_for(time);
+    let has_healthy_quorum = !is_removing && !matches!(fault, Fault::AllWithoutPower);
+    if has_healthy_quorum {
+        cluster.demand_appends();
+    }
+    cluster.heal();
+    cluster.run_until_appended(5);
+    cluster.demand_commits(1);
+    cluster.complete();
+    if !is_removing {
+        cluster.demand_catching_up();
+    }
+    is_removing
+}
+
+/// Begins a fault. Some faults concern the link to an `other` node.
+pub(crate) fn inflict(cluster: &mut Cluster, fault: Fault, victim: &'static str, other: &str) {
+    let names = cluster.names.clone();
+    let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     note(&format!("{:>8} ms: {fault:?} {victim} {other}", cluster.elapsed().as_millis()));
     match fault {
         Fault::CutOff => others.iter().for_each(|other| cluster.sim.partition(victim, *other)),
@@ -99,21 +121,6 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
         }
         Fault::CallsBlocked => others.iter().for_each(|other| cluster.filter(other, victim, 0)),
     }
-    let is_removing = change(cluster, fault, victim, other);
-    let time = Duration::from_millis(cluster.random.within(100..=6000));
-    cluster.run_for(time);
-    let has_healthy_quorum = !is_removing && !matches!(fault, Fault::AllWithoutPower);
-    if has_healthy_quorum {
-        cluster.demand_appends();
-    }
-    cluster.heal();
-    cluster.run_until_appended(5);
-    cluster.demand_commits(1);
-    cluster.complete();
-    if !is_removing {
-        cluster.demand_catching_up();
-    }
-    is_removing
 }
 
 /// Restores a node's WAL alone. The other nodes have all entries by then, or the cluster might lose some.
@@ -177,11 +184,11 @@ fn from_environment(name: &str) -> Option<u64> {
     Some(text.parse().expect("a number in the environment"))
 }
 
-#[test]
-fn clients_are_told_the_truth_whatever_fails() {
+/// Runs a simulation with as many seeds as `PROGLOG_CLUSTERS` says, or `n_clusters`, and prints their sums.
+pub(crate) fn run_seeds(simulation: &'static str, n_clusters: u64, n_faults: u64) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time").as_secs();
     let first = from_environment("PROGLOG_SEED").unwrap_or(now);
-    let n_clusters = from_environment("PROGLOG_CLUSTERS").unwrap_or(4);
+    let n_clusters = from_environment("PROGLOG_CLUSTERS").unwrap_or(n_clusters);
     let mut running = VecDeque::new();
     let mut total = [0; 5];
     let begun = Instant::now();
@@ -192,7 +199,7 @@ fn clients_are_told_the_truth_whatever_fails() {
         total.iter_mut().zip(numbers).for_each(|(total, number)| *total += number);
     };
     for seed in first..first + n_clusters {
-        running.push_back(Run::start("random faults", seed));
+        running.push_back(Run::start(simulation, seed));
         if running.len() == N_AT_ONCE {
             running.pop_front().into_iter().for_each(&mut finish);
         }
@@ -200,11 +207,16 @@ fn clients_are_told_the_truth_whatever_fails() {
     running.into_iter().for_each(&mut finish);
     let [n_records, n_acknowledged, n_rejected, n_unknown, n_reads] = total;
     println!(
-        "PROGLOG_SEED={first}: {n_clusters} clusters with {N_ROUNDS} faults each in {} s, {n_records} records, \
+        "PROGLOG_SEED={first}: {n_clusters} clusters with {n_faults} faults each in {} s, {n_records} records, \
          {n_acknowledged} batches acknowledged, {n_rejected} rejected, {n_unknown} unknown, {n_reads} reads: \
          0 lost, 0 wrong",
         begun.elapsed().as_secs()
     );
+}
+
+#[test]
+fn clients_are_told_the_truth_whatever_fails() {
+    run_seeds("random faults", 4, N_ROUNDS);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
-use crate::{cases, random_faults, standstills, transacting};
+use crate::{bucket, cases, random_faults, standstills, transacting};
 
 /// A summary of what the clients of a cluster were told, or what was wrong.
 pub(crate) type Outcome = Result<String, String>;
@@ -14,7 +14,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 16] = [
+const SIMULATIONS: [(&str, Simulation); 23] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -31,6 +31,13 @@ const SIMULATIONS: [(&str, Simulation); 16] = [
     ("blocked follower", standstills::blocked_follower),
     ("blocked leader", standstills::blocked_leader),
     ("transactions", transacting::failovers_and_snapshots),
+    ("random faults with a bucket", bucket::random_faults::live),
+    ("new writer", bucket::cases::new_writer),
+    ("late root", bucket::cases::late_root),
+    ("deposed writer", bucket::cases::deposed_writer),
+    ("outdated root", bucket::cases::outdated_root),
+    ("replaced without the bucket", bucket::cases::replaced_nodes),
+    ("missed eviction", bucket::cases::missed_eviction),
 ];
 
 /// The environment variables by which a test tells another process what to simulate.

@@ -6,28 +6,33 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cluster::simulation::{Machine, start_node_behind};
+use proglog::cluster::simulation::{Machine, start_node_behind, start_node_with_bucket};
 use proglog::cluster::{ClusterLog, Node, NodeConfig, Peer, Seeds, Timing};
-use proglog::log::{LogConfig, LogError};
+use proglog::log::{LogConfig, LogError, LogName};
 use proglog::service::{
-    CommitLog, DiskUse, DiskWatch, Offset, ProgressNote, ScanLimits, ServiceError, Watermarks,
+    CommitLog, DiskUse, DiskWatch, Offset, ProgressNote, ServiceError, Watermarks,
 };
+use tokio::task::spawn_local;
 use tokio::time::sleep;
 use turmoil::net::TcpListener;
 
 use crate::firewall::Filtered;
-use crate::history::{Batch, Records};
+use crate::history::Batch;
+use crate::reading::read_from;
 use crate::runs::note;
 use crate::world::{Order, World, now};
-use crate::{clients, compaction, transacting};
+use crate::{bucket, clients, compaction, transacting};
 
-const PORT: u16 = 8401;
+pub(crate) const PORT: u16 = 8401;
 
 /// How often a node looks for orders.
-const ORDER_INTERVAL: Duration = Duration::from_millis(20);
+pub(crate) const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Segments are small, so that there are many.
 const SEGMENT_BYTES: u64 = 4096;
+
+/// The directory of each node on its own disk.
+pub(crate) const DIR: &str = "/log";
 
 fn machine(name: &'static str, world: &World) -> Machine {
     let files = Arc::new(world.state().hosts[name].disk.clone());
@@ -55,12 +60,12 @@ fn disk_watch(name: &'static str, world: World) -> DiskWatch {
     DiskWatch { gauge: Box::new(gauge), watermarks, pause: Duration::from_secs(1) }
 }
 
-fn config(name: &'static str, initial_voters: &[&'static str]) -> NodeConfig {
+pub(crate) fn config(name: &'static str, initial_voters: &[&'static str]) -> NodeConfig {
     let address = |name: &str| format!("{name}:{PORT}");
     let peer = |name: &&str| Peer { name: (*name).to_owned(), address: address(name) };
     NodeConfig {
         name: name.to_owned(),
-        dir: PathBuf::from("/log"),
+        dir: PathBuf::from(DIR),
         log: LogConfig { segment_bytes: SEGMENT_BYTES, ..LogConfig::default() },
         seeds: Seeds::Found(initial_voters.iter().map(peer).collect()),
         wants_vote: false,
@@ -85,7 +90,13 @@ pub(crate) async fn run(
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
     let filtering = world.clone();
     let filter = move |stream| Filtered::new(stream, name, filtering.clone());
-    let node = match start_node_behind(listener, filter, config(name, &initial_voters)).await {
+    let config = config(name, &initial_voters);
+    let bucket = world.state().backup.as_ref().map(|backup| (backup.bucket.clone(), bucket::KEEP));
+    let started = match bucket {
+        Some(bucket) => start_node_with_bucket(listener, filter, config, bucket).await,
+        None => start_node_behind(listener, filter, config).await,
+    };
+    let node = match started {
         Ok(node) => node,
         // The test stops the machine.
         Err(error) => {
@@ -110,6 +121,7 @@ pub(crate) async fn run(
     let owners = world.state().owners.clone();
     tokio::spawn(owners.call(node.logs(), world.clone()));
     tokio::spawn(compaction::run(node.logs(), world.clone()));
+    spawn_local(bucket::serve_calls(name, node.logs(), world.clone()));
     transacting::serve(name, &node, world.clone()).await?;
     follow_orders(name, &node, &world).await
 }
@@ -139,6 +151,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
             Some(order @ (Order::Truncate | Order::Empty)) => {
                 if let Ok(end) = read_all(name, &node.log(), world).await {
                     let before = if matches!(order, Order::Empty) { end } else { end / 2 };
+                    world.allow_truncation(LogName::default().as_str(), before);
                     // It may be rejected, like any call.
                     let _ = node.log().truncate_before(Offset(before)).await;
                 }
@@ -161,17 +174,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
 
 /// Reads all records, and returns where they end.
 async fn read_all(name: &str, log: &ClusterLog, world: &World) -> Result<u64, ServiceError> {
-    let limits =
-        ScanLimits { end: None, max_records: 1000, max_bytes: 1 << 20, skips_corrupt: false };
-    let mut records = Records::new();
-    let mut next = log.info().lowest;
-    loop {
-        let chunk = log.scan(next, limits).await?;
-        if chunk.records.is_empty() {
-            world.see(name, records);
-            return Ok(next.0);
-        }
-        records.extend(chunk.records.into_iter().map(|r| (r.offset.0, r.value.to_vec())));
-        next = Offset(chunk.next.0);
-    }
+    let content = read_from(log, log.latest_info().await?.lowest).await?;
+    world.see(name, content.records);
+    Ok(content.offsets.end)
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use proglog::cli::simulation::serve_kafka;
 use proglog::cluster::simulation::pack;
-use proglog::cluster::{ClusterLog, ClusterLogSet, Node};
+use proglog::cluster::{ClusterLogSet, Node};
 use proglog::log::{LogName, PackOptions};
-use proglog::service::{CommitLog, Offset, ScanLimits, ServiceError};
+use proglog::service::{CommitLog, Offset, ServiceError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{sleep, timeout};
@@ -20,18 +20,21 @@ use turmoil::net::{TcpListener, TcpStream};
 use crate::cases::{THREE, begin, run};
 use crate::cluster::Cluster;
 use crate::memory_disk::End;
+use crate::reading::read_from;
 use crate::runs::Outcome;
-use crate::transactions::{self, Ledger, N_TASKS, Network, Output, Plan, Reading, Workload};
+use crate::transactions::{self, Ledger, N_TASKS, Network, Output, Plan, Workload};
 use crate::world::World;
 
 const PORT: u16 = 9092;
 
-/// The offsets that a truncation leaves of the output that isn't compacted.
+/// The offsets that a truncation usually leaves of the output that isn't compacted.
 const KEPT_OFFSETS: u64 = 200;
 
 /// What the clients, the nodes and the test share.
 pub(crate) struct Transacting {
-    workload: Arc<Workload>,
+    pub(crate) workload: Arc<Workload>,
+    /// The offsets that a truncation leaves.
+    pub(crate) kept_offsets: u64,
     /// The ends of the outputs after the last check, or its fault.
     ends: Option<Result<[u64; 2], String>>,
     /// How far each node has read each output.
@@ -96,10 +99,11 @@ pub(crate) async fn serve(name: &'static str, node: &Node, world: World) -> io::
 
 async fn look_after(name: &'static str, logs: &ClusterLogSet, world: &World, workload: &Workload) {
     loop {
-        sleep(Duration::from_secs(1)).await;
+        let pause = Duration::from_secs(world.state().pause_factor);
+        sleep(pause).await;
         for output in Output::BOTH {
             let shrinks = world.state().random.happens(25);
-            let step = step(name, logs, output, shrinks, workload);
+            let step = step(name, logs, output, shrinks, (world, workload));
             // Any call may fail.
             if let Ok(Ok(end)) = timeout(Duration::from_secs(2), step).await {
                 let mut state = world.state();
@@ -116,7 +120,7 @@ async fn step(
     logs: &ClusterLogSet,
     output: Output,
     shrinks: bool,
-    workload: &Workload,
+    (world, workload): (&World, &Workload),
 ) -> Result<u64, ServiceError> {
     let log = logs.get(&LogName::new(output.topic()).expect("a name"), None).await?;
     if shrinks && output == Output::Totals {
@@ -125,26 +129,15 @@ async fn step(
         options.memory_bytes = 1 << 16;
         pack(logs, log.id(), options).await?;
     } else if shrinks {
-        log.truncate_before(Offset(log.append_offset().0.saturating_sub(KEPT_OFFSETS))).await?;
+        let kept_offsets = world.state().transacting.as_ref().expect("a workload").kept_offsets;
+        let before = log.append_offset().0.saturating_sub(kept_offsets);
+        world.allow_truncation(output.topic(), before);
+        log.truncate_before(Offset(before)).await?;
     }
-    read(name, &log, output, workload).await
-}
-
-async fn read(
-    name: &str,
-    log: &ClusterLog,
-    output: Output,
-    workload: &Workload,
-) -> Result<u64, ServiceError> {
-    let limits =
-        ScanLimits { end: None, max_records: 1 << 20, max_bytes: 1 << 30, skips_corrupt: false };
-    let (since, from) = (workload.ledger().n_acknowledged(), log.info().lowest);
-    let chunk = log.scan(from, limits).await?;
-    let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
-    let values = chunk.records.iter().map(|it| (it.offset.0, text(&it.value))).collect();
-    let (reader, offsets) = (format!("node {name}"), from.0..chunk.next.0);
-    workload.ledger().see(&Reading { reader, output, since, offsets, values });
-    Ok(chunk.next.0)
+    let since = workload.ledger().n_acknowledged();
+    let content = read_from(&log, log.info().lowest).await?;
+    workload.ledger().see(&content.to_reading(format!("node {name}"), output, since));
+    Ok(content.offsets.end)
 }
 
 impl Cluster {
@@ -154,6 +147,7 @@ impl Cluster {
         let workload = Workload::new(plan, Ledger::default());
         self.world.state().transacting = Some(Transacting {
             workload: Arc::clone(&workload),
+            kept_offsets: KEPT_OFFSETS,
             ends: None,
             reached: BTreeMap::new(),
         });
@@ -162,7 +156,7 @@ impl Cluster {
         self.sim.host("clients", clients);
     }
 
-    fn transacting<T>(&self, look: impl FnOnce(&Transacting) -> T) -> T {
+    pub(crate) fn transacting<T>(&self, look: impl FnOnce(&Transacting) -> T) -> T {
         look(self.world.state().transacting.as_ref().expect("a workload"))
     }
 

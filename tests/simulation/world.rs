@@ -7,7 +7,9 @@ use std::time::Duration;
 use proglog::cluster::ClusterLog;
 use proglog::service::ClusterChange;
 
+use crate::bucket::Backup;
 use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
+use crate::log_owner::N_LOGS;
 use crate::memory_disk::MemoryDisk;
 use crate::owners::Owners;
 use crate::random::Random;
@@ -32,10 +34,16 @@ pub(crate) struct State {
     pub(crate) owners: Owners,
     /// `None` in a simulation without transactions.
     pub(crate) transacting: Option<Transacting>,
+    /// `None` in a simulation without a bucket.
+    pub(crate) backup: Option<Backup>,
+    /// The clients' pauses are this many times as long as usual.
+    pub(crate) pause_factor: u64,
+    /// For each log by name, the highest offset before which somebody has asked to truncate it.
+    truncations: BTreeMap<String, u64>,
     history: History,
     /// What any node has returned at any time.
     records: Records,
-    /// Two nodes have returned different records, or one has at different times.
+    /// The first record or log start offset that a node has returned wrongly.
     contradiction: Option<String>,
     /// Appends without a response so far, by number.
     open: BTreeMap<u64, (Batch, Duration)>,
@@ -98,8 +106,11 @@ impl World {
             hosts: names.iter().map(host).collect(),
             is_busy: true,
             n_acknowledged: 0,
-            owners: Owners::new(),
+            owners: Owners::new(N_LOGS),
             transacting: None,
+            backup: None,
+            pause_factor: 1,
+            truncations: BTreeMap::new(),
             history: History::default(),
             records: Records::new(),
             contradiction: None,
@@ -141,6 +152,23 @@ impl World {
                 let error = format!("DIFFERENT: {name} has another record at offset {offset}");
                 state.contradiction.get_or_insert(error);
             }
+        }
+    }
+
+    /// Has to be called before a truncation is sent.
+    pub(crate) fn allow_truncation(&self, log: &str, before: u64) {
+        let mut state = self.state();
+        let highest = state.truncations.entry(log.to_owned()).or_default();
+        *highest = before.max(*highest);
+    }
+
+    /// Notes a log start offset that a node has named. Only a truncation may raise it, and no eviction.
+    pub(crate) fn see_start(&self, log: &str, start: u64) {
+        let mut state = self.state();
+        let allowed = state.truncations.get(log).copied().unwrap_or(0);
+        if start > allowed {
+            let error = format!("LOST: {log} starts at {start}, but was truncated up to {allowed}");
+            state.contradiction.get_or_insert(error);
         }
     }
 

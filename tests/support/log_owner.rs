@@ -190,8 +190,10 @@ pub(crate) fn summary<'a>(owners: impl Iterator<Item = &'a Owner>) -> String {
             deletes + owner.deleted_ids.len() as u64,
         ]
     };
-    let [n_batches, n_retries, n_deletes] = owners.fold([0; 3], add);
+    let owners = Vec::from_iter(owners);
+    let n_logs = owners.len();
+    let [n_batches, n_retries, n_deletes] = owners.into_iter().fold([0; 3], add);
     format!(
-        "in {N_LOGS} named logs {n_batches} batches, {n_retries} blind retries, {n_deletes} deletes"
+        "in {n_logs} named logs {n_batches} batches, {n_retries} blind retries, {n_deletes} deletes"
     )
 }

@@ -32,6 +32,7 @@ use self::client::Client;
 pub(crate) use self::client::Network;
 pub(crate) use self::ledger::{Ledger, N_WORKERS, Output, Reading};
 pub(crate) use self::observers::conclude;
+pub(crate) use self::requests::{GROUP, input_of};
 use self::worker::Worker;
 use crate::random::Random;
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::ledger::Output;
 use crate::kafka::{self, Batch, Fields, Outcome, Record, Response, TRANSACTIONAL, api, code};
 
-pub(super) const GROUP: &str = "workers";
+pub(crate) const GROUP: &str = "workers";
 
 const TIMEOUT_MS: i32 = 30_000;
 const MAX_FETCH_BYTES: i32 = 16 << 10;
 
-pub(super) fn input_of(worker: usize) -> String {
+pub(crate) fn input_of(worker: usize) -> String {
     format!("input{worker}")
 }
 
