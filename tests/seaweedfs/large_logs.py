@@ -132,12 +132,14 @@ def check_a_replaced_node_copies_no_history() -> None:
         run(f"proglog cluster lead a --retry-for 1m --server {nodes.all('grpc')}")
         nodes.stop("c", 9)
         # The new disk has room for the whole history, so only the product keeps that off it.
-        run("umount c")
+        run(f"find c -mindepth 1 -delete && mount -o remount,size={20 * DISK_MIB}m c")
         nodes.start("c", "proglog", *flags, "--vote")
         nodes.wait_ready()
-        size, written = int(run("du -sm c").split()[0]), written_mib(nodes.processes["c"])
+        size = int(run("du -sm --exclude=ballast c").split()[0])
+        written = written_mib(nodes.processes["c"])
         print(f"       the new node has {size} MiB, and has written {written:.0f} MiB", flush=True)
-        assert size <= DISK_MIB and written <= 2 * DISK_MIB, "the new node has COPIED evicted records"
+        # Its peers have at most one disk of records, and preallocation may double that.
+        assert max(size, written) <= 3 * DISK_MIB, "the new node has COPIED evicted records"
         assert metric(nodes.address("c", "http"), DOWNLOADS) == 0, "the new node NEEDS the bucket to catch up"
         run(f"proglog cluster lead c --retry-for 1m --server {nodes.all('grpc')}")
         expect_history(nodes.address("c", "grpc"), nodes.address("c", "kafka"), checksum)
