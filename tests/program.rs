@@ -6,6 +6,7 @@
 
 mod behaviour;
 mod broker;
+mod bucket;
 mod cli;
 mod client;
 mod cluster;
@@ -18,6 +19,8 @@ mod security;
 mod telemetry;
 
 // These modules are shared by several suites.
+#[path = "support/bucket_checks/mod.rs"]
+mod bucket_checks;
 #[path = "support/callers.rs"]
 mod callers;
 #[path = "support/interruptions.rs"]
@@ -34,6 +37,8 @@ mod nodes;
 mod random;
 #[path = "support/serving/raw.rs"]
 mod raw;
+#[path = "support/s3.rs"]
+mod s3;
 #[path = "support/servers.rs"]
 mod servers;
 #[path = "support/serving/mod.rs"]

@@ -15,6 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::nodes::until;
+use crate::s3::set_aws_variables;
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -53,6 +54,8 @@ pub(crate) struct Servers {
     is_cluster: bool,
     /// Further flags for the next start of each.
     pub(crate) flags: [Vec<String>; 3],
+    /// The `AWS_*` variables for the next start of each.
+    pub(crate) env: Vec<(&'static str, String)>,
     running: Vec<Option<Child>>,
 }
 
@@ -67,11 +70,15 @@ impl Servers {
 
     /// Starts a cluster of up to three nodes that also speaks Kafka's protocol.
     pub(crate) async fn with_kafka(n_nodes: usize, flags: &[&str]) -> Servers {
+        Servers::stopped_with_kafka(n_nodes, flags).start_first(n_nodes).await
+    }
+
+    pub(crate) fn stopped_with_kafka(n_nodes: usize, flags: &[&str]) -> Servers {
         let mut servers = Servers::stopped(flags);
         servers.kafka = NAMES.map(|_| own_address()).to_vec();
         servers.peers.truncate(n_nodes);
         servers.grpc.truncate(n_nodes);
-        servers.start_first(n_nodes).await
+        servers
     }
 
     /// Starts a standalone server that also speaks Kafka's protocol. It has the number 0.
@@ -86,7 +93,7 @@ impl Servers {
         servers
     }
 
-    async fn start_first(mut self, n_servers: usize) -> Servers {
+    pub(crate) async fn start_first(mut self, n_servers: usize) -> Servers {
         for number in 0..n_servers {
             self.start_one(number);
         }
@@ -102,8 +109,18 @@ impl Servers {
             [(); 4].map(|()| NAMES.map(|_| own_address()).to_vec());
         let running = vec![None, None, None];
         let flags = NAMES.map(|_| flags.iter().map(ToString::to_string).collect());
-        let kafka = Vec::new();
-        Servers { dir, peers, grpc, external_grpc, http, kafka, is_cluster: true, flags, running }
+        Servers {
+            dir,
+            peers,
+            grpc,
+            external_grpc,
+            http,
+            kafka: Vec::new(),
+            is_cluster: true,
+            flags,
+            env: Vec::new(),
+            running,
+        }
     }
 
     pub(crate) fn log_dir(&self, number: usize) -> PathBuf {
@@ -119,6 +136,7 @@ impl Servers {
         let said = self.dir.path().join(format!("{}.log", NAMES[number]));
         let said = File::options().create(true).append(true).open(said);
         let mut command = Command::new(program());
+        set_aws_variables(&mut command, &self.env);
         command.arg("--dir").arg(self.log_dir(number)).arg("serve");
         if self.is_cluster {
             command.args(["--node-name", NAMES[number], "--initial-nodes", &list.join(",")]);

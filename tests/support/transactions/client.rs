@@ -11,7 +11,7 @@ use crate::random::Random;
 /// Stands for an error code if the workload was ended before a request had its response.
 pub(super) const OVER: i16 = i16::MIN;
 
-const RETRY_PAUSE: Duration = Duration::from_millis(30);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(30);
 
 /// The errors after which Kafka's clients retry.
 const RETRIABLE: [i16; 9] = [

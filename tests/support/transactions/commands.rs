@@ -9,8 +9,7 @@ use std::{env, fs};
 
 use serde_json::Value;
 
-use super::requests::{GROUP, input_of};
-use super::{Ledger, N_WORKERS, Output, Reading, Workload};
+use super::{GROUP, Ledger, N_WORKERS, Output, Reading, Workload, input_of};
 
 const JSON: &str = "--output=json";
 const INCOMPLETE: &str = "incomplete_copy";
@@ -48,11 +47,14 @@ impl<'a> Source<'a> {
 
     /// Reads an output from its start.
     fn read(self, output: Output, since: u64) -> Result<Reading, String> {
-        let lines = self.run(&["read", "--log", output.topic(), "--format=%o %v"])?;
+        let lines = self.run(&["read", "--log", output.topic(), "--format=%o %v", JSON])?;
         // Retention may have moved the start meanwhile, but the reader has passed everything from the new one on.
         let info = self.run(&["info", "--log", output.topic(), JSON])?;
         let info: Value = serde_json::from_str(&info).map_err(|error| error.to_string())?;
         let lowest = info["lowest_offset"].as_u64().ok_or_else(|| format!("no offset: {info}"))?;
+        // Only a server reads evicted records.
+        let first_local = info["first_local_offset"].as_u64().filter(|_| self.flag[0] == "--dir");
+        let lowest = first_local.unwrap_or(lowest);
         let parse = |line: &str| {
             let (offset, value) = line.split_once(' ')?;
             Some((offset.parse().ok()?, value.to_owned()))
@@ -149,7 +151,8 @@ pub(crate) fn check_backup(
     checked.map_err(|error| format!("{error}\nin a restore of {}", backup.display()))
 }
 
-fn check_restored(
+/// Like [`check_backup`], for a directory that is restored already.
+pub(crate) fn check_restored(
     restored: Source<'_>,
     workload: &Workload,
     at_least: [u64; N_WORKERS],

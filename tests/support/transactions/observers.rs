@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Workload;
-use super::client::{Client, Network};
+use super::client::{Client, Network, RETRY_PAUSE};
 use super::ledger::{N_WORKERS, Output, PLAIN, Reading, value_of};
 use super::requests::{self, Producer, record};
 use crate::kafka::{EARLIEST, LATEST, LONG_TIMEOUT_MS, Outcome, code};
@@ -96,7 +96,7 @@ pub(crate) async fn conclude(
 }
 
 /// Reads an output up to its end, beyond which no committed record may have been acknowledged.
-async fn read_all(client: &mut Client<'_, impl Network>, output: Output) -> Outcome<u64> {
+async fn read_all<N: Network>(client: &mut Client<'_, N>, output: Output) -> Outcome<u64> {
     let since = client.workload.ledger().n_acknowledged();
     let end = client.call(&requests::list_offset(output.topic(), LATEST)).await?;
     let mut position = 0;
@@ -107,6 +107,11 @@ async fn read_all(client: &mut Client<'_, impl Network>, output: Output) -> Outc
         position = match read(client, output, position, true).await {
             Err(code::OFFSET_OUT_OF_RANGE) => {
                 client.call(&requests::list_offset(output.topic(), EARLIEST)).await?
+            }
+            // A fetch of evicted records is empty until they are downloaded.
+            Ok(next) if next == position => {
+                N::sleep(RETRY_PAUSE).await;
+                next
             }
             next => next?,
         };

@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use super::client::{Client, Network};
+use super::client::{Client, Network, RETRY_PAUSE};
 use super::ledger::{Output, value_of};
 use super::requests::{self, Producer, Request, input_of, record};
 use crate::kafka::{LONG_TIMEOUT_MS, Outcome, code};
@@ -97,6 +97,11 @@ impl<'a, N: Network> Worker<'a, N> {
             match self.client.call(&requests::fetch(&topic, from, true)).await {
                 Ok(fetched) if fetched.next > from => {
                     return Ok(from..fetched.next.min(from + self.random.within(1..=3)));
+                }
+                // A fetch of evicted records is empty until they are downloaded.
+                Ok(fetched) if fetched.stable > from => {
+                    N::sleep(RETRY_PAUSE).await;
+                    continue;
                 }
                 Err(code::OFFSET_OUT_OF_RANGE) if may_be_lost => {}
                 fetched => drop(fetched?),

@@ -1,0 +1,23 @@
+//! The program with a bucket, which is the S3 server of `tests/support/s3.rs`. `tests/behaviour` runs its rules on
+//! evicted logs, too.
+//!
+//! - `cold_reads`: evicted records through HTTP, gRPC and `read --server`
+//! - `consumers`: Fetch, ListOffsets and the settings of Kafka's protocol
+//! - `outages`: what works while the bucket fails, hangs, has lost a pack or is left out, and what clients are told
+//! - `commands`: the subcommands on a directory and on a server that have evicted records
+//! - `backups`: `backup` neither omits nor prunes evicted records
+//! - `operations`: `bucket`, its permissions, the last cycle of a server, and fencing
+//! - `restores`: `restore` from a bucket, and `bucket verify`
+//! - `kills`: servers and clusters that are killed beside a faulty bucket
+//!
+//! `support` has the server.
+
+mod backups;
+mod cold_reads;
+mod commands;
+mod consumers;
+mod kills;
+mod operations;
+mod outages;
+mod restores;
+mod support;
