@@ -4,17 +4,21 @@
 //! The binary works on a file system of this program's own, mounted by FUSE, which tracks what has been synced. A cut
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
 //! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs, and with a compacted one.
-//! About a fifth as many come amid transactions.
+//! About a fifth as many come amid transactions, and a tenth as many with a faulty bucket.
 //! `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
 //! The same seed makes the same choices, but the program's threads are scheduled by the system. So a failure of `serve`
 //! may take a few runs to occur again.
 
 mod append;
+#[path = "../../support/bucket_checks/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "this harness needs only a part of it")]
+mod bucket_checks;
 mod compaction;
 mod connection;
 mod device;
 mod disk;
+mod evicting;
 mod fuse;
 #[path = "../../support/kafka/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "only `transactions` needs a part of it")]
@@ -30,6 +34,9 @@ mod program;
 #[path = "../../support/random.rs"]
 mod random;
 mod round;
+#[path = "../../support/s3.rs"]
+#[allow(dead_code, reason = "this harness needs only a part of it")]
+mod s3;
 mod serve;
 mod transacting;
 #[path = "../../support/transactions/mod.rs"]
@@ -125,7 +132,8 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     }
     many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
     compaction::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
-    transacting::cut_often(mount.path(), n_cuts / 5, &mut numbers)
+    transacting::cut_often(mount.path(), n_cuts / 5, &mut numbers)?;
+    evicting::cut_often(mount.path(), n_cuts / 10, &mut numbers)
 }
 
 fn explain(error: String, number: u64, round: &Round) -> String {
@@ -143,6 +151,21 @@ fn goes_on(disk: Disk, mount: &Path) -> Result<(), String> {
         Some(output) => Err(format!("after the last cut: {}", said(output))),
         None => Ok(()),
     }
+}
+
+/// Works on a mounted disk, and returns its device. After a failure, a copy of the disk is kept.
+fn work_on(
+    disk: Disk,
+    mount: &Path,
+    seed: u64,
+    work: impl FnOnce(&device::Device) -> Result<(), String>,
+) -> Result<device::Device, String> {
+    let device = device::Device::new(disk);
+    let session = fuse::mount(&device, mount)?;
+    let worked = work(&device);
+    fuse::unmount(session)?;
+    let kept = || device.read(|disk| keep(disk, seed, 0));
+    worked.map_err(|error| format!("{error}\nthe disk: {}", kept())).map(|()| device)
 }
 
 /// Copies the log of a failed round to a temporary directory, and returns its path.

@@ -5,12 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 
 use crate::device::{Device, WaitEnd};
+use crate::s3::set_aws_variables;
 
 /// The binary, and the log's directory on the mounted device.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
     pub(crate) binary: OsString,
     pub(crate) dir: PathBuf,
+    /// The `AWS_*` variables.
+    pub(crate) env: Vec<(&'static str, String)>,
 }
 
 /// The way to end the program after a power cut.
@@ -27,7 +30,7 @@ impl Program {
     pub(crate) fn new(mount: &Path) -> Program {
         let release = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/release/proglog");
         let binary = std::env::var_os("PROGLOG_BIN").unwrap_or_else(|| OsString::from(release));
-        Program { binary, dir: mount.join("log") }
+        Program { binary, dir: mount.join("log"), env: Vec::new() }
     }
 
     pub(crate) fn is_there(&self) -> Result<(), String> {
@@ -45,6 +48,7 @@ impl Program {
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
+        set_aws_variables(&mut command, &self.env);
         command.arg("--dir").arg(&self.dir).args(args);
         command.env_remove("PROGLOG_DIR").env("NO_COLOR", "1");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -79,6 +79,12 @@ impl Serve {
     }
 }
 
+/// An address that nobody else uses, so that it stays free between two servers.
+pub(crate) fn own_address(port: u16) -> String {
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    format!("127.{}.{middle}.{low}:{port}", 100 + high)
+}
+
 /// Runs `clients` against a server, which is killed when they are done or the power is cut. Returns `None` if the disk
 /// has failed before the server listened.
 pub(crate) fn with_server<T: Send>(
@@ -87,8 +93,10 @@ pub(crate) fn with_server<T: Send>(
     flags: &[&str],
     clients: impl FnOnce(&str) -> T + Send,
 ) -> Result<Option<T>, String> {
-    let args = ["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"];
-    let mut child = program.command(&args).args(flags).spawn().expect("the program runs");
+    let mut command = program.command(&["serve", "--http-addr", "127.0.0.1:0"]);
+    // This is a variable, so that one of the `flags` can override it.
+    command.env("PROGLOG_GRPC_ADDR", "127.0.0.1:0");
+    let mut child = command.args(flags).spawn().expect("the program runs");
     let mut stdout = BufReader::new(child.stdout.take().expect("a pipe"));
     let mut stderr = child.stderr.take().expect("a pipe");
     let (ended, complaint, result) = thread::scope(|scope| {

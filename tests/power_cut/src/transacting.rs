@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use crate::device::{CutPlan, Device};
 use crate::disk::{Disk, Node, ROOT};
-use crate::fuse;
 use crate::numbers::Numbers;
 use crate::program::Program;
-use crate::serve::with_server;
+use crate::serve::{own_address, with_server};
 use crate::transactions::commands::{Source, check_backup};
 use crate::transactions::threads::Threads;
 use crate::transactions::{Ledger, N_WORKERS, Plan};
@@ -76,9 +75,7 @@ fn plan_within(n_ops: u64, numbers: &mut Numbers) -> CutPlan {
 
 impl Life {
     fn new(mount: &Path, policy: &'static str, seed: u64) -> Life {
-        // Nobody else uses this address, so it stays free between two servers.
-        let [_, high, middle, low] = std::process::id().to_be_bytes();
-        let address = format!("127.{}.{middle}.{low}:20000", 100 + high);
+        let address = own_address(20_000);
         let keeps_plain_appends = policy == "always";
         let plan = Plan { seed, max_pause_ms: 4, abort_percent: 60, keeps_plain_appends };
         Life {
@@ -226,12 +223,7 @@ impl Life {
         disk: Disk,
         work: impl FnOnce(&mut Life, &Device) -> Result<(), String>,
     ) -> Result<Device, String> {
-        let device = Device::new(disk);
-        let session = fuse::mount(&device, &self.mount)?;
-        let worked = work(self, &device);
-        fuse::unmount(session)?;
-        let kept = || device.read(|disk| crate::keep(disk, self.plan.seed, 0));
-        worked.map_err(|error| format!("{error}\nthe disk: {}", kept())).map(|()| device)
+        crate::work_on(disk, &self.mount.clone(), self.plan.seed, |device| work(self, device))
     }
 
     fn run(&mut self, numbers: &mut Numbers) -> Result<(), String> {
