@@ -128,7 +128,7 @@ impl Bucket {
         let url = &self.url;
         let reason = format!(
             "{url} has a backup, and this server would begin with no records: bring them back with \
-             `proglog restore {url} --take-over --yes`, or give --bucket another prefix"
+             `proglog -d DIR restore {url} --take-over --yes`, or give --bucket another prefix"
         );
         Err(LogError::BucketRejected { reason })
     }

@@ -21,8 +21,7 @@ use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::log::{LogError, LogId, LogName};
-use crate::service::KafkaAddresses;
-use crate::service::ServedBucket;
+use crate::service::{KafkaAddresses, ServedBucket};
 use crate::telemetry::Metrics;
 
 /// How often certificate files are checked for changes.

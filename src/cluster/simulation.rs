@@ -51,8 +51,8 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
     .await
 }
 
-/// Like [`start_node_behind`], with a bucket. The node uploads small packs each second, evicts all that it may, and saves
-/// older manifests for `keep`. Its uploads end with its machine.
+/// Like [`start_node_behind`], with a bucket. The node uploads small packs each second, evicts all that it may, and
+/// saves older manifests for `keep`. Its uploads end with its machine.
 ///
 /// # Errors
 /// The errors of [`Node::start`].
@@ -79,8 +79,8 @@ pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + '
     Ok(node)
 }
 
-/// Lets the leader pack all logs, commit, sweep and evict, as `proglog bucket flush` does. Returns the problems that its
-/// status names afterwards.
+/// Lets the leader pack all logs, commit, sweep and evict, as `proglog bucket flush` does. Returns the problems that
+/// its status names afterwards.
 ///
 /// # Errors
 /// There is no leader, it is fenced, or its cycle has failed.
@@ -136,7 +136,7 @@ pub async fn pack(
     let replica = Arc::clone(logs.0.member.consensus.replica());
     let served = logs.0.state.bucket.get().cloned();
     let pass = spawn_blocking(move || {
-        if options.compact && served.is_some_and(|served| served.pauses_compaction()) {
+        if options.compact && served.is_some_and(|served| served.is_compaction_paused()) {
             return Ok(Packed::default());
         }
         let Some(log) = replica.log(id) else { return Ok(Packed::default()) };

@@ -21,8 +21,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
-use crate::log::catalog::EvictionWatch;
-use crate::log::catalog::{OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;

@@ -308,7 +308,8 @@ async fn a_failed_download_is_reported_for_a_second_and_then_repeated() {
 #[tokio::test(start_paused = true)]
 async fn a_pack_that_is_lost_cut_short_or_replaced_is_corrupt() {
     let scene = Scene::new(MIB);
-    let edits: [fn(Vec<u8>) -> Option<Vec<u8>>; 4] = [
+    type Edit = fn(Vec<u8>) -> Option<Vec<u8>>;
+    let edits: [Edit; 4] = [
         |_| None,
         |bytes| Some(bytes[..bytes.len() - 1].to_vec()),
         |bytes| Some(bytes[..1000].to_vec()),

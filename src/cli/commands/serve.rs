@@ -58,10 +58,10 @@ use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig};
-use crate::service::BucketTask;
-use crate::service::LocalLogSetConfig;
-use crate::service::ServedBucket;
-use crate::service::{self, DiskWatch, LocalLog, LogRegistry, ProgressNote, ServiceError};
+use crate::service::{
+    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, ProgressNote,
+    ServedBucket, ServiceError,
+};
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
 

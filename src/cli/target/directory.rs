@@ -7,8 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::locks::Mutex;
-use crate::log::Eviction;
-use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
+use crate::log::{Catalog, CatalogReader, Eviction, LogEntry, LogError, LogId, LogName, LogReader};
 
 pub(crate) struct Directory {
     pub(super) root: PathBuf,

@@ -9,9 +9,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::named_log;
 use crate::log::replica::Ballast;
-use crate::log::{Change, Eviction};
 use crate::log::{
-    LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo, held_before,
+    Change, Eviction, LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo,
+    held_before,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time_point::TimePoint;

@@ -19,10 +19,9 @@ use crate::log::{
     TransactionChange,
 };
 use crate::service::{
-    Backend, BrokerInfo, BrokerWatch, KafkaAddresses, Limits, LogHandle, LogTable, Reply,
-    Retention, ServiceError, TransactionCoordinator,
+    Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, KafkaAddresses, Limits,
+    LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
 };
-use crate::service::{BucketAction, BucketStatus, LogRef};
 use crate::wire::peers;
 
 impl Frontend {

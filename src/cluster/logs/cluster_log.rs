@@ -15,12 +15,11 @@ use crate::log::replica::AppliedLog;
 use crate::log::{
     CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset, Revision,
 };
-use crate::service::Evicted;
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, LogDetails, LogInfo, Meter,
-    Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError, allow_peer_copy,
-    wait_for_barrier,
+    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted, LogDetails, LogInfo,
+    Meter, Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
+    allow_peer_copy, wait_for_barrier,
 };
 
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return

@@ -18,8 +18,9 @@ use crate::log::{
     Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, SegmentInfo,
 };
-use crate::service::ServedBucket;
-use crate::service::{LogTable, Meter, RetainedLog, ServedLog, ServiceError, timestamps_of_open};
+use crate::service::{
+    LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError, timestamps_of_open,
+};
 
 pub(super) struct NodeLogs {
     member: Member,

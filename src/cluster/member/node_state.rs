@@ -28,8 +28,7 @@ use crate::locks;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
-use crate::service::ServedBucket;
-use crate::service::{DiskUse, KafkaAddresses, ServiceError};
+use crate::service::{DiskUse, KafkaAddresses, ServedBucket, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,9 +1,9 @@
 //! The outcome of a request, and its encoding between the leader and the node that forwarded it.
 
 use crate::cluster::raft::ProposeError;
-use crate::log::ConfigError;
 use crate::log::{
-    CatalogError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError, TransactionError,
+    CatalogError, ConfigError, CursorStatus, LogError, Offset, ProducerEpoch, ProducerError,
+    TransactionError,
 };
 use crate::service::ServiceError;
 use crate::wire::peers::transaction_rejection::Reason;

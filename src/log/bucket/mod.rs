@@ -28,7 +28,8 @@ pub(crate) use pack_info::{PackInfo, StoredPack};
 pub(crate) use pack_reader::{PackReader, damaged_pack};
 pub(crate) use root::{Committed, Root};
 
-#[cfg(all(test, feature = "program"))]
+#[cfg(test)]
+#[cfg(feature = "program")]
 pub(crate) mod testing;
 #[cfg(all(test, feature = "program"))]
 mod tests;

@@ -23,8 +23,7 @@ use crate::log::reading::view::LogStart;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{Access, FileId, StorageFile};
 use crate::log::transactions::{Numbers, OUTCOMES_FILE};
-use crate::log::types::Offset;
-use crate::log::types::{LogError, LogId, LogName};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The content of a file that is only ever replaced as a whole. It is read again only after that.
 #[derive(Debug)]

@@ -4,8 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::catalog::EvictionWatch;
-use crate::log::catalog::{OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover::{self, RecoveryPlan};

@@ -15,8 +15,7 @@ use crate::log::log::Log;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs;
 use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};
-use crate::log::types::Offset;
-use crate::log::types::{LogError, LogName};
+use crate::log::types::{LogError, LogName, Offset};
 
 impl Replica {
     /// A log's transaction numbers in the newest catalog.

@@ -5,8 +5,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated, transactions};
-use crate::log::catalog::{BucketState, Eviction};
-use crate::log::catalog::{Cursor, Definition, Edit, Extent, LogSettings, TransactionState};
+use crate::log::catalog::{
+    BucketState, Cursor, Definition, Edit, Eviction, Extent, LogSettings, TransactionState,
+};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,

@@ -12,8 +12,7 @@ use crate::log::{
     TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
-use crate::service::BucketAction;
-use crate::service::{self, ServiceError};
+use crate::service::{self, BucketAction, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self, cursor_update};
 

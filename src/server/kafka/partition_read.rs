@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use super::batch_cache::{BatchCache, Cached, Key, Lookup, Series};
 use crate::log::{BatchCodec, LogError, Offset, Scan};
-use crate::service::{Arrival, ColdAttempt};
-use crate::service::{LogHandle, LogInfo, ScanLimits, ServiceError};
+use crate::service::{Arrival, ColdAttempt, LogHandle, LogInfo, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches};
 
 /// What a fetch wants of a partition.

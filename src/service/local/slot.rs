@@ -17,15 +17,13 @@ use tokio::sync::watch;
 use crate::locks::Mutex;
 use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
-use crate::log::{Catalog, Change};
 use crate::log::{
-    Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers, Offset, PackOptions,
-    PackStatus, SegmentInfo, StableHold, TimeRules,
+    Catalog, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
+    Offset, PackOptions, PackStatus, SegmentInfo, StableHold, TimeRules,
 };
-use crate::service::ServedBucket;
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
-use crate::service::{LogInfo, ServedLog, ServiceError};
+use crate::service::{LogInfo, ServedBucket, ServedLog, ServiceError};
 
 /// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.
 pub(in crate::service) trait SlotOwner: Debug + Send + Sync {

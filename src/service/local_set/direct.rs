@@ -12,12 +12,11 @@ use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, TopicChange, TransactionChange,
 };
-use crate::service::LogRef;
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogTable, Reply, Retention, ServedLog, ServiceError,
-    TransactionCoordinator,
+    Backend, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply, Retention, ServedLog,
+    ServiceError, TransactionCoordinator,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.

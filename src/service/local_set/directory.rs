@@ -6,17 +6,15 @@ use std::sync::OnceLock;
 
 use super::config::LocalLogSetConfig;
 use super::served_catalog::ServedCatalog;
-use crate::log::CatalogError;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
-    Catalog, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet, LogSettings,
-    Numbers, Offset, SyncPolicy, TimeRules,
+    Catalog, CatalogError, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet,
+    LogSettings, Numbers, Offset, SyncPolicy, TimeRules,
 };
-use crate::service::ServedBucket;
-use crate::service::kept_for_hold;
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
+use crate::service::{ServedBucket, kept_for_hold};
 
 /// The state of the directory that slots share. It doesn't own the slots.
 #[derive(Debug)]

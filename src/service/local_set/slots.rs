@@ -13,9 +13,8 @@ use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, TopicChange,
 };
-use crate::service::ServedBucket;
 use crate::service::local::slot::{Slot, SlotOwner};
-use crate::service::{DiskLevel, LogTable, ServedLog};
+use crate::service::{DiskLevel, LogTable, ServedBucket, ServedLog};
 
 /// The slots of the default log, and of the named logs that have been used.
 #[derive(Debug)]

@@ -21,10 +21,9 @@ use crate::log::{
     Append, Log, LogConfig, LogError, LogName, LogSet, LogSettings, LogSummary,
     MAX_RECORD_BYTES_LIMIT, Offset, TimeRules,
 };
-use crate::text::NewRecord;
 use crate::text::partitioner::KeyCheck;
 use crate::text::time::{micros_ago, now_us};
-use crate::text::time_rules;
+use crate::text::{NewRecord, time_rules};
 
 const MANY_WRITERS: &str =
     "a server takes records from many at once: `proglog serve` and `proglog append --server`";

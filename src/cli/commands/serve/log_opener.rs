@@ -12,10 +12,9 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits};
 use crate::log::{Log, LogConfig};
-use crate::service::ServedBucket;
 use crate::service::{
     DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing,
-    Retention, ServiceError, disk_figures,
+    Retention, ServedBucket, ServiceError, disk_figures,
 };
 use crate::telemetry::Metrics;
 

@@ -1,9 +1,9 @@
 //! Decides whether a round may have something at which a member with an older protocol would stop.
 
 use super::Decider;
-use crate::cluster::peers::protocol::BUCKET_PROTOCOL;
 use crate::cluster::peers::protocol::{
-    COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
+    BUCKET_PROTOCOL, COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL,
+    TRANSACTIONS_PROTOCOL,
 };
 
 impl Decider {

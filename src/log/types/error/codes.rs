@@ -63,6 +63,7 @@ impl LogError {
 
     /// The numbers in the message, by name, for programs.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table with a row for each error")]
     pub fn numbers(&self) -> Vec<(&'static str, u64)> {
         match self {
             LogError::OutOfRange { offset, lowest, next } => {
@@ -73,9 +74,7 @@ impl LogError {
             }
             LogError::Lost { offset }
             | LogError::Compacted { offset }
-            | LogError::Aborted { offset } => {
-                vec![("offset", offset.0)]
-            }
+            | LogError::Aborted { offset } => vec![("offset", offset.0)],
             LogError::Evicted { offset, first_local } => {
                 vec![("offset", offset.0), ("first_local", first_local.0)]
             }

@@ -1,9 +1,8 @@
 //! The routes of version 1, and the permission that each one requires.
 
-use super::bucket;
 use super::{
-    about, append, cursors, groups, list, logs, servers, single, topic_append, topic_list, topics,
-    truncate,
+    about, append, bucket, cursors, groups, list, logs, servers, single, topic_append, topic_list,
+    topics, truncate,
 };
 use crate::server::admission::{Access, Action};
 use crate::server::http::resource::Resource;
@@ -24,22 +23,15 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
     let single = |at: Resource| at.with(single::__path_single, single::single, CONSUME);
     let about = |at: Resource| at.with(about::__path_about, about::about, CONSUME);
     let truncate = |at: Resource| at.with(truncate::__path_truncate, truncate::truncate, ADMIN);
+    let [bucket_status, bucket_flush] = of_bucket();
     vec![
         records(Resource::at("/v1/records")),
         single(Resource::at("/v1/records/{offset}")),
         about(Resource::at("/v1/log")),
         truncate(Resource::at("/v1/log/truncate")),
         Resource::at("/v1/servers").with(servers::__path_servers, servers::servers, Access::Known),
-        Resource::at("/v1/bucket").with(
-            bucket::__path_bucket_status,
-            bucket::bucket_status,
-            Access::Needs(Action::Metrics),
-        ),
-        Resource::at("/v1/bucket/flush").with(
-            bucket::__path_flush_bucket,
-            bucket::flush_bucket,
-            Access::PerLog,
-        ),
+        bucket_status,
+        bucket_flush,
         Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, Access::Known),
         about(Resource::at("/v1/logs/{log}"))
             .with(logs::__path_create_log, logs::create_log, ADMIN)
@@ -86,6 +78,22 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         Resource::at("/v1/groups/{group}/reset").with(
             groups::__path_reset_group,
             groups::reset_group,
+            Access::PerLog,
+        ),
+    ]
+}
+
+fn of_bucket() -> [Resource; 2] {
+    let metrics = Access::Needs(Action::Metrics);
+    [
+        Resource::at("/v1/bucket").with(
+            bucket::__path_bucket_status,
+            bucket::bucket_status,
+            metrics,
+        ),
+        Resource::at("/v1/bucket/flush").with(
+            bucket::__path_flush_bucket,
+            bucket::flush_bucket,
             Access::PerLog,
         ),
     ]

@@ -63,9 +63,9 @@ impl Cut {
         early: EarlyPacks,
         segment_hashes: &SegmentHashes,
     ) -> Result<Cut, ServiceError> {
-        let settings = served.settings;
+        let evicts = served.settings.local_age.is_some();
         let early = logs
-            .with_table(move |table| eviction::prepare_early_packs(table, early, &settings))
+            .with_table(move |table| eviction::prepare_early_packs(table, early, evicts))
             .await?;
         let stable = logs.with_table(stable_offsets).await?;
         let time_us = now_us();

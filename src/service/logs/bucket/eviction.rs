@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use super::served::{BucketSettings, ServedBucket};
+use super::served::ServedBucket;
 use crate::log::bucket::Manifest;
 use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
@@ -22,8 +22,10 @@ const MIN_URGENT_BYTES: u64 = 4 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EarlyPacks {
     None,
-    /// Those that take the most of a disk that is filling up.
-    Largest,
+    /// Those that take the most of a disk that is filling up, if they have this size.
+    Largest {
+        min_bytes: u64,
+    },
     All,
 }
 
@@ -242,26 +244,24 @@ pub(super) fn is_worth_a_cycle(table: &dyn LogTable) -> Result<bool, LogError> {
     Ok(local_sizes(table)?.values().sum::<u64>() >= MIN_URGENT_BYTES)
 }
 
-/// Returns the logs that get an early pack. If the server evicts, this seals them, so that their packs will have
+/// Returns the logs that get an early pack. If the server `evicts`, this seals them, so that their packs will have
 /// whole segments. The largest logs are those of at least the mean size.
 pub(super) fn prepare_early_packs(
     table: &dyn LogTable,
     early: EarlyPacks,
-    settings: &BucketSettings,
+    evicts: bool,
 ) -> Result<BTreeSet<LogId>, LogError> {
-    let evicts = settings.local_age.is_some();
     let catalog = table.catalog()?;
     let chosen = match early {
         EarlyPacks::None => return Ok(BTreeSet::new()),
         EarlyPacks::All => BTreeSet::from_iter(catalog.logs().map(|entry| entry.id)),
-        EarlyPacks::Largest => {
+        EarlyPacks::Largest { min_bytes } => {
             let sizes = local_sizes(table)?;
             let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
-            // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
-            let min_bytes = mean.max(settings.pack_bytes.div_ceil(256));
+
             sizes
                 .into_iter()
-                .filter(|(_, n_bytes)| *n_bytes >= min_bytes)
+                .filter(|(_, n_bytes)| *n_bytes >= mean.max(min_bytes))
                 .map(|(id, _)| id)
                 .collect()
         }

@@ -147,7 +147,7 @@ async fn own_for_takeover(
     }
     let reason = format!(
         "{} no longer keeps this server's last manifest, and so may lack the records that it has evicted: restore a \
-         new server with `proglog restore {0} --take-over --yes`",
+         new server with `proglog -d DIR restore {0} --take-over --yes`",
         served.bucket.url
     );
     Err(LogError::BucketRejected { reason })

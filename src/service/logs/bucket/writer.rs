@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::cut::{Cut, SegmentHashes};
 use super::eviction::{self, EarlyPacks, Evictor};
 use super::fencing::{Admission, Base};
-use super::served::{Goal, Progress, ServedBucket};
+use super::served::{BucketSettings, Goal, Progress, ServedBucket};
 use super::sweeper::Sweeper;
 use super::upload::Upload;
 use crate::log::LogError;
@@ -75,9 +75,18 @@ impl<'a> Writer<'a> {
 
     /// Whether a disk is filling up, so that records are evicted whatever their age.
     fn is_under_pressure(&self) -> bool {
-        let settings = &self.served.settings;
-        settings.local_age.is_some()
-            && self.logs.backend.disk_percent().is_some_and(|it| it >= settings.pressure_percent)
+        self.is_disk_at(self.served.settings.pressure_percent)
+    }
+
+    /// Whether a disk has reached `--disk-low`. Even small logs are evicted at once then, because nodes seal at different
+    /// offsets: a follower may need only a few more records evicted before it can remove a large segment.
+    fn is_nearly_full(&self) -> bool {
+        self.is_disk_at(self.served.settings.pressure_percent + BucketSettings::PRESSURE_POINTS)
+    }
+
+    fn is_disk_at(&self, percent: u8) -> bool {
+        self.served.settings.local_age.is_some()
+            && self.logs.backend.disk_percent().is_some_and(|it| it >= percent)
     }
 
     /// Whether a cycle should run before its time, because it can free a disk that is filling up.
@@ -85,7 +94,8 @@ impl<'a> Writer<'a> {
         self.is_under_pressure()
             && self.sweeper.incomplete.is_some()
             && (self.evictor.has_freed_space || !self.has_packed_early)
-            && self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false)
+            && (self.is_nearly_full()
+                || self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false))
     }
 
     /// Runs one cycle, or with a `goal` as many as it takes. Returns whether the next one should follow at once.
@@ -167,7 +177,11 @@ impl<'a> Writer<'a> {
     async fn begin_cut(&mut self, goal: Goal) -> Result<Cut, ServiceError> {
         let early = match goal {
             Goal::Flush => EarlyPacks::All,
-            _ if self.is_under_pressure() => EarlyPacks::Largest,
+            _ if self.is_nearly_full() => EarlyPacks::Largest { min_bytes: 1 },
+            // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
+            _ if self.is_under_pressure() => {
+                EarlyPacks::Largest { min_bytes: self.served.settings.pack_bytes.div_ceil(256) }
+            }
             _ => EarlyPacks::None,
         };
         self.has_packed_early = early != EarlyPacks::None;
