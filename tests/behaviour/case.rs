@@ -8,7 +8,7 @@ use proglog::log::{CursorUpdate, Expected, LogSettings, Offset};
 
 use crate::behaviour::deployments::{Deployment, Route};
 use crate::behaviour::interfaces::{
-    Ack, Coded, Conditions, Cursor, Feature, Interface, Sender, Tail, Target,
+    Ack, Coded, Conditions, Cursor, Feature, Http, Interface, Sender, Tail, Target,
 };
 use crate::kafka::Connection;
 use crate::nodes::PATIENCE;
@@ -32,23 +32,17 @@ pub(crate) struct Case<'a> {
     pub(crate) via: &'a dyn Interface,
     /// Another way to the same logs, in a cluster through another node. It has the features that `via` may lack.
     pub(crate) other: &'a dyn Interface,
-    coordinator: Option<String>,
+    deployment: &'a Deployment,
     route: &'a Route,
     uses_default_log: bool,
 }
 
 impl<'a> Case<'a> {
-    pub(crate) fn on_named_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
-        Case {
-            via: &*route.via,
-            other: &*route.other,
-            coordinator: deployment.coordinator.clone(),
-            route,
-            uses_default_log: false,
-        }
+    pub(crate) fn on_named_log(deployment: &'a Deployment, route: &'a Route) -> Case<'a> {
+        Case { via: &*route.via, other: &*route.other, deployment, route, uses_default_log: false }
     }
 
-    pub(crate) fn on_default_log(deployment: &Deployment, route: &'a Route) -> Case<'a> {
+    pub(crate) fn on_default_log(deployment: &'a Deployment, route: &'a Route) -> Case<'a> {
         Case { uses_default_log: true, ..Case::on_named_log(deployment, route) }
     }
 
@@ -60,7 +54,7 @@ impl<'a> Case<'a> {
         let target = Target::default_log();
         let (lowest, next) = self.other.bounds(&target).expect("the default log");
         assert_eq!(lowest, next, "the default log is empty");
-        Log { via: self.via, target, base: next }
+        Log { base: next, ..self.named(&target.name) }
     }
 
     pub(crate) fn new_log(&self, settings: LogSettings) -> Log<'a> {
@@ -71,7 +65,8 @@ impl<'a> Case<'a> {
 
     /// Returns the log that has this name at the time of each call.
     pub(crate) fn named(&self, name: &str) -> Log<'a> {
-        Log { via: self.via, target: Target::named(name), base: 0 }
+        let evictor = self.deployment.evictor.as_ref();
+        Log { via: self.via, evictor, target: Target::named(name), base: 0 }
     }
 
     /// Returns the same log through the other interface.
@@ -81,7 +76,8 @@ impl<'a> Case<'a> {
 
     /// Connects to the coordinator of consumer groups.
     pub(crate) fn coordinator(&self) -> Connection {
-        Connection::to(self.coordinator.as_ref().expect("a deployment with Kafka's protocol"))
+        let address = self.deployment.coordinator.as_ref();
+        Connection::to(address.expect("a deployment with Kafka's protocol"))
     }
 
     /// Asserts a rejection by the interface under test, with this stable code.
@@ -112,6 +108,7 @@ impl<'a> Case<'a> {
 #[derive(Clone)]
 pub(crate) struct Log<'a> {
     via: &'a dyn Interface,
+    evictor: Option<&'a Http>,
     pub(crate) target: Target,
     base: u64,
 }
@@ -148,6 +145,9 @@ impl<'a> Log<'a> {
     pub(crate) fn append_with(&self, values: &[&[u8]], conditions: Conditions) -> Coded<Ack> {
         let ack = self.via.append(&self.target, values, conditions)?;
         let (first, last) = ack.offsets;
+        if let Some(leader) = self.evictor {
+            leader.evict(&self.target, last);
+        }
         Ok(Ack { offsets: (first - self.base, last - self.base), ..ack })
     }
 

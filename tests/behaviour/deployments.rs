@@ -13,6 +13,7 @@ use crate::behaviour::interfaces::{
     Engine, Feature, Grpc, Http, Interface, Kafka, Library, RustClient, block_on,
 };
 use crate::nodes::{Nodes, listen};
+use crate::s3::S3;
 use crate::servers::Servers;
 
 /// Rules don't expect a leader change, so a busy machine must not cause one.
@@ -41,11 +42,45 @@ pub(crate) struct Deployment {
     pub(crate) routes: Vec<Route>,
     /// The address of Kafka's protocol at the leader.
     pub(crate) coordinator: Option<String>,
+    /// The leader, if each append is followed by the eviction of its records.
+    pub(crate) evictor: Option<Http>,
+    /// Only the rules whose names begin like this run.
+    pub(crate) rule_prefix: &'static str,
     /// The servers or the directory, which end with the deployment.
     _kept: Box<dyn Any + Sync>,
 }
 
 impl Deployment {
+    fn new(routes: Vec<Route>, kept: impl Any + Sync) -> Deployment {
+        Deployment {
+            routes,
+            coordinator: None,
+            evictor: None,
+            rule_prefix: "",
+            _kept: Box::new(kept),
+        }
+    }
+
+    /// The deployment of processes, of which the one with the number `leader` leads.
+    fn of_servers(
+        mut routes: Vec<Route>,
+        leader: usize,
+        servers: Servers,
+        bucket: Option<S3>,
+    ) -> Deployment {
+        let coordinator = Some(servers.kafka[leader].clone());
+        let evictor = bucket.is_some().then(|| Http::new(&servers.http[leader]));
+        for route in routes.iter_mut().filter(|_| bucket.is_some()) {
+            route.lacks.push((Feature::Segments, "evicted records are in no segment"));
+        }
+        Deployment { coordinator, evictor, ..Deployment::new(routes, (servers, bucket)) }
+    }
+
+    /// Keeps the rules of one file of `rules`.
+    pub(crate) fn only_rules(self, rule_prefix: &'static str) -> Deployment {
+        Deployment { rule_prefix, ..self }
+    }
+
     /// Keeps the routes with these names.
     pub(crate) fn only(mut self, names: &[&str]) -> Deployment {
         self.routes.retain(|route| names.contains(&route.name));
@@ -85,28 +120,56 @@ fn flags(Limits { max_logs, max_open_logs }: Limits) -> String {
     )
 }
 
+/// Starts the servers. With a bucket, a flush evicts all their records, and deletes all objects that it has replaced.
+fn start(mut servers: Servers, n_servers: usize, bucket: Option<&S3>) -> Servers {
+    if let Some(s3) = bucket {
+        let flags = ["--bucket", &s3.url("rules"), "--local-age=1ms", "--bucket-keep=1ms"];
+        servers.flags.iter_mut().for_each(|own| own.extend(flags.map(str::to_owned)));
+        servers.env = s3.env();
+    }
+    block_on(servers.start_first(n_servers))
+}
+
 pub(crate) fn standalone(limits: Limits) -> Deployment {
-    let servers = block_on(Servers::standalone(&Vec::from_iter(flags(limits).split(' '))));
+    standalone_with(limits, None)
+}
+
+pub(crate) fn evicting_standalone(limits: Limits) -> Deployment {
+    standalone_with(limits, Some(S3::start()))
+}
+
+fn standalone_with(limits: Limits, bucket: Option<S3>) -> Deployment {
+    let servers = Servers::stopped_standalone(&Vec::from_iter(flags(limits).split(' ')));
+    let servers = start(servers, 1, bucket.as_ref());
+    let kafka = Kafka::new(&servers.kafka[0], &servers.kafka[0], bucket.is_some());
     let http = || Http::new(&servers.http[0]);
     let grpc = || Grpc::new(&servers.grpc[0]);
     let routes = vec![
         Route::new("HTTP", http(), grpc()),
         Route::new("gRPC", grpc(), http()),
         Route::new("the Rust client", RustClient::new(&servers.grpc[0]), http()),
-        Route::new("Kafka", Kafka::new(&servers.kafka[0], &servers.kafka[0]), grpc()),
+        Route::new("Kafka", kafka, grpc()),
     ];
-    let coordinator = Some(servers.kafka[0].clone());
-    Deployment { routes, coordinator, _kept: Box::new(servers) }
+    Deployment::of_servers(routes, 0, servers, bucket)
 }
 
 pub(crate) fn cluster(limits: Limits) -> Deployment {
+    cluster_with(limits, None)
+}
+
+pub(crate) fn evicting_cluster(limits: Limits) -> Deployment {
+    cluster_with(limits, Some(S3::start()))
+}
+
+fn cluster_with(limits: Limits, bucket: Option<S3>) -> Deployment {
     let flags = format!("{} --election-timeout={ELECTION_TIMEOUT:?}", flags(limits));
-    let servers = block_on(Servers::with_kafka(2, &Vec::from_iter(flags.split(' '))));
+    let servers = Servers::stopped_with_kafka(2, &Vec::from_iter(flags.split(' ')));
+    let servers = start(servers, 2, bucket.as_ref());
     let leader = block_on(servers.leader());
     let follower = 1 - leader;
     let http = |number: usize| Http::new(&servers.http[number]);
     let grpc = |number: usize| Grpc::new(&servers.grpc[number]);
-    let kafka = Kafka::new(&servers.kafka[follower], &servers.kafka[leader]);
+    let kafka = Kafka::new(&servers.kafka[follower], &servers.kafka[leader], bucket.is_some());
     let client = RustClient::new(&servers.grpc[follower]);
     let routes = vec![
         Route::new("HTTP at the leader", http(leader), grpc(follower)),
@@ -116,8 +179,7 @@ pub(crate) fn cluster(limits: Limits) -> Deployment {
         Route::new("the Rust client at a follower", client, http(leader)),
         Route::new("Kafka", kafka, grpc(follower)),
     ];
-    let coordinator = Some(servers.kafka[leader].clone());
-    Deployment { routes, coordinator, _kept: Box::new(servers) }
+    Deployment::of_servers(routes, leader, servers, bucket)
 }
 
 pub(crate) fn local_log_set(limits: Limits) -> Deployment {
@@ -129,7 +191,7 @@ pub(crate) fn local_log_set(limits: Limits) -> Deployment {
     config.hold_bytes = HOLD_BYTES;
     let logs = Arc::new(LocalLogSet::start(log, config, None).expect("storage threads"));
     let routes = vec![Route::new("LocalLogSet", Library(Arc::clone(&logs)), Library(logs))];
-    Deployment { routes, coordinator: None, _kept: Box::new(dir) }
+    Deployment::new(routes, dir)
 }
 
 pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
@@ -155,7 +217,7 @@ pub(crate) fn cluster_log_set(limits: Limits) -> Deployment {
         Route::new("ClusterLogSet at the leader", library(leader), library(follower)),
         Route::new("ClusterLogSet at a follower", library(follower), library(leader)),
     ];
-    Deployment { routes, coordinator: None, _kept: Box::new(nodes) }
+    Deployment::new(routes, nodes)
 }
 
 /// A `Log` without a server, and `server::run` for a single log. Only programs that embed the library have these.
@@ -180,5 +242,5 @@ pub(crate) fn single_log() -> Deployment {
     for route in &mut routes {
         route.lacks.push((Feature::Catalog, "a single log has no named logs and no cursors"));
     }
-    Deployment { routes, coordinator: None, _kept: Box::new((trigger, dir)) }
+    Deployment::new(routes, (trigger, dir))
 }

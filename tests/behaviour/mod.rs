@@ -7,8 +7,9 @@
 //! - `case`: one run of a rule
 //! - `runner`: runs the cases
 //!
-//! `PROGLOG_RULE=words` runs only the cases whose names have these words; name a test that has some. `--nocapture` shows
-//! which rules an interface can't express. `--ignored` runs a cluster's rules through all its routes.
+//! `PROGLOG_RULE=words` runs only the cases whose names have these words; name a test that has some. `--nocapture`
+//! shows which rules an interface can't express. `--ignored` runs a cluster's rules through all its routes, and all
+//! rules on servers that evict each record before it is read.
 
 mod case;
 mod deployments;
@@ -16,7 +17,10 @@ mod interfaces;
 mod rules;
 mod runner;
 
-use deployments::{ROOMY, TIGHT, cluster, cluster_log_set, local_log_set, single_log, standalone};
+use deployments::{
+    ROOMY, TIGHT, cluster, cluster_log_set, evicting_cluster, evicting_standalone, local_log_set,
+    single_log, standalone,
+};
 use runner::{run_concurrently, run_in_turn};
 
 #[test]
@@ -27,6 +31,12 @@ fn named_logs_of_a_standalone_server() {
 #[test]
 fn default_log_and_limits_of_a_standalone_server() {
     run_in_turn(&standalone(TIGHT));
+}
+
+#[test]
+fn evicted_records_of_a_standalone_server() {
+    let deployment = evicting_standalone(ROOMY).only(&["HTTP", "gRPC", "Kafka"]);
+    run_concurrently(&deployment.only_rules("records::"));
 }
 
 #[test]
@@ -75,5 +85,20 @@ mod every_route {
     fn of_a_cluster_log_set() {
         run_concurrently(&cluster_log_set(ROOMY));
         run_in_turn(&cluster_log_set(TIGHT));
+    }
+
+    #[test]
+    #[ignore = "takes a minute; .ci/run release runs it"]
+    fn of_an_evicting_standalone_server() {
+        run_concurrently(&evicting_standalone(ROOMY));
+        run_in_turn(&evicting_standalone(TIGHT));
+    }
+
+    #[test]
+    #[ignore = "takes a minute; .ci/run release runs it"]
+    fn of_an_evicting_cluster() {
+        let routes = ["HTTP at a follower", "gRPC at a follower", "Kafka"];
+        run_concurrently(&evicting_cluster(ROOMY).only(&routes));
+        run_in_turn(&evicting_cluster(TIGHT).only(&routes[..1]));
     }
 }

@@ -49,7 +49,8 @@ fn name(rule: &Rule, route: &Route) -> String {
 fn cases(deployment: &Deployment, scopes: [Scope; 2]) -> Vec<(&Rule, &Route)> {
     let wanted = std::env::var("PROGLOG_RULE").unwrap_or_default();
     let mut cases = Vec::new();
-    for rule in RULES.iter().filter(|rule| scopes.contains(&rule.scope)) {
+    let rules = RULES.iter().filter(|rule| rule.name.starts_with(deployment.rule_prefix));
+    for rule in rules.filter(|rule| scopes.contains(&rule.scope)) {
         for route in deployment.routes.iter().filter(|route| name(rule, route).contains(&wanted)) {
             match route.lacks.iter().find(|(feature, _)| rule.needs(*feature)) {
                 Some((_, reason)) => println!("not expressible: {}: {reason}", name(rule, route)),

@@ -160,6 +160,14 @@ impl Http {
         let request = request.header("content-type", "application/json");
         Ok(json_of(&collect(self.send(request, document.to_string())?)))
     }
+
+    /// Flushes the server's bucket, and checks that this record has left the disk.
+    pub(crate) fn evict(&self, log: &Target, offset: u64) {
+        self.submit(request("POST", "/v1/bucket/flush", &[]), &json!({})).expect("flushed");
+        let log = self.get(about("GET", log, "", &[])).expect("the log");
+        let first_local = log.get("first_local_offset").unwrap_or(&log["lowest_offset"]);
+        assert!(number(first_local) > offset, "offset {offset} isn't evicted: {log}");
+    }
 }
 
 impl Interface for Http {

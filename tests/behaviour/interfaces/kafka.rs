@@ -22,6 +22,8 @@ const MAX_WAIT_MS: i32 = 30_000;
 pub(crate) struct Kafka {
     broker: String,
     leader: String,
+    /// Whether records may be evicted.
+    has_bucket: bool,
 }
 
 fn coded<T>(outcome: Outcome<T>) -> Coded<T> {
@@ -33,8 +35,21 @@ fn offset_and_value((offset, record): (i64, Record)) -> (u64, Vec<u8>) {
 }
 
 impl Kafka {
-    pub(crate) fn new(broker: &str, leader: &str) -> Kafka {
-        Kafka { broker: broker.to_owned(), leader: leader.to_owned() }
+    pub(crate) fn new(broker: &str, leader: &str, has_bucket: bool) -> Kafka {
+        Kafka { broker: broker.to_owned(), leader: leader.to_owned(), has_bucket }
+    }
+
+    /// Fetches without waiting for new records. Only a long poll gets those that have to be downloaded.
+    fn fetch(
+        &self,
+        leader: &mut Connection,
+        log: &Target,
+        offset: i64,
+    ) -> Coded<Vec<(i64, Record)>> {
+        let may_be_evicted =
+            self.has_bucket && offset < coded(leader.offset_at(&log.name, LATEST))?;
+        leader.send_fetch(&log.name, offset, if may_be_evicted { MAX_WAIT_MS } else { 0 });
+        coded(leader.fetched())
     }
 
     fn broker(&self) -> Connection {
@@ -107,7 +122,7 @@ impl Interface for Kafka {
     }
 
     fn read(&self, log: &Target, offset: u64) -> Coded<Vec<u8>> {
-        let records = coded(self.leader().fetch(&log.name, offset.cast_signed()))?;
+        let records = self.fetch(&mut self.leader(), log, offset.cast_signed())?;
         let first = records.into_iter().next().unwrap_or_else(|| lacking(Feature::SingleReads));
         let (found, value) = offset_and_value(first);
         assert_eq!(found, offset);
@@ -119,7 +134,7 @@ impl Interface for Kafka {
         let mut records = Vec::new();
         let mut position = from.cast_signed();
         while position < to.cast_signed() {
-            let fetched = coded(leader.fetch(&log.name, position))?;
+            let fetched = self.fetch(&mut leader, log, position)?;
             let Some((last, _)) = fetched.last() else { break };
             position = last + 1;
             records.extend(fetched.into_iter().map(offset_and_value));

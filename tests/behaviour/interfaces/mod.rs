@@ -38,6 +38,8 @@ pub(crate) enum Feature {
     /// Reading exactly one record, so that the next offset is out of range.
     SingleReads,
     Truncation,
+    /// Truncation, retention and holds that go by whole segments, and by their size on the disk.
+    Segments,
     Paging,
     ChangingSettings,
     LogIds,

@@ -53,7 +53,7 @@ macro_rules! rules {
 rules! {
     // The rules that wait for retention come first, so that the others run meanwhile.
     NamedLog {
-        holds::retention_by_size_stops_at_a_hold;
+        holds::retention_by_size_stops_at_a_hold: Segments;
         logs::retention_by_age_empties_a_quiet_log;
 
         logs::a_new_log_is_empty_and_has_its_settings;
@@ -64,8 +64,8 @@ rules! {
         logs::a_limit_above_the_servers_creates_nothing: CheckedRecordLimits;
         logs::no_call_creates_a_log;
         logs::each_log_has_its_own_records_and_cursors;
-        logs::a_log_has_its_own_limits;
-        logs::a_setting_changes_at_once_and_alone: ChangingSettings;
+        logs::a_log_has_its_own_limits: Segments;
+        logs::a_setting_changes_at_once_and_alone: ChangingSettings, Segments;
         logs::a_bad_setting_changes_nothing: ChangingSettings;
         logs::a_deleted_log_is_gone_everywhere;
         logs::a_log_that_is_created_again_starts_anew;
@@ -116,7 +116,7 @@ rules! {
         records::a_record_that_is_not_there_yet_is_waited_for;
         records::a_tailing_reader_gets_each_record_once;
         records::removed_records_are_out_of_range_and_the_rest_is_there;
-        records::truncation_removes_whole_segments_up_to_the_end: Truncation;
+        records::truncation_removes_whole_segments_up_to_the_end: Truncation, Segments;
 
         cursors::a_cursor_is_set_moved_and_listed: Catalog;
         cursors::the_lag_is_the_distance_to_the_end: Catalog;
@@ -130,7 +130,7 @@ rules! {
 
         holds::truncation_stops_at_the_oldest_hold: Catalog, Truncation;
         holds::a_hold_ends_with_its_release_or_its_cursor: Catalog, SettingHolds;
-        holds::a_hold_keeps_no_more_than_its_limit: Catalog, Truncation;
+        holds::a_hold_keeps_no_more_than_its_limit: Catalog, Truncation, Segments;
 
         producers::the_last_five_batches_are_recognized: Producers;
         producers::concurrent_retries_are_stored_once: Producers;
