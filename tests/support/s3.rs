@@ -59,8 +59,8 @@ struct Shared {
 
 impl S3 {
     pub(crate) fn start() -> S3 {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let s3 = S3 { address: listener.local_addr().unwrap(), shared: Arc::default() };
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let s3 = S3 { address: listener.local_addr().expect("an address"), shared: Arc::default() };
         let shared = Arc::clone(&s3.shared);
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
@@ -90,17 +90,17 @@ impl S3 {
 
     /// The names of all objects, in order.
     pub(crate) fn names(&self) -> Vec<String> {
-        self.shared.objects.lock().unwrap().by_name.keys().cloned().collect()
+        self.shared.objects.lock().expect("a lock").by_name.keys().cloned().collect()
     }
 
     pub(crate) fn remove(&self, name: &str) {
-        let removed = self.shared.objects.lock().unwrap().by_name.remove(name);
+        let removed = self.shared.objects.lock().expect("a lock").by_name.remove(name);
         assert!(removed.is_some(), "the bucket has no object {name}");
     }
 
     /// The method and name of each request so far, also of those that met a fault. A deletion has an entry per object.
     pub(crate) fn requests(&self) -> Vec<(String, String)> {
-        self.shared.requests.lock().unwrap().clone()
+        self.shared.requests.lock().expect("a lock").clone()
     }
 
     /// Chooses the fault of each further request by its method and name. All requests wait while `choose` runs.
@@ -108,7 +108,7 @@ impl S3 {
         &self,
         choose: impl FnMut(&str, &str) -> Option<Fault> + Send + 'static,
     ) {
-        *self.shared.faults.lock().unwrap() = Some(Box::new(choose));
+        *self.shared.faults.lock().expect("a lock") = Some(Box::new(choose));
     }
 }
 
@@ -124,7 +124,7 @@ impl Shared {
     fn serve(&self, stream: TcpStream) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let mut reader = BufReader::new(&stream);
-        let apply = |request| self.objects.lock().unwrap().apply(request);
+        let apply = |request| self.objects.lock().expect("a lock").apply(request);
         while let Some(request) = Request::read(&mut reader)? {
             if self.is_stopped.load(Ordering::SeqCst) {
                 break;
@@ -156,8 +156,8 @@ impl Shared {
     /// Adds a request to the list, and returns its fault.
     fn record(&self, request: &Request) -> Option<Fault> {
         let entries = request.names.iter().map(|name| (request.method.clone(), name.clone()));
-        self.requests.lock().unwrap().extend(entries);
-        self.faults.lock().unwrap().as_mut()?(&request.method, request.names.first()?)
+        self.requests.lock().expect("a lock").extend(entries);
+        self.faults.lock().expect("a lock").as_mut()?(&request.method, request.names.first()?)
     }
 }
 
@@ -187,8 +187,8 @@ impl Objects {
         let Some(range) = request.fields.get("range") else {
             return Response::new(200, bytes.clone()).with("ETag", etag);
         };
-        let (first, last) = range.trim_start_matches("bytes=").split_once('-').unwrap();
-        let first: usize = first.parse().unwrap();
+        let (first, last) = range.trim_start_matches("bytes=").split_once('-').expect("a range");
+        let first: usize = first.parse().expect("a number");
         if first >= bytes.len() {
             return Response::error(416, "InvalidRange");
         }
@@ -275,7 +275,8 @@ impl Request {
         );
         let parameters = query.split('&').filter_map(|pair| pair.split_once('='));
         fields.extend(parameters.map(|(name, value)| (name.to_owned(), unescape(value))));
-        let mut body = vec![0; fields.get("content-length").map_or(0, |len| len.parse().unwrap())];
+        let mut body =
+            vec![0; fields.get("content-length").map_or(0, |len| len.parse().expect("a number"))];
         reader.read_exact(&mut body)?;
         let (method, names) = match words[0] {
             "GET" if name.is_empty() => {
@@ -303,9 +304,9 @@ fn keys_in(xml: &str) -> Vec<String> {
 /// Undoes the percent-encoding of ASCII characters.
 fn unescape(text: &str) -> String {
     let mut parts = text.split('%');
-    let mut plain = parts.next().unwrap().to_owned();
+    let mut plain = parts.next().expect("a part").to_owned();
     for part in parts {
-        plain.push(u8::from_str_radix(&part[..2], 16).unwrap().into());
+        plain.push(u8::from_str_radix(&part[..2], 16).expect("hex digits").into());
         plain.push_str(&part[2..]);
     }
     plain

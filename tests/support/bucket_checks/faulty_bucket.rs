@@ -122,12 +122,12 @@ impl FaultyBucket {
         };
         let state = Arc::new(Mutex::new(state));
         let shared = Arc::clone(&state);
-        s3.set_faults(move |method, name| shared.lock().unwrap().fault_of(method, name));
+        s3.set_faults(move |method, name| shared.lock().expect("a lock").fault_of(method, name));
         FaultyBucket { url: s3.url(PREFIX), s3, state }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap()
+        self.state.lock().expect("a lock")
     }
 
     pub(crate) fn set_health(&self, health: Health) {
