@@ -32,7 +32,7 @@ jobs:
           - clippy embedded patches lint
           - macos
           - tests interface dockerfile simulation portable
-          - e2e chart disks backup kafka console kubernetes
+          - e2e chart disks backup bucket kafka console kubernetes
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
