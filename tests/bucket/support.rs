@@ -99,7 +99,9 @@ impl Server {
         let s3 = S3::start();
         let url = s3.url("server");
         let own = ["--bucket", &url, "--bucket-interval", "1d", "--local-age", "1ms"];
-        let mut servers = Servers::stopped_standalone(&[&own[..], flags].concat());
+        // A host whose disk is nearly full mustn't cause further cycles.
+        let disk = ["--disk-high", "100", "--disk-low", "100"];
+        let mut servers = Servers::stopped_standalone(&[&own[..], &disk, flags].concat());
         servers.env = s3.env();
         let work = tempfile::tempdir().expect("a directory");
         let mut server = Server { servers, s3, url, work };

@@ -1,6 +1,9 @@
 //! The cycles of one writer, in one term. `mod.rs` lists their steps.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::cut::{Cut, SegmentHashes};
 use super::eviction::{self, EarlyPacks, Evictor};
@@ -13,6 +16,9 @@ use crate::log::bucket::Manifest;
 use crate::service::{Logs, NO_LEADER, ServiceError};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
+
+/// The least time between early cycles that have little to evict. Other files may keep a disk nearly full for long.
+const SMALL_CYCLE_PAUSE: Duration = Duration::from_secs(5);
 
 /// The most logs that the status names.
 const MAX_NAMED_LOGS: usize = 20;
@@ -33,8 +39,8 @@ pub(super) struct Writer<'a> {
     has_committed: bool,
     sweeper: Sweeper,
     evictor: Evictor,
-    /// Whether the last cut gave logs early packs. Only such a cut can show that early cycles would free no space.
-    has_packed_early: bool,
+    /// When the last cut began, and which logs it gave early packs.
+    last_cut: (Instant, EarlyPacks),
     problems: Problems,
 }
 
@@ -63,7 +69,7 @@ impl<'a> Writer<'a> {
             has_committed: false,
             sweeper: Sweeper::default(),
             evictor: Evictor::default(),
-            has_packed_early: false,
+            last_cut: (Instant::now(), EarlyPacks::None),
 
             problems: Problems::default(),
         }
@@ -89,12 +95,27 @@ impl<'a> Writer<'a> {
             && self.logs.backend.disk_percent().is_some_and(|it| it >= percent)
     }
 
+    /// The logs that get an early pack because of the disks.
+    fn early_packs(&self) -> EarlyPacks {
+        if self.is_nearly_full() {
+            EarlyPacks::Largest { min_bytes: 1 }
+        } else if self.is_under_pressure() {
+            // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
+            EarlyPacks::Largest { min_bytes: self.served.settings.pack_bytes.div_ceil(256) }
+        } else {
+            EarlyPacks::None
+        }
+    }
+
     /// Whether a cycle should run before its time, because it can free a disk that is filling up.
     pub(super) async fn is_urgent(&self) -> bool {
+        let (began, early) = self.last_cut;
+        // A cut that has freed nothing is repeated only if other logs would get packs.
+        let may_free_space = self.evictor.has_freed_space || early != self.early_packs();
         self.is_under_pressure()
             && self.sweeper.incomplete.is_some()
-            && (self.evictor.has_freed_space || !self.has_packed_early)
-            && (self.is_nearly_full()
+            && may_free_space
+            && (self.is_nearly_full() && began.elapsed() >= SMALL_CYCLE_PAUSE
                 || self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false))
     }
 
@@ -175,16 +196,8 @@ impl<'a> Writer<'a> {
     }
 
     async fn begin_cut(&mut self, goal: Goal) -> Result<Cut, ServiceError> {
-        let early = match goal {
-            Goal::Flush => EarlyPacks::All,
-            _ if self.is_nearly_full() => EarlyPacks::Largest { min_bytes: 1 },
-            // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
-            _ if self.is_under_pressure() => {
-                EarlyPacks::Largest { min_bytes: self.served.settings.pack_bytes.div_ceil(256) }
-            }
-            _ => EarlyPacks::None,
-        };
-        self.has_packed_early = early != EarlyPacks::None;
+        let early = if goal == Goal::Flush { EarlyPacks::All } else { self.early_packs() };
+        self.last_cut = (Instant::now(), early);
         // After a failure compaction goes on, since each cycle may hang for long while the bucket is away.
         self.served.pause_compaction(self.problems.of_cycle.is_none());
         let mut cut = Cut::begin(self.logs, self.served, early, &self.segment_hashes).await?;

@@ -52,6 +52,14 @@ async fn a_cold_read_skips_aborted_records_also_once_the_catalog_has_forgotten_t
     assert_eq!(scene.log("a").await.read(Offset(2)).await.unwrap_err().code(), "aborted");
     scene.back_up().await;
     assert_eq!(scene.restore().await.read("a").await, [1, 3], "ABORTED");
+
+    // The next save would drop the first aborts if it went by the first local offset.
+    let client = scene.init("t").await;
+    client.send("a", 0, &large(4)).await;
+    client.abort().await.unwrap();
+    scene.flush().await;
+    scene.set.close().await.unwrap();
+    assert_eq!(scene.restart(evicting()).read("a").await, [1, 3], "ABORTED");
 }
 
 #[tokio::test]

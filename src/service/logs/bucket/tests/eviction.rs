@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use super::disk_call::Call;
 use super::memory_disk::End;
 use super::producers::{fill_disk, has};
-use super::scene::{DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, large, numbers};
+use super::scene::{
+    DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, large, let_an_hour_pass, numbers,
+};
 use crate::bucket::Scope;
 use crate::log::Offset;
 use crate::service::logs::bucket::served::Goal;
@@ -139,6 +141,27 @@ async fn a_disk_that_fills_up_loses_its_oldest_records_whatever_their_age() {
     scene.fill("a", 2..3).await;
     writer.run(None).await.unwrap();
     assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 2), numbers(0..3)));
+}
+
+#[tokio::test]
+async fn a_small_log_is_evicted_early_only_from_a_disk_that_is_nearly_full() {
+    for (percent, first_local) in [(85, 0), (90, 1)] {
+        let scene = Scene::new(BucketSettings { pack_bytes: 64 << 20, ..after_an_hour() }).await;
+        let mut writer = scene.writer();
+        writer.run(None).await.unwrap();
+        let usage = DiskUse {
+            used_bytes: percent << 30,
+            available_bytes: (100 - percent) << 30,
+            size_bytes: 100 << 30,
+        };
+        let watch = DiskWatch { gauge: Box::new(move || Ok(usage)), watermarks: None, pause: HOUR };
+        scene.set.watch_disk(watch).unwrap();
+        scene.fill("a", 0..1).await;
+        let_an_hour_pass().await;
+        assert_eq!(writer.is_urgent().await, first_local > 0);
+        writer.run(None).await.unwrap();
+        assert_eq!(scene.starts("a").await, (0, first_local));
+    }
 }
 
 #[tokio::test]
