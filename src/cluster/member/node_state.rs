@@ -315,6 +315,6 @@ mod tests {
         let thread = TaskThread::start("test").expect("a thread");
         let info = NodeState::new(config, NodeLimits::default(), KafkaAddresses::default(), thread)
             .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 6));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 7));
     }
 }

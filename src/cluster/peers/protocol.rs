@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn two_versions_need_one_protocol_in_common() {
-        assert!(is_compatible(1, 1) && is_compatible(1, 7) && is_compatible(0, 0));
-        assert!(!is_compatible(7, 8));
+        assert!(is_compatible(1, 1) && is_compatible(1, 8) && is_compatible(0, 0));
+        assert!(!is_compatible(8, 9));
     }
 }
