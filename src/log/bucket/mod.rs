@@ -31,5 +31,6 @@ pub(crate) use root::{Committed, Root};
 #[cfg(test)]
 #[cfg(feature = "program")]
 pub(crate) mod testing;
-#[cfg(all(test, feature = "program"))]
+#[cfg(test)]
+#[cfg(feature = "program")]
 mod tests;
