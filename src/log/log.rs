@@ -296,8 +296,21 @@ impl Log {
     /// [stable offset](Log::stable_offset) if there is none before that.
     ///
     /// # Errors
-    /// A failed read.
+    /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
+        let found = self.local_offset_at_time(timestamp_us)?;
+        let first_local = self.view.lowest();
+        if found <= first_local {
+            EvictionWatch::new(&self.dir, None).check_time(first_local, timestamp_us)?;
+        }
+        Ok(found)
+    }
+
+    /// Like [`Log::offset_at_time`], but searches only the records on the disk.
+    pub(in crate::log) fn local_offset_at_time(
+        &self,
+        timestamp_us: u64,
+    ) -> Result<Offset, LogError> {
         stable_offset_at_time(&self.view, timestamp_us)
     }
 

@@ -44,6 +44,8 @@ impl LogSettings {
         let Some(lag) = self.compact_min_lag.filter(|lag| !lag.is_zero()) else {
             return Ok(log.next_offset());
         };
-        log.offset_at_time(now_us.saturating_sub(lag.as_micros().try_into().unwrap_or(u64::MAX)))
+        let lag_us = lag.as_micros().try_into().unwrap_or(u64::MAX);
+        // A compacted log has no evicted records, so this needn't read the catalog as `Log::offset_at_time` would.
+        log.local_offset_at_time(now_us.saturating_sub(lag_us))
     }
 }

@@ -228,16 +228,9 @@ impl LogReader {
     /// finds it.
     ///
     /// # Errors
-    /// A failed read.
+    /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        stable_offset_at_time(&self.view, timestamp_us)
-    }
-
-    /// Like [`LogReader::offset_at_time`], but fails if the offset may be that of an evicted record. A truncation at
-    /// the first local offset would remove all evicted records, however new they are.
-    #[cfg(feature = "text")]
-    pub(crate) fn exact_offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let found = self.offset_at_time(timestamp_us)?;
+        let found = stable_offset_at_time(&self.view, timestamp_us)?;
         let first_local = self.view.lowest();
         if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_local) {
             start.check_time(first_local, timestamp_us)?;

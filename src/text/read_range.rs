@@ -40,7 +40,7 @@ impl Extent for LogReader {
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        self.exact_offset_at_time(timestamp_us)
+        self.offset_at_time(timestamp_us)
     }
 }
 

@@ -5,6 +5,7 @@
 //! - `consumers`: Fetch, ListOffsets and the settings of Kafka's protocol
 //! - `outages`: what works while the bucket fails, hangs, has lost a pack or is left out, and what clients are told
 //! - `commands`: the subcommands on a directory and on a server that have evicted records
+//! - `library`: `Log` and `LogReader` on such a directory
 //! - `backups`: `backup` neither omits nor prunes evicted records
 //! - `operations`: `bucket`, its permissions, the last cycle of a server, and fencing
 //! - `restores`: `restore` from a bucket, and `bucket verify`
@@ -17,6 +18,7 @@ mod cold_reads;
 mod commands;
 mod consumers;
 mod kills;
+mod library;
 mod operations;
 mod outages;
 mod restores;

@@ -105,7 +105,7 @@ impl Directory {
             };
             let offset = match plan.destination(log, reader.log_start()?..end) {
                 Destination::Offset(offset) => offset,
-                Destination::Time(timestamp_us) => reader.exact_offset_at_time(timestamp_us)?,
+                Destination::Time(timestamp_us) => reader.offset_at_time(timestamp_us)?,
             };
             if !options.dry_run {
                 reader.sync_before(offset)?;

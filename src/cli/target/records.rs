@@ -50,7 +50,7 @@ impl Extent for WithEvicted<'_> {
     }
 
     fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        self.reader.exact_offset_at_time(timestamp_us)
+        self.reader.offset_at_time(timestamp_us)
     }
 }
 

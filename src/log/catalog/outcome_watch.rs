@@ -138,7 +138,6 @@ impl LogStart for EvictionWatch {
         }
     }
 
-    #[cfg(feature = "text")]
     fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError> {
         let offset = self.log_start(first_local)?;
         if offset < first_local && timestamp_us <= self.look()?.last_timestamp_us {

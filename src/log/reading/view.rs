@@ -55,7 +55,6 @@ pub(in crate::log) trait LogStart: Debug + Send + Sync {
     fn log_start(&self, first_local: Offset) -> Result<Offset, LogError>;
 
     /// Fails with `Evicted` if an evicted record may have this time or a later one.
-    #[cfg(feature = "text")]
     fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError>;
 
     /// Replaces `OutOfRange` if the record was evicted. A reader must not take it for removed, and skip it.
