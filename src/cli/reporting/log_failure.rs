@@ -187,7 +187,8 @@ fn hint(error: &LogError) -> Option<String> {
             "the catalog has no records: `proglog -d DIR/logs/NAME@ID read` reads a log without it. Restore it from a \
              backup. Or stop the server, move its folder `logs` aside, run `proglog logs create NAME` for each log, and \
              replace the files of each new directory by the old ones; settings and cursors have to be set again. If the \
-             server has evicted records to a bucket, that would lose them: use `proglog restore URL --take-over --yes`"
+             server has evicted records to a bucket, that would lose them: use \
+             `proglog -d DIR restore URL --take-over --yes`"
         }
         LogError::Catalog(CatalogError::LogMissing { .. }) => {
             "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`"

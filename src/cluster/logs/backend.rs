@@ -166,6 +166,10 @@ impl Backend for Frontend {
         voters.map(|voter| gossiped(voter.id)).fold(self.member.disk.used_percent(), Option::max)
     }
 
+    fn rejects_appends(&self) -> bool {
+        self.member.disk.rejection_as_leader().is_some()
+    }
+
     fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
         Box::pin(bucket::ask_leader(&self.state, &self.member, action))
     }

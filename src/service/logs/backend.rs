@@ -82,6 +82,11 @@ pub(crate) trait Backend: Send + Sync {
     /// The usage of the fullest disk among the voters, in percent. Never waits.
     fn disk_percent(&self) -> Option<u8>;
 
+    /// Whether appends are rejected because disks are nearly full. Never waits.
+    fn rejects_appends(&self) -> bool {
+        self.table().lacks_space()
+    }
+
     /// Passes an operator's request to the writer of the bucket.
     fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
         Box::pin(async move { ServedBucket::ask(self.table().bucket(), action).await })

@@ -11,6 +11,9 @@ use crate::service::{BucketSettings, ServedBucket};
 use crate::text::time::parse_duration;
 use crate::text::values::parse_bytes;
 
+/// Records are evicted whatever their age from this many points below `--disk-low` on.
+const PRESSURE_POINTS: u8 = 10;
+
 const MIN_CACHE_BYTES: u64 = 1 << 20;
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
@@ -69,7 +72,7 @@ impl BucketArgs {
             keep: self.bucket_keep,
             cache_bytes: self.bucket_cache,
             local_age: self.local_age,
-            pressure_percent: disk_low.saturating_sub(BucketSettings::PRESSURE_POINTS),
+            pressure_percent: disk_low.saturating_sub(PRESSURE_POINTS),
             ..BucketSettings::default()
         };
         Ok(Some(ServedBucket::new(self.credentials.open(url)?, settings)))

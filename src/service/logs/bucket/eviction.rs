@@ -15,14 +15,14 @@ use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
-/// A cycle before its time has to have this much to evict.
+/// Logs have to grow by this much between two early cycles, so that the requests are worth their price.
 const MIN_URGENT_BYTES: u64 = 4 << 20;
 
 /// Which logs get a pack however few their new records are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EarlyPacks {
     None,
-    /// Those that take the most of a disk that is filling up, if they have this size.
+    /// Those that take the most of a disk that is filling up, if they have at least `min_bytes`.
     Largest {
         min_bytes: u64,
     },
@@ -32,15 +32,19 @@ pub(super) enum EarlyPacks {
 /// The confirmed manifest, and the logs of which the bucket has lost a pack.
 pub(super) type Backup<'a> = (&'a Manifest, &'a BTreeSet<LogId>);
 
+/// For each log, an offset up to which its records count.
+type Ends = BTreeMap<LogId, Offset>;
+
 /// The timestamps of records. They never change, so each is read once.
 type Times = BTreeMap<(LogId, Offset), u64>;
 
 /// What a writer remembers between evictions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Evictor {
     times: Times,
-    /// Cleared if a disk was filling up and nothing could be evicted, so that further early cycles would be in vain.
-    pub(super) has_freed_space: bool,
+    /// If the last cycle under disk pressure had little to evict, the size of what it had to leave on the disk: records
+    /// behind an open transaction, or logs that are too small for an early pack. Otherwise 0.
+    pub(super) stuck_bytes: u64,
     /// Why the last eviction has failed for a log, as a sentence for an operator.
     pub(super) problem: Option<String>,
 }
@@ -54,12 +58,6 @@ struct Candidate {
     newest_us: u64,
 }
 
-impl Default for Evictor {
-    fn default() -> Evictor {
-        Evictor { times: Times::new(), has_freed_space: true, problem: None }
-    }
-}
-
 impl Evictor {
     pub(super) async fn has_work(
         &mut self,
@@ -68,7 +66,9 @@ impl Evictor {
         backup: Backup<'_>,
         is_under_pressure: bool,
     ) -> Result<bool, ServiceError> {
-        Ok(!self.choose(logs, served, backup, is_under_pressure).await?.is_empty())
+        let has_work = !self.choose(logs, served, backup, is_under_pressure).await?.is_empty();
+        self.problem.take_if(|_| !has_work);
+        Ok(has_work)
     }
 
     /// Evicts what is due. The root has just been seen to name the manifest, and the catalog has confirmed that.
@@ -108,7 +108,10 @@ impl Evictor {
         if let Some(problem) = problem.as_ref().filter(|_| problem != self.problem) {
             tracing::error!("{problem}");
         }
-        self.has_freed_space &= has_evicted || problem.is_none();
+        if problem.is_some() && !has_evicted {
+            // An early cycle would only repeat the failure.
+            self.stuck_bytes = logs.with_table(local_bytes).await?;
+        }
         self.problem = problem;
         Ok(())
     }
@@ -128,7 +131,8 @@ impl Evictor {
                 && log.replacement.is_none()
                 && log.copy.compacted_to <= ONLY_GAPS
         });
-        let limits = BTreeMap::from_iter(evictable.map(|(id, log)| (*id, log.copy.packed_to())));
+        let limits =
+            Ends::from_iter(evictable.clone().map(|(id, log)| (*id, log.copy.packed_to())));
         let known = mem::take(&mut self.times);
         let (mut candidates, times) =
             logs.with_table(move |table| candidates(table, &limits, local_age, &known)).await?;
@@ -144,9 +148,20 @@ impl Evictor {
                 *before = candidate.end.max(*before);
             }
         }
-        self.has_freed_space = !is_under_pressure || !chosen.is_empty();
+        self.stuck_bytes = 0;
+        if is_under_pressure && all_bytes < min_urgent_bytes(logs) {
+            // Segments that began after the cut are left out, because the next cycle may evict them.
+            let ends = Ends::from_iter(evictable.map(|(id, log)| (*id, log.copy.end)));
+            let uploaded = logs.with_table(move |table| local_sizes(table, &ends)).await?;
+            self.stuck_bytes = uploaded.values().sum::<u64>().saturating_sub(all_bytes);
+        }
         Ok(chosen)
     }
+}
+
+/// The least size of records that justifies an early cycle. While appends are rejected, any amount may help.
+pub(super) fn min_urgent_bytes(logs: &Logs) -> u64 {
+    if logs.backend.rejects_appends() { 1 } else { MIN_URGENT_BYTES }
 }
 
 fn age(timestamp_us: u64) -> Duration {
@@ -160,7 +175,7 @@ fn size(segment: &SegmentInfo) -> u64 {
 /// The segments that end at or before their log's limit, and the timestamps that were needed to describe them.
 fn candidates(
     table: &dyn LogTable,
-    limits: &BTreeMap<LogId, Offset>,
+    limits: &Ends,
     local_age: Duration,
     known: &Times,
 ) -> Result<(Vec<Candidate>, Times), LogError> {
@@ -227,10 +242,14 @@ fn with_outdated_start(table: &dyn LogTable) -> Result<Vec<LogRef>, LogError> {
     Ok(logs.map(|entry| (entry.name.clone(), entry.id)).collect())
 }
 
-/// The size on the disk of each log that may be evicted.
-fn local_sizes(table: &dyn LogTable) -> Result<BTreeMap<LogId, u64>, LogError> {
+/// The size on the disk of each log that may be evicted. Only segments with records before the log's entry in `ends`
+/// count, or with any records if it has no entry.
+fn local_sizes(table: &dyn LogTable, ends: &Ends) -> Result<BTreeMap<LogId, u64>, LogError> {
     let of_log = |entry: &LogEntry| {
-        Some((entry.id, table.log(entry).ok()?.segments().iter().map(size).sum()))
+        let end = ends.get(&entry.id).copied().unwrap_or(Offset(u64::MAX));
+        let segments = table.log(entry).ok()?.segments();
+        let counted = segments.iter().filter(|it| it.base_offset < it.next_offset.min(end));
+        Some((entry.id, counted.map(size).sum()))
     };
     Ok(table
         .catalog()?
@@ -240,8 +259,9 @@ fn local_sizes(table: &dyn LogTable) -> Result<BTreeMap<LogId, u64>, LogError> {
         .collect())
 }
 
-pub(super) fn is_worth_a_cycle(table: &dyn LogTable) -> Result<bool, LogError> {
-    Ok(local_sizes(table)?.values().sum::<u64>() >= MIN_URGENT_BYTES)
+/// The size on the disk of all logs that may be evicted.
+pub(super) fn local_bytes(table: &dyn LogTable) -> Result<u64, LogError> {
+    Ok(local_sizes(table, &Ends::new())?.values().sum())
 }
 
 /// Returns the logs that get an early pack. If the server `evicts`, this seals them, so that their packs will have
@@ -256,9 +276,8 @@ pub(super) fn prepare_early_packs(
         EarlyPacks::None => return Ok(BTreeSet::new()),
         EarlyPacks::All => BTreeSet::from_iter(catalog.logs().map(|entry| entry.id)),
         EarlyPacks::Largest { min_bytes } => {
-            let sizes = local_sizes(table)?;
+            let sizes = local_sizes(table, &Ends::new())?;
             let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
-
             sizes
                 .into_iter()
                 .filter(|(_, n_bytes)| *n_bytes >= mean.max(min_bytes))

@@ -30,11 +30,6 @@ pub(crate) struct BucketSettings {
     pub(crate) pack_bytes: u64,
 }
 
-impl BucketSettings {
-    /// Eviction by disk usage begins this many percentage points below `--disk-low`.
-    pub(crate) const PRESSURE_POINTS: u8 = 10;
-}
-
 impl Default for BucketSettings {
     fn default() -> BucketSettings {
         BucketSettings {

@@ -15,7 +15,7 @@ use crate::service::{Logs, ServiceError};
 /// How often the task looks whether this server leads, and at the disks.
 const TICK: Duration = Duration::from_millis(250);
 
-/// The least time between two cuts, unless the interval is shorter.
+/// The least time from the end of a cut to the next regular one, unless the interval is shorter.
 const MIN_PAUSE: Duration = Duration::from_secs(2);
 
 /// The pause after a first failure. It doubles with each further one, up to the interval.

@@ -1,14 +1,11 @@
 //! The cycles of one writer, in one term. `mod.rs` lists their steps.
 
 use std::sync::Arc;
-use std::time::Duration;
-
-use tokio::time::Instant;
 
 use super::cut::{Cut, SegmentHashes};
 use super::eviction::{self, EarlyPacks, Evictor};
 use super::fencing::{Admission, Base};
-use super::served::{BucketSettings, Goal, Progress, ServedBucket};
+use super::served::{Goal, Progress, ServedBucket};
 use super::sweeper::Sweeper;
 use super::upload::Upload;
 use crate::log::LogError;
@@ -16,9 +13,6 @@ use crate::log::bucket::Manifest;
 use crate::service::{Logs, NO_LEADER, ServiceError};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
-
-/// The least time between early cycles that have little to evict. Other files may keep a disk nearly full for long.
-const SMALL_CYCLE_PAUSE: Duration = Duration::from_secs(5);
 
 /// The most logs that the status names.
 const MAX_NAMED_LOGS: usize = 20;
@@ -39,8 +33,8 @@ pub(super) struct Writer<'a> {
     has_committed: bool,
     sweeper: Sweeper,
     evictor: Evictor,
-    /// When the last cut began, and which logs it gave early packs.
-    last_cut: (Instant, EarlyPacks),
+    /// Which logs the last cut gave early packs.
+    last_early_packs: EarlyPacks,
     problems: Problems,
 }
 
@@ -48,7 +42,6 @@ pub(super) struct Writer<'a> {
 #[derive(Default)]
 struct Problems {
     of_cycle: Option<String>,
-
     of_logs: Vec<String>,
 }
 
@@ -69,8 +62,7 @@ impl<'a> Writer<'a> {
             has_committed: false,
             sweeper: Sweeper::default(),
             evictor: Evictor::default(),
-            last_cut: (Instant::now(), EarlyPacks::None),
-
+            last_early_packs: EarlyPacks::None,
             problems: Problems::default(),
         }
     }
@@ -81,42 +73,35 @@ impl<'a> Writer<'a> {
 
     /// Whether a disk is filling up, so that records are evicted whatever their age.
     fn is_under_pressure(&self) -> bool {
-        self.is_disk_at(self.served.settings.pressure_percent)
-    }
-
-    /// Whether a disk has reached `--disk-low`. Even small logs are evicted at once then, because nodes seal at different
-    /// offsets: a follower may need only a few more records evicted before it can remove a large segment.
-    fn is_nearly_full(&self) -> bool {
-        self.is_disk_at(self.served.settings.pressure_percent + BucketSettings::PRESSURE_POINTS)
-    }
-
-    fn is_disk_at(&self, percent: u8) -> bool {
-        self.served.settings.local_age.is_some()
-            && self.logs.backend.disk_percent().is_some_and(|it| it >= percent)
+        let settings = &self.served.settings;
+        settings.local_age.is_some()
+            && self.logs.backend.disk_percent().is_some_and(|it| it >= settings.pressure_percent)
     }
 
     /// The logs that get an early pack because of the disks.
     fn early_packs(&self) -> EarlyPacks {
-        if self.is_nearly_full() {
+        if !self.is_under_pressure() {
+            EarlyPacks::None
+        } else if self.logs.backend.rejects_appends() {
+            // Nodes seal at different offsets, so a follower may need only a few more records evicted before it can
+            // remove a large segment. Each log needs just one such pack, since no new records arrive.
             EarlyPacks::Largest { min_bytes: 1 }
-        } else if self.is_under_pressure() {
+        } else {
             // If other files fill the disk, each cycle would otherwise upload a tiny pack for each slow log.
             EarlyPacks::Largest { min_bytes: self.served.settings.pack_bytes.div_ceil(256) }
-        } else {
-            EarlyPacks::None
         }
     }
 
     /// Whether a cycle should run before its time, because it can free a disk that is filling up.
     pub(super) async fn is_urgent(&self) -> bool {
-        let (began, early) = self.last_cut;
-        // A cut that has freed nothing is repeated only if other logs would get packs.
-        let may_free_space = self.evictor.has_freed_space || early != self.early_packs();
-        self.is_under_pressure()
-            && self.sweeper.incomplete.is_some()
-            && may_free_space
-            && (self.is_nearly_full() && began.elapsed() >= SMALL_CYCLE_PAUSE
-                || self.logs.with_table(eviction::is_worth_a_cycle).await.unwrap_or(false))
+        let early = self.early_packs();
+        if early == EarlyPacks::None || self.sweeper.incomplete.is_none() {
+            return false;
+        }
+        // What the last cycle couldn't evict doesn't count, unless this one would give packs to other logs.
+        let stuck_bytes = if early == self.last_early_packs { self.evictor.stuck_bytes } else { 0 };
+        let needed_bytes = stuck_bytes + eviction::min_urgent_bytes(self.logs);
+        self.logs.with_table(eviction::local_bytes).await.is_ok_and(|it| it >= needed_bytes)
     }
 
     /// Runs one cycle, or with a `goal` as many as it takes. Returns whether the next one should follow at once.
@@ -197,7 +182,7 @@ impl<'a> Writer<'a> {
 
     async fn begin_cut(&mut self, goal: Goal) -> Result<Cut, ServiceError> {
         let early = if goal == Goal::Flush { EarlyPacks::All } else { self.early_packs() };
-        self.last_cut = (Instant::now(), early);
+        self.last_early_packs = early;
         // After a failure compaction goes on, since each cycle may hang for long while the bucket is away.
         self.served.pause_compaction(self.problems.of_cycle.is_none());
         let mut cut = Cut::begin(self.logs, self.served, early, &self.segment_hashes).await?;

@@ -2,22 +2,58 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::time::Duration;
 
 use super::disk_call::Call;
 use super::memory_disk::End;
-use super::producers::{fill_disk, has};
-use super::scene::{
-    DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, large, let_an_hour_pass, numbers,
-};
+use super::producers::{fill_disk, has, until};
+use super::scene::{DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, large, numbers};
 use crate::bucket::Scope;
 use crate::log::Offset;
 use crate::service::logs::bucket::served::Goal;
-use crate::service::{BucketSettings, DiskUse, DiskWatch};
+use crate::service::logs::bucket::writer::Writer;
+use crate::service::{BucketSettings, DiskUse, DiskWatch, Watermarks};
 use crate::text::time::now_us;
 
 fn after_an_hour() -> BucketSettings {
     BucketSettings { local_age: Some(HOUR), ..backing_up() }
+}
+
+/// Lets the server's disk seem this full, in percent, until the returned value is changed.
+fn watch_disk(scene: &Scene, percent: u64) -> Arc<AtomicU64> {
+    let percent = Arc::new(AtomicU64::new(percent));
+    let current = Arc::clone(&percent);
+    let gauge = Box::new(move || {
+        let used_bytes = current.load(SeqCst) << 30;
+        Ok(DiskUse { used_bytes, available_bytes: (100 << 30) - used_bytes, size_bytes: 100 << 30 })
+    });
+    let watermarks = Some(Watermarks::new(95, 90).unwrap());
+    scene.set.watch_disk(DiskWatch { gauge, watermarks, pause: Duration::from_millis(5) }).unwrap();
+    percent
+}
+
+/// A server with packs of the real size, which evicts only because of its disk.
+async fn with_large_packs() -> Scene {
+    Scene::new(BucketSettings { pack_bytes: 64 << 20, ..after_an_hour() }).await
+}
+
+/// Appends enough for an early cycle.
+async fn append_burst(scene: &Scene, log: &str) {
+    for _ in 0..5 {
+        scene.append(log, &" ".repeat(1_000_000)).await;
+    }
+}
+
+/// Runs the early cycles that are due.
+async fn run_urgent(writer: &mut Writer<'_>) {
+    for _ in 0..10 {
+        if !writer.is_urgent().await {
+            return;
+        }
+        writer.run(None).await.unwrap();
+    }
+    panic!("ENDLESS: the early cycles go on");
 }
 
 #[tokio::test]
@@ -135,33 +171,56 @@ async fn a_disk_that_fills_up_loses_its_oldest_records_whatever_their_age() {
     let mut writer = scene.writer();
     writer.run(None).await.unwrap();
     assert_eq!(scene.starts("a").await, (0, 0));
-    let usage = DiskUse { used_bytes: 85 << 30, available_bytes: 15 << 30, size_bytes: 100 << 30 };
-    let watch = DiskWatch { gauge: Box::new(move || Ok(usage)), watermarks: None, pause: HOUR };
-    scene.set.watch_disk(watch).unwrap();
+    watch_disk(&scene, 85);
     scene.fill("a", 2..3).await;
     writer.run(None).await.unwrap();
     assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 2), numbers(0..3)));
 }
 
 #[tokio::test]
-async fn a_small_log_is_evicted_early_only_from_a_disk_that_is_nearly_full() {
-    for (percent, first_local) in [(85, 0), (90, 1)] {
-        let scene = Scene::new(BucketSettings { pack_bytes: 64 << 20, ..after_an_hour() }).await;
-        let mut writer = scene.writer();
-        writer.run(None).await.unwrap();
-        let usage = DiskUse {
-            used_bytes: percent << 30,
-            available_bytes: (100 - percent) << 30,
-            size_bytes: 100 << 30,
-        };
-        let watch = DiskWatch { gauge: Box::new(move || Ok(usage)), watermarks: None, pause: HOUR };
-        scene.set.watch_disk(watch).unwrap();
-        scene.fill("a", 0..1).await;
-        let_an_hour_pass().await;
-        assert_eq!(writer.is_urgent().await, first_local > 0);
-        writer.run(None).await.unwrap();
-        assert_eq!(scene.starts("a").await, (0, first_local));
-    }
+async fn small_logs_get_early_packs_only_while_appends_are_rejected() {
+    let scene = with_large_packs().await;
+    let percent = watch_disk(&scene, 93);
+    let mut writer = scene.writer();
+    scene.fill("a", 0..1).await;
+    scene.append("b", "0").await;
+    writer.run(None).await.unwrap();
+    assert!(!writer.is_urgent().await);
+    assert!(scene.stored("a").await.packs.is_empty(), "each cycle pays for a tiny pack");
+
+    percent.store(96, SeqCst);
+    until("appends are rejected", async || scene.logs.backend.rejects_appends()).await;
+    run_urgent(&mut writer).await;
+    assert_eq!((scene.starts("a").await, scene.starts("b").await), ((0, 1), (0, 1)));
+}
+
+#[tokio::test]
+async fn a_burst_after_a_quiet_time_gets_an_early_cycle() {
+    let scene = with_large_packs().await;
+    watch_disk(&scene, 93);
+    let mut writer = scene.writer();
+    writer.run(None).await.unwrap();
+    append_burst(&scene, "a").await;
+    run_urgent(&mut writer).await;
+    assert_ne!(scene.starts("a").await, (0, 0));
+}
+
+#[tokio::test]
+async fn records_that_have_to_stay_on_the_disk_cause_no_further_early_cycles() {
+    let scene = with_large_packs().await;
+    watch_disk(&scene, 93);
+    let client = scene.init("open").await;
+    client.join(&["a"]).await.unwrap();
+    client.send("a", 0, "0").await;
+    append_burst(&scene, "a").await;
+    let mut writer = scene.writer();
+    writer.run(None).await.unwrap();
+    scene.append("b", &" ".repeat(500_000)).await;
+    assert!(!writer.is_urgent().await);
+    append_burst(&scene, "b").await;
+    run_urgent(&mut writer).await;
+    assert_eq!(scene.starts("a").await, (0, 0));
+    assert_ne!(scene.starts("b").await, (0, 0));
 }
 
 #[tokio::test]
