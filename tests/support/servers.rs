@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use proglog::client::{Client, ClientConfig, RecordsOptions, RetryConfig};
 use proglog::service::{Batch, NewRecord, Offset, ServerRole};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -179,9 +179,14 @@ impl Servers {
         self.running[number].as_ref().expect("a node that runs").id()
     }
 
+    /// For `STOP`, this returns once all threads have stopped. Until then, the node may still acknowledge records.
     pub(crate) fn signal(&self, number: usize, signal: Signal) {
         let id = Pid::from_raw(self.process_id(number).cast_signed()).expect("a process");
         kill_process(id, signal).expect("a signal");
+        if signal == Signal::STOP {
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            waitid(WaitId::Pid(id), options).expect("a child process");
+        }
     }
 
     /// Ends a node by a signal, and returns whether it ended well.

@@ -9,7 +9,8 @@ use tokio::time::Instant;
 use super::memory_disk::End;
 use super::producers::{LIMITS, Server, TIMEOUT, batch, name, until};
 use crate::log::{
-    CursorUpdate, LogError, Offset, ProducerError, ResetOptions, ResetTo, TransactionError,
+    CursorUpdate, LogError, LogSettings, Offset, ProducerError, ResetOptions, ResetTo,
+    TransactionError,
 };
 use crate::service::logs::transactions::TransactionClock;
 use crate::service::{LocalLogSetConfig, ScanLimits, ServiceError};
@@ -50,8 +51,15 @@ async fn a_waiting_reader_wakes_at_the_outcome_even_if_its_log_is_closed() {
         let server = Server::with(LocalLogSetConfig { max_open_logs, ..Default::default() }).await;
         let client = server.init("t").await;
         client.send("a", 0, "value").await;
-        server.append("b", "evicts the other log").await;
         let log = server.log("a").await;
+        // Opening another log closes this one, but only once its writer has let go of it after the acknowledgement.
+        until("the log is closed", async || {
+            server.set.create(&name("other"), LogSettings::default()).await.unwrap();
+            server.append("other", "value").await;
+            server.set.delete(&name("other"), None).await.unwrap();
+            max_open_logs > 1 || log.revision().is_none()
+        })
+        .await;
         let mut waiting = pin!(log.wait_for(Offset(0)));
         assert!(poll!(&mut waiting).is_pending());
         assert_eq!(server.offsets("a").await, (0, 1));
