@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import random
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -14,13 +15,18 @@ MIB = 1 << 20
 BINARY = "./proglog"
 
 
+def random_line() -> bytes:
+    """A record that doesn't compress, and so takes its full size in the WAL. No server takes it for UTF-16."""
+    return random.randbytes(1000).translate(bytes.maketrans(b"\r\n\0\xff", b"rn0f"))
+
+
 class SmallDisks(Nodes):
     def start(self, name: str) -> None:
         # A store preallocates as much as it has, up to the size of a segment.
         super().start(name, BINARY, "--segment-bytes=2MiB")
 
     def append(self, name: str, log: str, n_bytes: int) -> tuple[int, bytes]:
-        lines = "\n".join(["x" * 1000] * (n_bytes // 1000))
+        lines = b"\n".join(random_line() for _ in range(n_bytes // 1000))
         return self.call(name, "POST", f"/v1/logs/{log}/records?split=lines", lines)
 
     def store(self, log: str, n_mib: int) -> None:
