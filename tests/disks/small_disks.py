@@ -3,21 +3,16 @@
 import contextlib
 import json
 import os
-import random
 import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from incompressible import incompressible_lines
 from nodes import NAMES, Nodes, wait_until
 
 MIB = 1 << 20
 BINARY = "./proglog"
-
-
-def random_line() -> bytes:
-    """A record that doesn't compress, and so takes its full size in the WAL. No server takes it for UTF-16."""
-    return random.randbytes(1000).translate(bytes.maketrans(b"\r\n\0\xff", b"rn0f"))
 
 
 class SmallDisks(Nodes):
@@ -26,7 +21,8 @@ class SmallDisks(Nodes):
         super().start(name, BINARY, "--segment-bytes=2MiB")
 
     def append(self, name: str, log: str, n_bytes: int) -> tuple[int, bytes]:
-        lines = b"\n".join(random_line() for _ in range(n_bytes // 1000))
+        # Records that compress would leave the WAL almost empty.
+        lines = incompressible_lines(n_bytes, 1000)
         return self.call(name, "POST", f"/v1/logs/{log}/records?split=lines", lines)
 
     def store(self, log: str, n_mib: int) -> None:
@@ -83,8 +79,7 @@ class SmallDisks(Nodes):
     def take_bytes(self, name: str, n_bytes: int = 1 << 40) -> None:
         """Writes as another program would, until the disk is full."""
         with contextlib.suppress(OSError), open(self.folder / name / "other-data", "ab", buffering=0) as file:
-            for _ in range(n_bytes // 4096):
-                file.write(bytes(4096))
+            file.writelines(bytes(4096) for _ in range(n_bytes // 4096))
 
     def take_inodes(self, name: str, n_files: int = 400) -> None:
         other = self.folder / name / "other-files"

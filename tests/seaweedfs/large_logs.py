@@ -5,7 +5,6 @@ import contextlib
 import hashlib
 import json
 import os
-import random
 import subprocess
 import time
 import urllib.error
@@ -13,6 +12,7 @@ import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
+from incompressible import incompressible_lines
 from nodes import NAMES, Nodes, running, wait_until
 from observing import metric
 from programs import GRPC, HTTP, KAFKA, run, server
@@ -40,13 +40,6 @@ def small_disk(name: str) -> Iterator[None]:
         subprocess.run(["umount", name])
 
 
-def random_lines() -> bytes:
-    """One batch that doesn't compress. It lacks the bytes by which a server would take it for UTF-16."""
-    lines = bytearray(random.randbytes(BATCH_BYTES).translate(bytes.maketrans(b"\r\n\0\xff", b"rn0f")))
-    lines[RECORD_BYTES - 1 :: RECORD_BYTES] = b"\n" * (BATCH_BYTES // RECORD_BYTES)
-    return bytes(lines)
-
-
 def try_append(address: str, key: str, lines: bytes, rejections: collections.Counter[str]) -> bool:
     url = f"http://{address}/v1/logs/history/records?split=lines"
     try:
@@ -71,7 +64,7 @@ def write_history(address: str) -> str:
     n_batches, n_delayed = 10 * DISK_MIB * MIB // BATCH_BYTES, 0
     began = time.monotonic()
     for number in range(n_batches):
-        digest.update(lines := random_lines())
+        digest.update(lines := incompressible_lines(BATCH_BYTES, RECORD_BYTES))
         n_before = rejections.total()
         append(address, f"part-{number}", lines, rejections)
         n_delayed += rejections.total() > n_before
@@ -106,7 +99,7 @@ def check_a_disk_that_fills_during_a_slow_cycle_is_freed_at_once() -> None:
             wait_until("the first cycle has begun", lambda: metric(HTTP, DOWNLOADS) > 0)
             appended, rejections = [], collections.Counter()
             while not rejections:
-                appended.append(random_lines())
+                appended.append(incompressible_lines(BATCH_BYTES, RECORD_BYTES))
                 try_append(HTTP, f"part-{len(appended)}", appended[-1], rejections)
             wait_until("the server has measured its disk", lambda: "% full" in Path("served").read_text())
             proxy.is_responding.set()
