@@ -11,7 +11,7 @@ fn assert_evicted<T>(result: Result<T, LogError>) {
 }
 
 #[test]
-fn the_library_never_skips_evicted_records_silently() {
+fn a_log_and_its_reader_report_evicted_records() {
     let server = Server::stopped_with_evicted();
     let logs = CatalogReader::open(&server.servers.log_dir(0)).expect("a directory");
     let catalog = logs.load().expect("a catalog");

@@ -129,7 +129,7 @@ impl CommittedLog {
         Ends::of(&self.view)
     }
 
-    /// The first offset of a time, as [`Log::offset_at_time`](crate::log::Log::offset_at_time) finds it.
+    /// Like [`Log::offset_at_time`](crate::log::Log::offset_at_time), but searches only the records on the disk.
     ///
     /// # Errors
     /// A failed read.

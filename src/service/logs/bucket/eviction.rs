@@ -15,7 +15,7 @@ use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
-/// Logs have to grow by this much between two early cycles, so that the requests are worth their price.
+/// An early cycle needs this much on the disk besides what the last one had to leave, since its requests cost money.
 const MIN_URGENT_BYTES: u64 = 4 << 20;
 
 /// Which logs get a pack however few their new records are.
@@ -43,7 +43,8 @@ type Times = BTreeMap<(LogId, Offset), u64>;
 pub(super) struct Evictor {
     times: Times,
     /// If the last cycle under disk pressure had little to evict, the size of what it had to leave on the disk: records
-    /// behind an open transaction, or logs that are too small for an early pack. Otherwise 0.
+    /// behind an open transaction, or logs that are too small for an early pack. If all its evictions have failed, the
+    /// size of all logs. Otherwise 0.
     pub(super) stuck_bytes: u64,
     /// Why the last eviction has failed for a log, as a sentence for an operator.
     pub(super) problem: Option<String>,
@@ -59,6 +60,7 @@ struct Candidate {
 }
 
 impl Evictor {
+    /// Whether anything is due for eviction. This also updates `stuck_bytes`, and forgets a failure that has ended.
     pub(super) async fn has_work(
         &mut self,
         logs: &Logs,
