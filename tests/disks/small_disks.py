@@ -79,7 +79,8 @@ class SmallDisks(Nodes):
     def take_bytes(self, name: str, n_bytes: int = 1 << 40) -> None:
         """Writes as another program would, until the disk is full."""
         with contextlib.suppress(OSError), open(self.folder / name / "other-data", "ab", buffering=0) as file:
-            file.writelines(bytes(4096) for _ in range(n_bytes // 4096))
+            for _ in range(n_bytes // 4096):
+                file.write(bytes(4096))
 
     def take_inodes(self, name: str, n_files: int = 400) -> None:
         other = self.folder / name / "other-files"
