@@ -89,8 +89,9 @@ pub(crate) mod fuzzing_pack;
 pub(crate) use catalog::BatchCodec;
 #[cfg(feature = "directory")]
 pub(crate) use catalog::{
-    Change, Destination, Eviction, GroupChange, GroupReader, ResetPlan, SettingKey, SettingsChange,
-    TimeRules, TopicAction, TopicChange, TopicCompression, describe_hole, held_before,
+    Change, Destination, Eviction, GroupChange, GroupReader, PREVIOUS_RELEASE, ResetPlan,
+    SettingKey, SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression,
+    describe_hole, held_before,
 };
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;

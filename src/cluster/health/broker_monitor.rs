@@ -11,8 +11,9 @@ use tokio::time::timeout;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::cluster::peers::protocol::{PROTOCOLS, WAL_PROTOCOL};
+use crate::cluster::peers::protocol::WAL_PROTOCOL;
 use crate::service::BrokerState;
+use crate::wire::kafka::api_key::ApiKey;
 
 /// Raft doesn't notify of a lost quorum, so this also polls.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -44,5 +45,5 @@ pub(crate) fn current(node: &NodeState, member: &Member) -> BrokerState {
 fn older_protocol(member: &Member) -> Option<u32> {
     let members = member.consensus.status().members.into_iter();
     let protocols = members.map(|other| member.links.peer_table.last_protocol(other.id));
-    protocols.filter(|protocol| (WAL_PROTOCOL..*PROTOCOLS.end()).contains(protocol)).min()
+    protocols.filter(|protocol| (WAL_PROTOCOL..ApiKey::newest_protocol()).contains(protocol)).min()
 }

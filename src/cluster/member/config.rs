@@ -59,6 +59,8 @@ pub struct NodeLimits {
     pub dedup_bytes: u64,
     /// The smallest round that the leader tries to compress.
     pub(crate) min_compressed_bytes: usize,
+    /// Whether the cluster may write only what the previous release can read.
+    pub(crate) stays_compatible: bool,
 }
 
 /// A smaller round saves too few bytes to pay for handing it to another thread.
@@ -75,6 +77,7 @@ impl NodeLimits {
             hold_bytes,
             dedup_bytes,
             min_compressed_bytes,
+            stays_compatible: config.stays_compatible,
         }
     }
 }

@@ -69,7 +69,7 @@ impl Member {
 
     /// Whether a node is known to speak this protocol.
     pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
-        id == self.id() || self.links.peer_table.speaks(id, protocol)
+        self.consensus.speaks(id, protocol)
     }
 
     /// Whether enough voters are upgraded to elect this node.

@@ -72,7 +72,7 @@ impl NodeState {
         NodeState {
             config,
             limits,
-            peer_table: Arc::default(),
+            peer_table: Arc::new(PeerTable::new(limits.stays_compatible)),
             channels,
             thread,
             member: OnceCell::new(),
@@ -207,7 +207,7 @@ impl NodeState {
             initial_voters: to_members(&config.seeds.initial_voters()),
             time_us: now_us(),
             lowest_protocol: *PROTOCOLS.start(),
-            highest_protocol: *PROTOCOLS.end(),
+            highest_protocol: self.peer_table.own_protocol(),
             is_stopping: *self.is_stopping.borrow(),
             ..NodeInfo::default()
         };
@@ -315,6 +315,6 @@ mod tests {
         let thread = TaskThread::start("test").expect("a thread");
         let info = NodeState::new(config, NodeLimits::default(), KafkaAddresses::default(), thread)
             .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 7));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 8));
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::fencing::{FenceReason, FencingState, Incarnation};
 use super::peer_file::{self, Release, Remembered};
-use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible};
+use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible, reported_protocol};
 use crate::locks::Mutex;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
@@ -36,6 +36,8 @@ const N_ROUND_TRIPS: usize = 5;
 pub(crate) struct PeerTable {
     all: Mutex<BTreeMap<u64, PeerState>>,
     saved: Mutex<Saved>,
+    /// Whether this node runs with `--compatible-with`.
+    stays_compatible: bool,
 }
 
 /// The content of the peer table's file, and whether the file can be written.
@@ -124,6 +126,15 @@ impl PeerState {
 }
 
 impl PeerTable {
+    pub(crate) fn new(stays_compatible: bool) -> PeerTable {
+        PeerTable { stays_compatible, ..PeerTable::default() }
+    }
+
+    /// The highest protocol that this node reports to its peers, and uses itself.
+    pub(crate) const fn own_protocol(&self) -> u32 {
+        reported_protocol(self.stays_compatible)
+    }
+
     /// Records a peer's gossip. Fences the peer if its incarnation is stale, and adopts the fences that it reports.
     pub(crate) fn note_gossip(&self, info: NodeInfo) {
         if info.id == 0 {

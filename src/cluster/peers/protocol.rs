@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 /// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
 /// version of one of Kafka's APIs, which is offered only once all nodes have it.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=BUCKET_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=LOG_START_PROTOCOL;
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
@@ -24,6 +24,18 @@ pub(crate) const TRANSACTIONS_PROTOCOL: u32 = 6;
 /// The first version with a bucket's state and evicted records in the catalog.
 pub(crate) const BUCKET_PROTOCOL: u32 = 7;
 
+/// The first version with an exact log start offset.
+pub(crate) const LOG_START_PROTOCOL: u32 = 8;
+
+/// The highest version of the previous release.
+const PREVIOUS_RELEASE_PROTOCOL: u32 = BUCKET_PROTOCOL;
+
+/// The highest version that a node reports. A node that has to stay compatible with the previous release reports that
+/// release's version, so the rule for mixed clusters keeps all newer features off.
+pub(crate) const fn reported_protocol(stays_compatible: bool) -> u32 {
+    if stays_compatible { PREVIOUS_RELEASE_PROTOCOL } else { *PROTOCOLS.end() }
+}
+
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str =
     "its version of proglog and the one here don't understand each other: upgrade the older one";
@@ -39,7 +51,7 @@ mod tests {
 
     #[test]
     fn two_versions_need_one_protocol_in_common() {
-        assert!(is_compatible(1, 1) && is_compatible(1, 8) && is_compatible(0, 0));
-        assert!(!is_compatible(8, 9));
+        assert!(is_compatible(1, 1) && is_compatible(1, 9) && is_compatible(0, 0));
+        assert!(!is_compatible(9, 10));
     }
 }

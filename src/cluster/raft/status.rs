@@ -83,6 +83,14 @@ impl Changes {
 }
 
 impl Consensus {
+    /// Whether a node, which may be this one, is known to speak this protocol.
+    pub(crate) fn speaks(&self, id: u64, protocol: u32) -> bool {
+        if id == self.id() {
+            return self.peer_table.own_protocol() >= protocol;
+        }
+        self.peer_table.speaks(id, protocol)
+    }
+
     pub(crate) fn status(&self) -> RaftStatus {
         let leader = self.leader();
         let metrics = self.raft.metrics();

@@ -12,6 +12,7 @@
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
 //! - `hold`: how far a holding cursor keeps records
+//! - `rollback`: what the previous release can't read
 //!
 //! Invariants
 //! - A listed log has a directory with a segment: that is created first, and removed last.
@@ -49,6 +50,8 @@ mod hold;
 )]
 pub(in crate::log) mod members;
 mod outcome_watch;
+#[cfg(feature = "directory")]
+mod rollback;
 mod settings;
 mod state;
 mod status;
@@ -97,6 +100,8 @@ pub(crate) use hold::DEFAULT_HOLD_BYTES;
 #[cfg(feature = "directory")]
 pub(crate) use hold::held_before;
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
+#[cfg(feature = "directory")]
+pub(crate) use rollback::PREVIOUS_RELEASE;
 pub use settings::LogSettings;
 #[cfg(feature = "directory")]
 pub(crate) use settings::SettingKey;

@@ -174,9 +174,9 @@ impl Broker {
         }
     }
 
-    /// Whether another node of the cluster runs a version with an older protocol.
+    /// Whether another node of the cluster runs a version before 0.1.3, which was the first with transactions.
     pub(super) fn has_older_nodes(&self) -> bool {
-        self.offered_protocol() != u32::MAX
+        !self.offers_transactions()
     }
 
     /// How far ahead a timestamp may be in a topic without a limit of its own. As in Kafka 3.9, there is none by

@@ -30,7 +30,8 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
         }
         LogError::KeyRequired { .. } => "give each record a key, or use a log that isn't compacted",
         LogError::UpgradeNeeded => {
-            "upgrade all nodes, and start those that are down: `proglog cluster status` lists them"
+            "upgrade all nodes, and start those that are down: `proglog cluster status` lists them; a server with \
+             --compatible-with counts as an old one"
         }
         _ => {
             "records can still be read; look at the first failure, fix its cause, and restart the server"

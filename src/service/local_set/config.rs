@@ -22,6 +22,8 @@ pub struct LocalLogSetConfig {
     pub hold_bytes: u64,
     /// How much of a log's end is read to recognize retries, if no saved producer table covers it. Default 64 MiB.
     pub dedup_bytes: u64,
+    /// Whether the server may write only what the previous release can read.
+    pub(crate) stays_compatible: bool,
 }
 
 impl Default for LocalLogSetConfig {
@@ -34,6 +36,7 @@ impl Default for LocalLogSetConfig {
             max_open_logs: 1024,
             hold_bytes: DEFAULT_HOLD_BYTES,
             dedup_bytes: DEFAULT_DEDUP_BYTES,
+            stays_compatible: false,
         }
     }
 }

@@ -126,6 +126,10 @@ impl Backend for Direct {
         Limits { max_record_bytes, max_logs: directory.config.max_logs }
     }
 
+    fn may_write_new_formats(&self) -> bool {
+        !self.slots.directory.config.stays_compatible
+    }
+
     fn default_retention(&self) -> Retention {
         self.slots.directory.config.retention
     }

@@ -30,6 +30,10 @@ pub(crate) trait Backend: Send + Sync {
 
     fn limits(&self) -> Limits;
 
+    /// Whether data may be written that the previous release can't read. It may not while this server or another member
+    /// of its cluster runs with `--compatible-with`, or while a member may run that release. Never waits.
+    fn may_write_new_formats(&self) -> bool;
+
     /// The retention of logs without settings of their own.
     fn default_retention(&self) -> Retention;
 

@@ -11,7 +11,7 @@ pub(crate) struct BrokerState {
     pub(crate) leading_term: Option<u64>,
     /// Whether it has lost its quorum as the leader, or was removed. Only other nodes can name the leader then.
     pub(crate) is_cut_off: bool,
-    /// The protocol of the oldest other node that Kafka's clients may move to, if that is older than this one.
+    /// The protocol of the oldest other node that Kafka's clients may move to, if it serves fewer API versions.
     pub(crate) older_protocol: Option<u32>,
 }
 

@@ -51,6 +51,12 @@ macro_rules! apis {
 }
 
 impl ApiKey {
+    /// The last cluster protocol that has added a version of any API.
+    pub(crate) fn newest_protocol() -> u32 {
+        let additions = ApiKey::ALL.iter().flat_map(|api| api.history());
+        additions.map(|(since, _)| *since).max().unwrap_or_default()
+    }
+
     /// The versions that this server serves.
     pub(crate) fn versions(self) -> RangeInclusive<i16> {
         self.versions_in(u32::MAX).expect("each API has versions")

@@ -1,9 +1,10 @@
-//! The limits of named logs, cursors, producers and transactions.
+//! The limits of named logs, cursors, producers and transactions, and the formats that they may use.
 
 use std::time::Duration;
 
 use clap::Args;
 
+use crate::log::PREVIOUS_RELEASE;
 use crate::service::{LocalLogSetConfig, Retention};
 use crate::text::time::parse_duration;
 use crate::text::values::{parse_bytes, parse_positive};
@@ -46,6 +47,14 @@ pub(super) struct LogSetArgs {
     /// A node that lags further gets a snapshot: it copies the records that it lacks.
     #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
     pub(super) wal_bytes: Option<u64>,
+
+    /// Write nothing that this release can't read, so that a rollback to it stays possible
+    ///
+    /// Only the previous release can be named. One node with this flag is enough for a whole cluster. Newer features
+    /// are off until the flag is removed.
+    #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
+    #[arg(value_parser = [PREVIOUS_RELEASE])]
+    compatible_with: Option<String>,
 }
 
 /// Parses a timeout that Kafka's protocol can express: a positive number of milliseconds that fits into 31 bits.
@@ -71,6 +80,7 @@ impl LogSetArgs {
             max_open_logs: usize::try_from(max_open_logs).unwrap_or(usize::MAX),
             hold_bytes: self.hold_bytes,
             dedup_bytes: self.dedup_bytes,
+            stays_compatible: self.compatible_with.is_some(),
             ..LocalLogSetConfig::default()
         }
     }

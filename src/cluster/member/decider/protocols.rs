@@ -48,14 +48,14 @@ impl Decider {
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
     fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
         let consensus = &self.consensus;
-        let speaks = |id| id == consensus.id() || consensus.peer_table.speaks(id, protocol);
+        let speaks = |id| consensus.speaks(id, protocol);
         let awaited = consensus.status().members.into_iter().filter(|member| !speaks(member.id));
         let awaited = Vec::from_iter(awaited.map(|member| member.name));
         let before = self.awaited.entry(protocol).or_default();
         if !awaited.is_empty() && awaited != *before {
             tracing::warn!(
                 nodes = awaited.join(","),
-                "{waiting}, until these nodes have reported that they are upgraded"
+                "{waiting}, until these nodes have reported that they are upgraded, and run without --compatible-with"
             );
         }
         *before = awaited;

@@ -63,7 +63,7 @@ impl Links {
             to,
             incarnation: Some(self.incarnation),
             lowest_protocol: *PROTOCOLS.start(),
-            highest_protocol: *PROTOCOLS.end(),
+            highest_protocol: self.peer_table.own_protocol(),
         }
     }
 
