@@ -105,6 +105,7 @@ const ADDED_METHODS: &[&str] = &[
     "DeleteGroupOffsets",
     "ListTransactions",
     "AbortTransaction",
+    "GetRollback",
     "GetBucket",
     "FlushBucket",
     "TakeOverBucket",

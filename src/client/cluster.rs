@@ -4,6 +4,7 @@ use super::backoff::Backoff;
 use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::service::{ClusterChange, ClusterInfo};
+use crate::text::rollback_status::RollbackStatus;
 use crate::wire::v1;
 
 impl Client {
@@ -16,6 +17,20 @@ impl Client {
             connection.cluster_calls.get_cluster(v1::GetClusterRequest {}).await
         };
         self.call_with_retries(call).await.map(ClusterInfo::from)
+    }
+
+    /// Asks whether a rollback to the previous release is possible. Servers before 0.1.4 reject the call.
+    pub(crate) async fn rollback_status(&self) -> Result<RollbackStatus, ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.logs.get_rollback(v1::GetRollbackRequest {}).await
+        };
+        let response = self.call_with_retries(call).await?;
+        Ok(RollbackStatus {
+            version: response.version,
+            possible: response.obstacles.is_empty(),
+            obstacles: response.obstacles,
+            new_formats: Some(response.new_formats),
+        })
     }
 
     /// Changes the cluster's membership, or transfers leadership.

@@ -26,6 +26,8 @@ pub(crate) mod printable;
 pub(crate) mod read_range;
 #[cfg(feature = "directory")]
 pub(crate) mod reset_to;
+#[cfg(feature = "directory")]
+pub(crate) mod rollback_status;
 pub(crate) mod settings;
 #[cfg(feature = "directory")]
 pub(crate) mod settings_json;

@@ -21,6 +21,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{grouped, print_json, print_result};
 use crate::cluster::parse_name;
 use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
+use crate::text::rollback_status::RollbackStatus;
 
 /// Where a server listens by default.
 const DEFAULT_SERVER: &str = "localhost:8400";
@@ -145,17 +146,19 @@ fn status(
 ) -> anyhow::Result<Exit> {
     let server = server.client(DEFAULT_SERVER)?;
     let cluster = server.call(server.client.cluster())?;
+    // A node before version 0.1.4 doesn't say.
+    let rollback = server.block_on(server.client.rollback_status()).ok();
     if context.is_json() {
-        print_json(out, &to_json(&cluster))?;
+        print_json(out, &to_json(&cluster, rollback.as_ref()))?;
     } else {
-        print(&cluster, out)?;
+        print(&cluster, rollback.as_ref(), out)?;
     }
     let has_problem = !cluster.problems.is_empty()
         || cluster.servers.iter().any(|server| server.problem.is_some());
     Ok(if check && has_problem { Exit::Failed } else { Exit::Done })
 }
 
-fn to_json(cluster: &ClusterInfo) -> Value {
+fn to_json(cluster: &ClusterInfo, rollback: Option<&RollbackStatus>) -> Value {
     let server = |server: &ServerInfo| {
         json!({
             "name": server.name,
@@ -181,12 +184,19 @@ fn to_json(cluster: &ClusterInfo) -> Value {
         "servers": cluster.servers.iter().map(server).collect::<Vec<_>>(),
         "problems": cluster.problems,
         "nodes_to_upgrade": versions::older_nodes(cluster),
+        "rollback": rollback,
     })
 }
 
 /// Prints a table of the nodes, then the problems.
-fn print(cluster: &ClusterInfo, out: &mut impl Write) -> io::Result<()> {
-    writeln!(out, "cluster {:016x}, as {} sees it", cluster.id, cluster.seen_by)?;
+fn print(
+    cluster: &ClusterInfo,
+    rollback: Option<&RollbackStatus>,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    // The rollback shares the first line, since scripts take each line below the table for a problem.
+    let rollback = rollback.map(|status| format!("; a rollback {status}")).unwrap_or_default();
+    writeln!(out, "cluster {:016x}, as {} sees it{rollback}", cluster.id, cluster.seen_by)?;
     let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();
     let name = width(&mut cluster.servers.iter().map(|server| server.name.len())).max(4);
     let version = width(&mut cluster.servers.iter().map(|server| server.version.len())).max(7);
@@ -294,7 +304,7 @@ mod tests {
             problems: vec!["one more".to_owned()],
         };
         let mut out = Vec::new();
-        print(&cluster, &mut out).expect("memory");
+        print(&cluster, None, &mut out).expect("memory");
         let expected = "\
 cluster 000000000000000a, as log-a sees it
 

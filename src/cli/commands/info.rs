@@ -15,7 +15,8 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::print_json;
 use crate::cli::system::named_log;
-use crate::log::LogError;
+use crate::log::{CatalogReader, LogError};
+use crate::text::rollback_status::RollbackStatus;
 
 const DETAILS: &str = "\
 Reads only the oldest and the newest record and the ends of each segment, so it is quick for a log of
@@ -51,7 +52,11 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         }
         #[cfg(feature = "program")]
         Some(address) => server::info(&address, &context.log, &args.server)?,
-        None => Info { other_logs: n_others(context), ..Info::of(&context.dir)? },
+        None => Info {
+            other_logs: n_others(context),
+            rollback: rollback(context),
+            ..Info::of(&context.dir)?
+        },
     };
     let info = Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info };
     if context.is_json() {
@@ -61,6 +66,11 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         note_stop(context, &context.log, info.stop);
     }
     Ok(Exit::Done)
+}
+
+fn rollback(context: &Context) -> Option<RollbackStatus> {
+    let catalog = CatalogReader::open(&context.root).ok()?.load().ok()?;
+    Some(RollbackStatus::of(&catalog))
 }
 
 fn n_others(context: &Context) -> u64 {

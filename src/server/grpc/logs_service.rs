@@ -361,6 +361,17 @@ impl extended::logs_server::Logs for LogService {
         transactions::abort(&self.logs, request).await.map(Response::new)
     }
 
+    async fn get_rollback(
+        &self,
+        _: Request<extended::GetRollbackRequest>,
+    ) -> Responded<extended::GetRollbackResponse> {
+        respond(self.set()?.rollback_status().await, |rollback| extended::GetRollbackResponse {
+            version: rollback.version,
+            obstacles: rollback.obstacles,
+            new_formats: rollback.new_formats == Some(true),
+        })
+    }
+
     async fn get_bucket(
         &self,
         request: Request<extended::BucketRequest>,

@@ -9,6 +9,7 @@
 //! - `topics`: the calls about all logs of a topic
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `transactions`: the transaction coordinator, with its timeouts
+//! - `rollback`: whether the previous release can still read the logs
 //! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
@@ -30,6 +31,7 @@ pub(crate) mod read_permits;
 pub(crate) mod reads;
 pub(super) mod registry;
 pub(super) mod retention;
+mod rollback;
 pub(super) mod search;
 pub(super) mod service;
 pub(super) mod starting;

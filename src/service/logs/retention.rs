@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
+use super::rollback::RollbackWarning;
 use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, held_before};
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use crate::service::{Background, Retention};
@@ -20,10 +21,13 @@ pub(crate) fn start_retention(
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeFloor)>::new();
     let mut space = SpaceWarning::default();
+    let mut rollback =
+        table.catalog().map(|catalog| RollbackWarning::new(&catalog)).unwrap_or_default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown.
         let Ok(catalog) = table.catalog() else { return };
         space.check(&catalog);
+        rollback.check(&catalog);
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
         let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
         let mut previous = std::mem::take(&mut enforcers);

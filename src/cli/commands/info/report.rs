@@ -10,6 +10,7 @@ use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
 use crate::log::{Checksums, LogReader, ReadStop, Recovery};
 use crate::text::printable::printable;
+use crate::text::rollback_status::RollbackStatus;
 use crate::text::time::display_time;
 
 /// The fields that are printed, in this order.
@@ -53,6 +54,9 @@ pub(super) struct Info {
     pub(super) other_logs: u64,
     #[serde(flatten)]
     pub(super) serving: Option<Serving>,
+    /// `None` if the server is too old to say, or if the catalog can't be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) rollback: Option<RollbackStatus>,
 }
 
 /// Fields that only a server has.
@@ -103,6 +107,7 @@ impl Info {
             damaged: recovery.damage.len() as u64 + recovery.damage_untold + n_other_faults,
             writer: log.has_writer(),
             serving: None,
+            rollback: None,
         })
     }
 
@@ -125,8 +130,9 @@ impl Info {
         let log = self.log.clone().map(|name| ("log", name));
         let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
+        let rollback = self.rollback.as_ref().map(|status| ("rollback", status.to_string()));
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
-        for (name, value) in head.chain(rows).chain(serving).chain(others) {
+        for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
         }
         out.flush()

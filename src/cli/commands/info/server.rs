@@ -28,6 +28,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
         removed: summary.n_removed,
         saved_bytes: summary.saved_bytes,
+        rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
     })
 }
@@ -41,7 +42,10 @@ pub(super) fn unconfirmed(
     let server = args.client(address)?;
     let status = server.call(server.client.log(log).unconfirmed_status())?;
     let responder = server.block_on(server.client.server());
-    Ok(Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true))
+    Ok(Info {
+        rollback: server.block_on(server.client.rollback_status()).ok(),
+        ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true)
+    })
 }
 
 impl Info {
@@ -68,6 +72,7 @@ impl Info {
             state: if log.n_damaged > 0 { "damaged" } else { "open" },
             damaged: log.n_damaged,
             writer: true,
+            rollback: None,
             serving: Some(Serving {
                 durability: log.durability.as_str(),
                 max_record_bytes: log.max_record_bytes,

@@ -109,6 +109,7 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "FlushBucket"
         | "TakeOverBucket"
         | "GetCluster"
+        | "GetRollback"
         | "ChangeCluster"
         | "Check"
         | "Watch"

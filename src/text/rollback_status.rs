@@ -1,0 +1,47 @@
+//! Whether a rollback to the previous release is possible, as `info` and `cluster status` show it.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::log::{Catalog, PREVIOUS_RELEASE};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct RollbackStatus {
+    /// The release to which a rollback would return.
+    pub(crate) version: String,
+    pub(crate) possible: bool,
+    /// The features in use which that release can't read.
+    pub(crate) obstacles: Vec<String>,
+    /// Whether the server may write newer formats. `None` for a directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) new_formats: Option<bool>,
+}
+
+impl RollbackStatus {
+    pub(crate) fn of(catalog: &Catalog) -> RollbackStatus {
+        let obstacles = Vec::from_iter(catalog.rollback_obstacles().into_iter().map(str::to_owned));
+        RollbackStatus {
+            version: PREVIOUS_RELEASE.to_owned(),
+            possible: obstacles.is_empty(),
+            obstacles,
+            new_formats: None,
+        }
+    }
+}
+
+/// The text continues the word "rollback".
+impl fmt::Display for RollbackStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let version = &self.version;
+        if !self.possible {
+            return write!(f, "to {version} isn't possible: {}", self.obstacles.join("; "));
+        }
+        write!(f, "to {version} is possible")?;
+        match self.new_formats {
+            Some(true) => f.write_str(" until a newer feature is used"),
+            Some(false) => f.write_str(", and newer features are off"),
+            None => Ok(()),
+        }
+    }
+}
