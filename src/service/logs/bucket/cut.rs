@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 
-use super::eviction::{self, EarlyPacks};
-use super::served::ServedBucket;
+use super::context::Context;
+use super::pressure::{self, EarlyPacks};
 use crate::log::bucket::{Manifest, ManifestLog};
 use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, SegmentInfo};
 use crate::service::logs::backend::LogTable;
@@ -36,6 +36,8 @@ pub(super) struct Cut {
     /// Set if compaction has removed a record in favour of one whose transaction this cut's catalog lacks. The cut
     /// can't be finished then.
     pub(super) is_abandoned: bool,
+    /// Set once a manifest has the whole cut.
+    pub(super) is_finished: bool,
 }
 
 /// One log of a cut.
@@ -58,14 +60,14 @@ pub(super) type SegmentHashes = BTreeMap<LogId, u64>;
 impl Cut {
     /// Notes a cut. The caller has paused compaction, so no pass goes beyond the stable offsets that are read here.
     pub(super) async fn begin(
-        logs: &Logs,
-        served: &ServedBucket,
+        context: Context<'_>,
         early: EarlyPacks,
         segment_hashes: &SegmentHashes,
     ) -> Result<Cut, ServiceError> {
+        let Context { logs, served, .. } = context;
         let evicts = served.settings.local_age.is_some();
         let early = logs
-            .with_table(move |table| eviction::prepare_early_packs(table, early, evicts))
+            .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
         let stable = logs.with_table(stable_offsets).await?;
         let time_us = now_us();
@@ -82,10 +84,15 @@ impl Cut {
             failed: BTreeMap::new(),
             deleted: Vec::new(),
             is_abandoned: false,
+            is_finished: false,
         };
         for (entry, log) in catalog.logs().zip(noted.await?) {
-            let Ok(mut log) = log.map_err(|error| cut.leave_out(entry, &error.into())) else {
-                continue;
+            let mut log = match log {
+                Ok(log) => log,
+                Err(error) => {
+                    cut.leave_out(entry, &error.into());
+                    continue;
+                }
             };
             log.decided_to =
                 entry.numbers.stable_limit().or(stable.get(&entry.id).copied()).unwrap_or_default();

@@ -8,32 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use super::served::ServedBucket;
+use super::context::Context;
+use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
 use crate::log::bucket::Manifest;
 use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
+use crate::service::ServiceError;
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
-use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
-/// An early cycle needs this much on the disk besides what the last one had to leave, since its requests cost money.
-const MIN_URGENT_BYTES: u64 = 4 << 20;
-
-/// Which logs get a pack however few their new records are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EarlyPacks {
-    None,
-    /// Those that take the most of a disk that is filling up, if they have at least `min_bytes`.
-    Largest {
-        min_bytes: u64,
-    },
-    All,
-}
-
-/// The confirmed manifest, and the logs of which the bucket has lost a pack.
-pub(super) type Backup<'a> = (&'a Manifest, &'a BTreeSet<LogId>);
-
-/// For each log, an offset up to which its records count.
-type Ends = BTreeMap<LogId, Offset>;
+/// For each log, the offset before which to evict.
+pub(super) type Evictions = BTreeMap<LogRef, Offset>;
 
 /// The timestamps of records. They never change, so each is read once.
 type Times = BTreeMap<(LogId, Offset), u64>;
@@ -60,27 +44,14 @@ struct Candidate {
 }
 
 impl Evictor {
-    /// Whether anything is due for eviction. This also updates `stuck_bytes`, and forgets a failure that has ended.
-    pub(super) async fn has_work(
-        &mut self,
-        logs: &Logs,
-        served: &ServedBucket,
-        backup: Backup<'_>,
-        is_under_pressure: bool,
-    ) -> Result<bool, ServiceError> {
-        let has_work = !self.choose(logs, served, backup, is_under_pressure).await?.is_empty();
-        self.problem.take_if(|_| !has_work);
-        Ok(has_work)
-    }
-
-    /// Evicts what is due. The root has just been seen to name the manifest, and the catalog has confirmed that.
+    /// Evicts what [`Evictor::prepare`] has chosen. The root has just been seen to name the manifest, and the catalog
+    /// has confirmed that.
     pub(super) async fn evict(
         &mut self,
-        (logs, served, term): (&Logs, &ServedBucket, u64),
-        backup: Backup<'_>,
-        is_under_pressure: bool,
+        context: Context<'_>,
+        mut chosen: Evictions,
     ) -> Result<(), ServiceError> {
-        let mut chosen = self.choose(logs, served, backup, is_under_pressure).await?;
+        let Context { logs, term, .. } = context;
         // An eviction also stores the log's start in the catalog, even if it has no records to remove. Only then can
         // the log drop the aborts of the records that retention has removed.
         for log in logs.with_table(with_outdated_start).await? {
@@ -107,7 +78,9 @@ impl Evictor {
                 Err(error) => problem = Some(format!("the log {} can't evict: {error}", log.0)),
             }
         }
-        if let Some(problem) = problem.as_ref().filter(|_| problem != self.problem) {
+        if problem != self.problem
+            && let Some(problem) = &problem
+        {
             tracing::error!("{problem}");
         }
         if problem.is_some() && !has_evicted {
@@ -118,14 +91,16 @@ impl Evictor {
         Ok(())
     }
 
-    /// For each log, the offset before which to evict.
-    async fn choose(
+    /// Seals the active segments that are due, updates `stuck_bytes`, and chooses what to evict. It leaves out the
+    /// `incomplete` logs, of which the bucket has lost a pack.
+    pub(super) async fn prepare(
         &mut self,
-        logs: &Logs,
-        served: &ServedBucket,
-        (manifest, incomplete): Backup<'_>,
-        is_under_pressure: bool,
-    ) -> Result<BTreeMap<LogRef, Offset>, ServiceError> {
+        context: Context<'_>,
+        manifest: &Manifest,
+        incomplete: &BTreeSet<LogId>,
+    ) -> Result<Evictions, ServiceError> {
+        let Context { logs, served, .. } = context;
+        let is_under_pressure = is_under_pressure(context);
         let Some(local_age) = served.settings.local_age else { return Ok(BTreeMap::new()) };
         let evictable = manifest.logs.iter().filter(|(id, log)| {
             !incomplete.contains(id)
@@ -137,7 +112,7 @@ impl Evictor {
             Ends::from_iter(evictable.clone().map(|(id, log)| (*id, log.copy.packed_to())));
         let known = mem::take(&mut self.times);
         let (mut candidates, times) =
-            logs.with_table(move |table| candidates(table, &limits, local_age, &known)).await?;
+            logs.with_table(move |table| seal_and_list(table, &limits, local_age, &known)).await?;
         self.times = times;
         candidates.sort_by_key(|candidate| (candidate.newest_us, candidate.end));
         let all_bytes: u64 = candidates.iter().map(|candidate| candidate.n_bytes).sum();
@@ -161,21 +136,13 @@ impl Evictor {
     }
 }
 
-/// The least size of records that justifies an early cycle. While appends are rejected, any amount may help.
-pub(super) fn min_urgent_bytes(logs: &Logs) -> u64 {
-    if logs.backend.rejects_appends() { 1 } else { MIN_URGENT_BYTES }
-}
-
 fn age(timestamp_us: u64) -> Duration {
     Duration::from_micros(now_us().saturating_sub(timestamp_us))
 }
 
-fn size(segment: &SegmentInfo) -> u64 {
-    segment.store_bytes + segment.index_bytes
-}
-
-/// The segments that end at or before their log's limit, and the timestamps that were needed to describe them.
-fn candidates(
+/// Seals the active segments that are due. Returns the segments that end at or before their log's limit, and the
+/// timestamps that were needed to describe them.
+fn seal_and_list(
     table: &dyn LogTable,
     limits: &Ends,
     local_age: Duration,
@@ -194,23 +161,22 @@ fn candidates(
             times.insert(key, time);
             Ok(time)
         };
+        let limit = log.stable_offset().min(*limit);
         // The upload reports a log that can't be read.
-        candidates.extend(
-            candidates_in(entry, &*log, *limit, local_age, &mut time_at).unwrap_or_default(),
-        );
+        if seal_if_due(&*log, limit, local_age, &mut time_at).is_ok() {
+            candidates.extend(candidates_in(entry, &*log, limit, &mut time_at).unwrap_or_default());
+        }
     }
     Ok((candidates, times))
 }
 
-/// Also seals the active segment, once its oldest record is in a pack and has a quarter of the local age.
-fn candidates_in(
-    entry: &LogEntry,
+/// Seals the active segment, once its oldest record is below `limit` and has a quarter of the local age.
+fn seal_if_due(
     log: &dyn ServedLog,
-    packed_to: Offset,
+    limit: Offset,
     local_age: Duration,
     time_at: &mut dyn FnMut(Offset) -> Result<u64, LogError>,
-) -> Result<Vec<Candidate>, LogError> {
-    let limit = packed_to.min(log.stable_offset());
+) -> Result<(), LogError> {
     if let Some(active) = log.segments().pop().filter(|active| active.base_offset < limit)
         && age(time_at(active.base_offset.max(log.first_local()))?) >= local_age / 4
     {
@@ -218,6 +184,16 @@ fn candidates_in(
         log.seal_to_pack()
             .or_else(|error| if error.is_full_disk() { Ok(()) } else { Err(error) })?;
     }
+    Ok(())
+}
+
+/// The sealed segments of a log that end at or before `limit`.
+fn candidates_in(
+    entry: &LogEntry,
+    log: &dyn ServedLog,
+    limit: Offset,
+    time_at: &mut dyn FnMut(Offset) -> Result<u64, LogError>,
+) -> Result<Vec<Candidate>, LogError> {
     let mut sealed = log.segments();
     sealed.pop();
     let packed = sealed.iter().take_while(|segment| segment.next_offset <= limit);
@@ -233,70 +209,16 @@ fn candidates_in(
     packed.map(candidate).collect()
 }
 
-/// The logs that keep aborts from an older offset on than their start.
+/// The logs with aborts whose start has moved since the catalog last stored it.
 fn with_outdated_start(table: &dyn LogTable) -> Result<Vec<LogRef>, LogError> {
     let catalog = table.catalog()?;
+    if !catalog.evicts() {
+        return Ok(Vec::new());
+    }
     let is_outdated = |entry: &&LogEntry| {
         entry.numbers.n_aborts() > 0
             && table.log(entry).is_ok_and(|log| log.offsets().start > entry.eviction.start)
     };
-    let logs = catalog.logs().filter(|_| catalog.evicts()).filter(is_outdated);
+    let logs = catalog.logs().filter(is_outdated);
     Ok(logs.map(|entry| (entry.name.clone(), entry.id)).collect())
-}
-
-/// The size on the disk of each log that may be evicted. Only segments with records before the log's entry in `ends`
-/// count, or with any records if it has no entry.
-fn local_sizes(table: &dyn LogTable, ends: &Ends) -> Result<BTreeMap<LogId, u64>, LogError> {
-    let of_log = |entry: &LogEntry| {
-        let end = ends.get(&entry.id).copied().unwrap_or(Offset(u64::MAX));
-        let segments = table.log(entry).ok()?.segments();
-        let counted = segments.iter().filter(|it| it.base_offset < it.next_offset.min(end));
-        Some((entry.id, counted.map(size).sum()))
-    };
-    Ok(table
-        .catalog()?
-        .logs()
-        .filter(|entry| !entry.may_be_compacted())
-        .filter_map(of_log)
-        .collect())
-}
-
-/// The size on the disk of all logs that may be evicted.
-pub(super) fn local_bytes(table: &dyn LogTable) -> Result<u64, LogError> {
-    Ok(local_sizes(table, &Ends::new())?.values().sum())
-}
-
-/// Returns the logs that get an early pack. If the server `evicts`, this seals them, so that their packs will have
-/// whole segments. The largest logs are those of at least the mean size.
-pub(super) fn prepare_early_packs(
-    table: &dyn LogTable,
-    early: EarlyPacks,
-    evicts: bool,
-) -> Result<BTreeSet<LogId>, LogError> {
-    let catalog = table.catalog()?;
-    let chosen = match early {
-        EarlyPacks::None => return Ok(BTreeSet::new()),
-        EarlyPacks::All => BTreeSet::from_iter(catalog.logs().map(|entry| entry.id)),
-        EarlyPacks::Largest { min_bytes } => {
-            let sizes = local_sizes(table, &Ends::new())?;
-            let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
-            sizes
-                .into_iter()
-                .filter(|(_, n_bytes)| *n_bytes >= mean.max(min_bytes))
-                .map(|(id, _)| id)
-                .collect()
-        }
-    };
-    for entry in catalog
-        .logs()
-        .filter(|entry| evicts && chosen.contains(&entry.id) && !entry.may_be_compacted())
-    {
-        let has_records = |log: &dyn ServedLog| {
-            log.segments().last().is_some_and(|it| it.base_offset < it.next_offset)
-        };
-        // A log that can't be sealed is still uploaded, and its appends report the cause.
-        let _ =
-            table.log(entry).ok().filter(|log| has_records(&**log)).map(|log| log.seal_to_pack());
-    }
-    Ok(chosen)
 }

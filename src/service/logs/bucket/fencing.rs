@@ -5,11 +5,12 @@
 
 use std::sync::Arc;
 
-use super::served::ServedBucket;
+use super::context::Context;
+use super::served::{Goal, ServedBucket};
 use crate::bucket::{VersionedRoot, find_missing};
-use crate::log::bucket::{Committed, Key, Manifest, Root};
+use crate::log::bucket::{Committed, Manifest, Root};
 use crate::log::{BucketState, Catalog, Change, LogError, ObjectId};
-use crate::service::{Logs, ServiceError};
+use crate::service::ServiceError;
 use crate::text::time::now_us;
 
 /// What a cycle continues from.
@@ -31,12 +32,10 @@ pub(super) enum Admission {
 }
 
 impl Base {
-    /// Reads the root and the manifest to continue from. With `takes_over`, another server's root is no obstacle.
-    pub(super) async fn read(
-        logs: &Logs,
-        served: &ServedBucket,
-        takes_over: bool,
-    ) -> Result<Admission, ServiceError> {
+    /// Reads the root and the manifest to continue from. For a takeover, another server's root is no obstacle.
+    pub(super) async fn read(context: Context<'_>, goal: Goal) -> Result<Admission, ServiceError> {
+        let Context { logs, served, .. } = context;
+        let takes_over = goal == Goal::TakeOver;
         let url = &served.bucket.url;
         let root = served.bucket.root().await?;
         // A deposed leader mustn't take its successor's manifest for a stranger's, so the catalog is read second.
@@ -85,37 +84,54 @@ impl Base {
     }
 
     /// Gives a catalog its first state of a bucket. That fails while a node is too old, before anything is uploaded.
-    pub(super) async fn announce(&self, logs: &Logs, term: u64) -> Result<(), ServiceError> {
-        if logs.backend.cached_catalog().is_some_and(|catalog| catalog.bucket.is_some()) {
+    pub(super) async fn announce(&self, context: Context<'_>) -> Result<(), ServiceError> {
+        if context.logs.backend.cached_catalog().is_some_and(|catalog| catalog.bucket.is_some()) {
             return Ok(());
         }
-        store(logs, term, self.state.clone()).await
+        store(context, self.state.clone()).await
+    }
+
+    /// Adds a manifest's name to the catalog, before the root may name it.
+    pub(super) async fn record_attempt(
+        &self,
+        context: Context<'_>,
+        manifest: &Manifest,
+    ) -> Result<(), ServiceError> {
+        store(context, self.state.attempting(self.own, manifest.id)).await
     }
 
     /// Makes a manifest the current one, and returns the new root. With `must_save`, that saves the previous manifest.
-    pub(super) async fn commit(
+    pub(super) async fn replace_root(
         &self,
-        (logs, served, term): (&Logs, &ServedBucket, u64),
-        manifest: &Arc<Manifest>,
+        context: Context<'_>,
+        manifest: &Manifest,
         must_save: bool,
-    ) -> Result<Root, ServiceError> {
-        served.bucket.put(Key::Manifest(manifest.id), manifest.encode()?).await?;
-        let state = self.state.attempting(self.own, manifest.id);
-        store(logs, term, state.clone()).await?;
+    ) -> Result<Root, LogError> {
+        let served = context.served;
         let current = Committed { id: manifest.id, cut_us: manifest.cut_us, saved_us: 0 };
         let root = match &self.root {
             Some(old) => old.root.followed_by(current, must_save, served.settings.keep, now_us()),
             None => Root { current, saved: Vec::new() },
         };
         served.bucket.replace_root(self.root.as_ref(), &root).await?;
-        store(logs, term, state.confirming(manifest.id)).await?;
-        served.manifests.put(Arc::clone(manifest));
         Ok(root)
+    }
+
+    /// Notes in the catalog that the root names a manifest, and lets readers use that.
+    pub(super) async fn confirm(
+        &self,
+        context: Context<'_>,
+        manifest: &Arc<Manifest>,
+    ) -> Result<(), ServiceError> {
+        store(context, self.state.confirming(manifest.id)).await?;
+        context.served.manifests.put(Arc::clone(manifest));
+        Ok(())
     }
 }
 
-/// Changes the catalog, unless this server has ceased to lead in `term`.
-async fn store(logs: &Logs, term: u64, state: BucketState) -> Result<(), ServiceError> {
+/// Changes the catalog, unless this server has ceased to lead in the writer's term.
+async fn store(context: Context<'_>, state: BucketState) -> Result<(), ServiceError> {
+    let Context { logs, term, .. } = context;
     logs.backend.commit_as_leader(term, Change::SetBucket(Arc::new(state))).await
 }
 

@@ -23,19 +23,24 @@
 //! admits a new leader and a restarted server, and fences an older copy of the disk, without any clock.
 //!
 //! - `served`: the settings and the state that all parts of a server share
+//! - `context`, `status`: what each step of a writer works with, and what the writer tells operators
 //! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2 and 5 to 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
+//! - `pressure`: which logs get a pack early because a disk is filling up
 //! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
 //! - `evicted`: reads of evicted records
 
+mod context;
 mod cut;
 pub(in crate::service) mod evicted;
 mod eviction;
 mod fencing;
 mod local_frames;
+mod pressure;
 pub(super) mod retention;
 pub(in crate::service) mod served;
+mod status;
 mod sweeper;
 pub(in crate::service) mod task;
 mod upload;

@@ -29,20 +29,31 @@ pub(super) struct Sweeper {
     pub(super) problems: Vec<String>,
 }
 
+/// Whether the bucket's objects could be listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Listing {
+    Succeeded,
+    Failed,
+}
+
 impl Sweeper {
     pub(super) fn is_due(&self) -> bool {
         self.due.is_none_or(|due| Instant::now() >= due)
     }
 
-    /// Looks for lost objects of the current manifest, and returns whether the bucket could be listed.
-    pub(super) async fn check(&mut self, bucket: &Bucket, manifest: &Manifest) -> bool {
+    /// Looks for lost objects of the current manifest.
+    pub(super) async fn note_lost_objects(
+        &mut self,
+        bucket: &Bucket,
+        manifest: &Manifest,
+    ) -> Listing {
         self.problems.clear();
         let missing = match find_missing(bucket, manifest).await {
             Ok(missing) => missing,
             Err(error) => {
                 self.note(format!("the backup can't be checked for lost objects: {error}"));
                 self.due = Some(Instant::now() + LISTING_RETRY);
-                return false;
+                return Listing::Failed;
             }
         };
         let log_of = |key: &Key| if let Key::Pack { log, .. } = key { Some(*log) } else { None };
@@ -55,7 +66,7 @@ impl Sweeper {
                 bucket.url
             ));
         }
-        true
+        Listing::Succeeded
     }
 
     /// Deletes what no manifest needs. A failure only costs space, so it doesn't fail the cycle.

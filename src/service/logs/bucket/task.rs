@@ -8,6 +8,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::served::{Goal, Request, ServedBucket};
+use super::upload::Work;
 use super::writer::Writer;
 use crate::log::{LogError, LogId, Offset};
 use crate::service::{Logs, ServiceError};
@@ -73,7 +74,7 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
     let mut request: Option<Request> = None;
     loop {
         let term = logs.backend.leading_term();
-        if writer.as_ref().map(|writer| writer.term) != term {
+        if writer.as_ref().map(|writer| writer.context.term) != term {
             // The old writer has to go first, since it resets the shared state when it does.
             drop(writer.take());
             writer = term.map(|term| Writer::new(&logs, &served, term));
@@ -91,9 +92,9 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
             let interval = served.settings.interval;
             n_failures = if cycled.is_ok() { 0 } else { n_failures + 1 };
             due = match cycled {
-                Ok(true) => Instant::now(),
+                Ok(Work::Remains) => Instant::now(),
                 // The pause lets the packer begin a compaction between two cuts, even if a cycle takes its whole interval.
-                Ok(false) => (began + interval).max(Instant::now() + interval.min(MIN_PAUSE)),
+                Ok(Work::Done) => (began + interval).max(Instant::now() + interval.min(MIN_PAUSE)),
                 Err(_) => {
                     Instant::now() + interval.min(RETRY_PAUSE * (1 << (n_failures - 1).min(16)))
                 }

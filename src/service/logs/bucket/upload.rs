@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::context::Context;
 use super::cut::{Cut, CutLog};
 use super::local_frames::{self, Built, Plan, Replacing, Survey};
 use super::served::ServedBucket;
@@ -18,6 +19,23 @@ use crate::log::{LogEntry, LogError, LogId, ONLY_GAPS, ObjectId, Offset, Outcome
 use crate::service::logs::backend::LogTable;
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
+
+/// Whether a log needs another turn, or the writer another cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Work {
+    Done,
+    Remains,
+}
+
+impl Work {
+    pub(super) const fn remains_if(condition: bool) -> Work {
+        if condition { Work::Remains } else { Work::Done }
+    }
+
+    pub(super) fn remains(self) -> bool {
+        self == Work::Remains
+    }
+}
 
 /// The uploads of one cycle.
 pub(super) struct Upload<'a> {
@@ -38,20 +56,15 @@ fn is_of_cycle(error: &ServiceError) -> bool {
 
 impl<'a> Upload<'a> {
     /// Begins the manifest of a cycle, as a continuation of `base`.
-    pub(super) fn new(
-        logs: &'a Logs,
-        served: &'a ServedBucket,
-        base: &'a Manifest,
-        cycle: u64,
-    ) -> Upload<'a> {
+    pub(super) fn new(context: Context<'a>, base: &'a Manifest, cycle: u64) -> Upload<'a> {
+        let Context { logs, served, .. } = context;
         let manifest = Manifest { id: ObjectId::new(cycle), ..base.clone() };
         let increment_room = served.settings.pack_bytes;
         Upload { logs, served, base, manifest, increment: Increment::default(), increment_room }
     }
 
-    /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest, and whether it has the
-    /// whole cut.
-    pub(super) async fn run(mut self, cut: &mut Cut) -> Result<(Manifest, bool), ServiceError> {
+    /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest that lists them.
+    pub(super) async fn run(mut self, cut: &mut Cut) -> Result<Manifest, ServiceError> {
         let deadline = Instant::now() + self.served.settings.interval;
         while let Some(id) = cut.waiting.pop_front() {
             let log = cut.logs[&id].clone();
@@ -72,9 +85,9 @@ impl<'a> Upload<'a> {
         }
         self.add_outcomes(cut).await?;
         self.put_increment().await?;
-        let is_finished = self.finish(cut);
+        self.finish(cut);
         self.manifest.drop_packed_increments();
-        Ok((self.manifest, is_finished))
+        Ok(self.manifest)
     }
 
     /// Gives a log its turn, and returns whether it needs another one.
@@ -297,7 +310,7 @@ impl<'a> Upload<'a> {
 
     /// Gives the manifest the cut's catalog, if all logs have reached their ends. Until then a restore would have half
     /// a transaction, or a cursor ahead of its worker's output.
-    fn finish(&mut self, cut: &Cut) -> bool {
+    fn finish(&mut self, cut: &mut Cut) {
         let logs = &mut self.manifest.logs;
         cut.failed.keys().for_each(|id| logs.entry(*id).or_default().is_behind = true);
         let has_reached = |(id, log): (&LogId, &CutLog)| {
@@ -308,7 +321,7 @@ impl<'a> Upload<'a> {
                 .is_some_and(|it| it.copy.end >= log.end || log.has_replacement(it))
         };
         if !cut.logs.iter().all(has_reached) {
-            return false;
+            return;
         }
         for (id, stored) in logs {
             let Some(log) = cut.logs.get(id) else { continue };
@@ -318,7 +331,7 @@ impl<'a> Upload<'a> {
             }
         }
         self.manifest.finish_cut(cut.catalog.clone(), cut.time_us, &cut.deleted);
-        true
+        cut.is_finished = true;
     }
 }
 

@@ -68,9 +68,9 @@ async fn the_old_copy_stays_until_the_new_one_is_whole() {
     put(&scene, 10..12).await;
     compact(&scene).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap() && scene.served.is_compaction_paused());
+    assert!(writer.run(None).await.unwrap().remains() && scene.served.is_compaction_paused());
     assert_eq!(scene.restore().await.read("a").await, numbers(0..10));
-    while writer.run(None).await.unwrap() {}
+    while writer.run(None).await.unwrap().remains() {}
     assert!(!scene.served.is_compaction_paused());
     assert_eq!(scene.restore().await.read("a").await, numbers(4..12));
 }
@@ -82,12 +82,12 @@ async fn a_new_copy_counts_only_with_the_successors_of_the_removed_records() {
     scene.back_up().await;
     scene.fill("a", 1..7).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap());
+    assert!(writer.run(None).await.unwrap().remains());
     scene.fill("a", 7..8).await;
     compact(&scene).await;
     let mut has_more = true;
     while has_more {
-        has_more = writer.run(None).await.unwrap();
+        has_more = writer.run(None).await.unwrap().remains();
         assert!(!scene.restore().await.read("a").await.is_empty(), "LOST the only key");
     }
     assert_eq!(scene.restore().await.read("a").await, [7]);
@@ -99,7 +99,7 @@ async fn a_new_copy_begins_again_if_a_delete_marker_is_purged_before_it_is_uploa
     put(&scene, 0..10).await;
     compact(&scene).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap());
+    assert!(writer.run(None).await.unwrap().remains());
     let mut marker = batch("");
     marker.records[0].key = Some("2".into());
     marker.records[0].headers.push(Header { name: "proglog-null-value".into(), value: Vec::new() });
@@ -109,7 +109,7 @@ async fn a_new_copy_begins_again_if_a_delete_marker_is_purged_before_it_is_uploa
         compact(&scene).await;
     }
     assert_eq!(scene.read("a").await, [4, 5, 6, 7, 8, 9, 11]);
-    while writer.run(None).await.unwrap() {}
+    while writer.run(None).await.unwrap().remains() {}
     assert_eq!(scene.restore().await.read("a").await, scene.read("a").await);
 }
 
@@ -120,7 +120,7 @@ async fn an_absent_bucket_does_not_stop_compaction() {
     let scene = Scene::of(server, &MemoryBucket::default(), stepping());
     scene.fill("a", 0..9).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap() && scene.served.is_compaction_paused());
+    assert!(writer.run(None).await.unwrap().remains() && scene.served.is_compaction_paused());
     scene.memory.set_faults(|_, _| Some(FAIL));
     writer.run(None).await.unwrap_err();
     assert!(!scene.served.is_compaction_paused(), "PAUSED");

@@ -22,7 +22,7 @@ async fn a_manifest_keeps_the_previous_catalog_until_the_cut_is_finished() {
     scene.set_cursor("a", 9, false).await;
     scene.logs.delete(&name("b"), None).await.unwrap();
     let mut writer = scene.writer();
-    let has_more = writer.run(None).await.unwrap();
+    let has_more = writer.run(None).await.unwrap().remains();
     let restored = scene.restore().await;
     assert_eq!(restored.cursor("a"), Some(0), "AHEAD");
     assert_eq!(restored.read("b").await, [0]);
@@ -30,7 +30,7 @@ async fn a_manifest_keeps_the_previous_catalog_until_the_cut_is_finished() {
 
     // Records that arrive meanwhile belong to the next cut, or this one might never end.
     scene.fill("a", 9..10).await;
-    while writer.run(None).await.unwrap() {}
+    while writer.run(None).await.unwrap().remains() {}
     let restored = scene.restore().await;
     assert_eq!((restored.cursor("a"), restored.read("a").await), (Some(9), numbers(0..9)));
     assert!(restored.catalog().get(&name("b")).is_err());
@@ -44,7 +44,7 @@ async fn logs_take_turns() {
     scene.fill("b", 0..9).await;
     let mut writer = scene.writer();
     for _ in 0..2 {
-        assert!(writer.run(None).await.unwrap());
+        assert!(writer.run(None).await.unwrap().remains());
     }
     assert_eq!((scene.stored("a").await.end, scene.stored("b").await.end), (Offset(3), Offset(3)));
 }
@@ -54,7 +54,7 @@ async fn an_unfinished_first_upload_is_no_backup() {
     let scene = Scene::new(stepping()).await;
     scene.fill(DEFAULT, 0..9).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap());
+    assert!(writer.run(None).await.unwrap().remains());
     let error = scene.prepare(Scope::All, None).await.expect_err("INCOMPLETE");
     assert!(error.to_string().contains("hasn't finished"), "{error}");
     assert_eq!(scene.status().await.cut_time, None);
@@ -79,7 +79,7 @@ async fn every_manifest_has_a_transaction_whole_or_not_at_all() {
     let mut writer = scene.writer();
     let mut has_more = true;
     while has_more {
-        has_more = writer.run(None).await.unwrap();
+        has_more = writer.run(None).await.unwrap().remains();
         let restored = scene.restore().await;
         let values = [restored.read("a").await, restored.read("b").await].concat();
         assert!(values.len() == 8 || values.is_empty() && has_more, "HALF: {values:?}");
@@ -89,7 +89,7 @@ async fn every_manifest_has_a_transaction_whole_or_not_at_all() {
 #[tokio::test]
 async fn half_a_transaction_stays_aborted_after_a_takeover_and_in_its_backups() {
     let old = with_new_transaction().await;
-    assert!(old.writer().run(None).await.unwrap());
+    assert!(old.writer().run(None).await.unwrap().remains());
     let new = old.restore_with(Scope::TakeOver, None).await;
     assert_eq!((new.starts("a").await, new.read("a").await), ((0, 3), vec![]));
     new.back_up().await;
@@ -106,14 +106,14 @@ async fn a_log_that_is_replaced_during_a_cut_leaves_it() {
     let scene = Scene::new(stepping()).await;
     scene.fill("a", 0..9).await;
     let mut writer = scene.writer();
-    assert!(writer.run(None).await.unwrap());
+    assert!(writer.run(None).await.unwrap().remains());
     scene.logs.delete(&name("a"), None).await.unwrap();
     scene.logs.create(&name("a"), LogSettings::default()).await.unwrap();
     scene.fill("a", 20..21).await;
-    while writer.run(None).await.unwrap() {}
+    while writer.run(None).await.unwrap().remains() {}
     assert_eq!(scene.status().await.problems, [""; 0]);
     assert!(scene.restore().await.catalog().get(&name("a")).is_err());
-    while writer.run(None).await.unwrap() {}
+    while writer.run(None).await.unwrap().remains() {}
     assert_eq!(scene.restore().await.read("a").await, [20]);
 }
 
@@ -136,7 +136,7 @@ async fn an_increment_has_no_records_that_its_manifest_leaves_out() {
         old.logs.delete(&name("a"), None).await.unwrap();
         let_an_hour_pass().await;
     };
-    assert!(tokio::join!(writer.run(None), delete).0.unwrap());
+    assert!(tokio::join!(writer.run(None), delete).0.unwrap().remains());
     let new = old.restore_with(Scope::TakeOver, None).await;
     new.fill("a", 20..21).await;
     new.back_up().await;
@@ -149,10 +149,10 @@ async fn a_truncation_during_a_cut_is_no_failure() {
         let scene = Scene::new(stepping()).await;
         scene.fill("a", 0..9).await;
         let mut writer = scene.writer();
-        assert!(writer.run(None).await.unwrap());
+        assert!(writer.run(None).await.unwrap().remains());
         scene.fill("a", 9..12).await;
         scene.truncate("a", before).await;
-        while writer.run(None).await.unwrap() {}
+        while writer.run(None).await.unwrap().remains() {}
         assert_eq!(scene.status().await.problems, [""; 0]);
         assert_eq!(scene.restore().await.read("a").await, numbers(before..9));
     }

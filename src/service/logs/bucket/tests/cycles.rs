@@ -49,7 +49,7 @@ async fn an_idle_server_sends_no_request() {
     let mut writer = scene.writer();
     writer.run(None).await.unwrap();
     let requests = scene.watch_requests();
-    assert!(!writer.run(None).await.unwrap());
+    assert!(!writer.run(None).await.unwrap().remains());
     assert_eq!(*requests.lock(), [""; 0]);
 }
 
