@@ -20,14 +20,30 @@ pub(super) struct Survey {
     pub(super) unpacked_bytes: u64,
 }
 
+/// How far a log's copy reaches.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Copied {
+    packed_to: Offset,
+    end: Offset,
+    last_tag: Option<u64>,
+}
+
+impl Copied {
+    pub(super) fn of(copy: &BucketCopy) -> Copied {
+        Copied { packed_to: copy.packed_to(), end: copy.end, last_tag: copy.last_tag }
+    }
+}
+
 /// The pack that is to be built.
 #[derive(Debug)]
 pub(super) struct Plan {
     /// The offsets that are read from the disk, as far as they fit.
     pub(super) offsets: Range<Offset>,
     pub(super) max_bytes: u64,
-    /// The packs whose records come first, and the offset from which they are kept.
-    pub(super) absorbed: (Vec<PackReader>, Offset),
+    /// The packs whose records come first.
+    pub(super) absorbed: Vec<PackReader>,
+    /// The first offset of the new pack.
+    pub(super) base: Offset,
     /// Set if the pack belongs to the new copy of a compacted log.
     pub(super) replacing: Option<Replacing>,
 }
@@ -58,14 +74,15 @@ fn with_records<T>(
     result.ok_or(LogError::Closed)
 }
 
-/// Looks at a log, and fails unless it continues its copy, which ends at `copied` with a record of this tag.
+/// Looks at a log, and fails unless it continues its copy.
 pub(super) fn survey(
     table: &dyn LogTable,
     entry: &LogEntry,
-    (packed_to, copied, tag): (Offset, Offset, Option<u64>),
+    copied: Copied,
     end: Offset,
 ) -> Result<Survey, LogError> {
     let log = table.log(entry)?;
+    let Copied { packed_to, end: copied, last_tag: tag } = copied;
     let survey = with_records(&*log, |records| {
         let first_local = records.lowest_offset();
         let is_other =
@@ -97,9 +114,8 @@ pub(super) fn build(
     plan: &Plan,
 ) -> Result<Option<Built>, LogError> {
     let log = table.log(entry)?;
-    let (absorbed, base) = &plan.absorbed;
-    let mut pack = PackBuilder::new(*base, now_us());
-    for older in absorbed {
+    let mut pack = PackBuilder::new(plan.base, now_us());
+    for older in &plan.absorbed {
         older.for_each(pack.end()..plan.offsets.start, |frames| pack.add(&frames))?;
     }
     while pack.end() < plan.offsets.end {
@@ -152,11 +168,11 @@ fn admit(frames: Frames, pack: &PackBuilder, replacing: Option<Replacing>) -> Op
 impl Plan {
     /// A pack of the records after a copy's packs, or after all its records.
     pub(super) const fn of(offsets: Range<Offset>, max_bytes: u64) -> Plan {
-        Plan { absorbed: (Vec::new(), offsets.start), offsets, max_bytes, replacing: None }
+        Plan { absorbed: Vec::new(), base: offsets.start, offsets, max_bytes, replacing: None }
     }
 }
 
-/// Whether the frames after a copy's packs can still be read from the disk.
+/// Fails unless the frames after a copy's packs can still be read from the disk.
 pub(super) fn check_local(copy: &BucketCopy, survey: &Survey) -> Result<(), LogError> {
     if copy.packed_to() >= survey.first_local {
         return Ok(());

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::context::Context;
 use super::cut::{Cut, CutLog};
-use super::local_frames::{self, Built, Plan, Replacing, Survey};
+use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
 use super::served::ServedBucket;
 use crate::log::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
@@ -35,6 +35,14 @@ impl Work {
     pub(super) fn remains(self) -> bool {
         self == Work::Remains
     }
+}
+
+/// The result of an attempt to continue a log's copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Extension {
+    Added,
+    /// Compaction has removed some of the next records, so the log needs a new copy.
+    Blocked,
 }
 
 /// The uploads of one cycle.
@@ -70,12 +78,13 @@ impl<'a> Upload<'a> {
             let log = cut.logs[&id].clone();
             let mut stored = self.manifest.logs.remove(&id).unwrap_or_else(|| empty_at(log.start));
             let has_work = log.has_work(&stored);
-            let has_more = if has_work { self.turn(&log, &mut stored).await } else { Ok(false) };
+            let turned = if has_work { self.turn(&log, &mut stored).await } else { Ok(Work::Done) };
             cut.is_abandoned |=
                 stored.replacement.as_ref().is_some_and(|new| new.compacted_to > log.decided_to);
             self.manifest.logs.insert(id, stored);
-            match has_more {
-                Ok(has_more) => cut.waiting.extend(has_more.then_some(id)),
+            match turned {
+                Ok(Work::Done) => {}
+                Ok(Work::Remains) => cut.waiting.push_back(id),
                 Err(error) if is_of_cycle(&error) => return Err(error),
                 Err(error) => cut.leave_out(&log.entry, &error),
             }
@@ -90,10 +99,10 @@ impl<'a> Upload<'a> {
         Ok(self.manifest)
     }
 
-    /// Gives a log its turn, and returns whether it needs another one.
-    async fn turn(&mut self, log: &CutLog, stored: &mut ManifestLog) -> Result<bool, ServiceError> {
+    /// Gives a log its turn.
+    async fn turn(&mut self, log: &CutLog, stored: &mut ManifestLog) -> Result<Work, ServiceError> {
         let entry = log.entry.clone();
-        let copied = (stored.copy.packed_to(), stored.copy.end, stored.copy.last_tag);
+        let copied = Copied::of(&stored.copy);
         let end = log.end;
         let survey = self
             .logs
@@ -106,7 +115,7 @@ impl<'a> Upload<'a> {
             Err(ServiceError::OutOfRange { offset, lowest, .. })
                 if offset < lowest && lowest > survey.first_local =>
             {
-                Ok(true)
+                Ok(Work::Remains)
             }
             advanced => advanced,
         }
@@ -117,7 +126,7 @@ impl<'a> Upload<'a> {
         log: &CutLog,
         stored: &mut ManifestLog,
         survey: &Survey,
-    ) -> Result<bool, ServiceError> {
+    ) -> Result<Work, ServiceError> {
         let mut is_blocked = false;
         let is_full = survey.unpacked_bytes >= self.served.settings.pack_bytes
             && stored.copy.packed_to() < log.end;
@@ -125,10 +134,12 @@ impl<'a> Upload<'a> {
             && survey.start == survey.first_local;
         let mut has_packed = false;
         if (is_full || log.is_pack_due(stored)) && !is_compacted {
-            has_packed = self.extend_by_pack(log, &mut stored.copy, survey).await?;
+            has_packed =
+                self.extend_by_pack(log, &mut stored.copy, survey).await? == Extension::Added;
         }
         if !has_packed && stored.copy.end < log.end {
-            is_blocked = !self.extend_by_increment(log, &mut stored.copy).await?;
+            is_blocked =
+                self.extend_by_increment(log, &mut stored.copy).await? == Extension::Blocked;
         }
         if is_blocked && survey.start < survey.first_local {
             let reason =
@@ -139,7 +150,8 @@ impl<'a> Upload<'a> {
         if is_compacted || is_blocked || stored.replacement.is_some() {
             return self.extend_replacement(log, stored, survey).await;
         }
-        Ok(stored.copy.end < log.end || has_packed && stored.copy.packed_to() < log.end)
+        let reached = if has_packed { stored.copy.packed_to() } else { stored.copy.end };
+        Ok(Work::remains_if(reached < log.end))
     }
 
     async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
@@ -163,13 +175,13 @@ impl<'a> Upload<'a> {
         Ok(())
     }
 
-    /// Uploads the next pack of a copy. Returns `false` if compaction is in the way.
+    /// Uploads the next pack of a copy.
     async fn extend_by_pack(
         &self,
         log: &CutLog,
         copy: &mut BucketCopy,
         survey: &Survey,
-    ) -> Result<bool, ServiceError> {
+    ) -> Result<Extension, ServiceError> {
         let mut plan = Plan::of(copy.packed_to()..log.end, self.served.settings.pack_bytes);
         for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
             // A damaged pack stays as it is, and so do those before it. The sweep and `bucket verify` report it.
@@ -177,10 +189,10 @@ impl<'a> Upload<'a> {
                 Err(LogError::Corrupt(_)) => break,
                 downloaded => downloaded?,
             };
-            plan.absorbed.0.insert(0, reader);
-            plan.absorbed.1 = older.info.base.max(copy.start);
+            plan.absorbed.insert(0, reader);
+            plan.base = older.info.base.max(copy.start);
         }
-        let has_absorbed = !plan.absorbed.0.is_empty();
+        let has_absorbed = !plan.absorbed.is_empty();
         let offsets = plan.offsets.clone();
         let built = match self.build(log, plan).await {
             Err(ServiceError::Corrupt(_)) if has_absorbed => {
@@ -188,9 +200,9 @@ impl<'a> Upload<'a> {
             }
             built => built?,
         };
-        let Some(built) = built else { return Ok(false) };
+        let Some(built) = built else { return Ok(Extension::Blocked) };
         self.put_pack(log.entry.id, built, copy).await?;
-        Ok(true)
+        Ok(Extension::Added)
     }
 
     /// The packs that a new one of `n_bytes` absorbs: each that has less than twice the size of all after it. So a slow
@@ -218,14 +230,14 @@ impl<'a> Upload<'a> {
         &copy.packs[copy.packs.len() - n_absorbed..]
     }
 
-    /// Adds the records after a copy's end to the increment. Returns `false` if compaction is in the way.
+    /// Adds the records after a copy's end to the increment.
     async fn extend_by_increment(
         &mut self,
         log: &CutLog,
         copy: &mut BucketCopy,
-    ) -> Result<bool, ServiceError> {
+    ) -> Result<Extension, ServiceError> {
         let plan = Plan::of(copy.end..log.end, self.increment_room);
-        let Some(built) = self.build(log, plan).await? else { return Ok(false) };
+        let Some(built) = self.build(log, plan).await? else { return Ok(Extension::Blocked) };
         let has_all = built.info.end == log.end;
         self.increment_room =
             if has_all { self.increment_room.saturating_sub(built.info.n_bytes) } else { 0 };
@@ -234,7 +246,7 @@ impl<'a> Upload<'a> {
         copy.last_tag = built.last_tag;
         copy.compacted_to = copy.compacted_to.max(built.compacted_to);
         copy.unpacked.get_or_insert(Unpacked { cycle: self.manifest.id.cycle, since_us: now_us() });
-        Ok(true)
+        Ok(Extension::Added)
     }
 
     async fn put_increment(&mut self) -> Result<(), LogError> {
@@ -247,18 +259,18 @@ impl<'a> Upload<'a> {
         self.served.bucket.put(Key::Increment(id), bytes).await
     }
 
-    /// Uploads the next pack of a compacted log's new copy, and returns whether that has further ones.
+    /// Uploads the next pack of a compacted log's new copy.
     async fn extend_replacement(
         &self,
         log: &CutLog,
         stored: &mut ManifestLog,
         survey: &Survey,
-    ) -> Result<bool, ServiceError> {
+    ) -> Result<Work, ServiceError> {
         let fresh =
             || BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) };
         let new = stored.replacement.get_or_insert_with(fresh);
         if new.end >= log.end {
-            return Ok(false);
+            return Ok(Work::Done);
         }
         let replacing = Some(Replacing { clean_to: new.clean_to });
         let plan =
@@ -272,7 +284,7 @@ impl<'a> Upload<'a> {
             // The log has purged delete markers whose values the copy may have.
             None => *new = fresh(),
         }
-        Ok(new.end < log.end)
+        Ok(Work::remains_if(new.end < log.end))
     }
 
     /// Gives each log its outcomes and then its start as they are now, so that the outcomes cover all of its frames. A
