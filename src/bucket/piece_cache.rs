@@ -218,7 +218,9 @@ impl PieceCache {
         if absent.is_empty() || absent.start > number + 1 + n_ahead / 2 {
             return;
         }
-        let n_free = (self.max_bytes / 2).saturating_sub(state.kept_bytes()) / PIECE_BYTES;
+        // The reader's present piece isn't kept, but its own read-ahead must leave room for it.
+        let needed_bytes = state.kept_bytes() + PIECE_BYTES;
+        let n_free = (self.max_bytes / 2).saturating_sub(needed_bytes) / PIECE_BYTES;
         if n_free > 0 {
             self.start(&mut state, layout, absent.start..absent.end.min(absent.start + n_free));
         }

@@ -74,8 +74,7 @@ impl PieceFile {
         self.cache.load(self.layout, missed.start..end)
     }
 
-    /// Ends an attempt that has succeeded. Its pieces may be displaced, except the one in which a sequential reader
-    /// will continue.
+    /// Ends an attempt that has succeeded. Its pieces may be displaced, since the reader may never come back.
     pub(crate) fn after_success(&self, access: Access) {
         let Reads { used, end, .. } = &*self.reads.lock();
         let Layout { key, n_bytes, table_bytes } = self.layout;
@@ -84,7 +83,6 @@ impl PieceFile {
             let number = self.layout.number_at(end.saturating_sub(1));
             // If the attempt has missed its last piece, the read-ahead has to begin with that.
             let last_used = used.range(..=number).next_back().copied().unwrap_or(number);
-            self.cache.set_kept(key, [last_used].into_iter(), true);
             self.cache.read_ahead(self.layout, last_used);
         }
     }

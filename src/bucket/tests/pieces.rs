@@ -221,6 +221,16 @@ async fn the_least_recently_used_piece_is_displaced() {
     assert_eq!(scene.n_requests(), 7);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_delivered_piece_makes_room_for_another_reader_at_once() {
+    let scene = Scene::new(MIB);
+    let started = Instant::now();
+    for _ in 0..8 {
+        scene.read_in_sequence(&scene.add(20), 0).await;
+    }
+    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
+}
+
 /// Begins to read packs until the cache is full of unread pieces. Returns the first of them, and one that has to wait.
 async fn fill_with_unread_pieces(scene: &Scene) -> (StoredPack, StoredPack) {
     let packs = [6; 7].map(|n_records| scene.add(n_records));
