@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 
@@ -31,6 +31,8 @@ pub(crate) struct Bucket {
     store: Box<dyn Store>,
     n_requests: [AtomicU64; 4],
     n_failures: AtomicU64,
+    /// Whether `If-Match` has to be without quotes, as for Ceph. The check of conditions finds that out.
+    pub(super) strips_quotes: AtomicBool,
 }
 
 /// A root, and the version that a compare-and-swap has to name.
@@ -52,7 +54,13 @@ impl Bucket {
     }
 
     pub(super) fn new(url: String, store: Box<dyn Store>) -> Bucket {
-        Bucket { url, store, n_requests: Default::default(), n_failures: AtomicU64::new(0) }
+        Bucket {
+            url,
+            store,
+            n_requests: Default::default(),
+            n_failures: AtomicU64::new(0),
+            strips_quotes: AtomicBool::new(false),
+        }
     }
 
     /// The number of requests of each kind, and of those that have failed. Retries and further pages don't count.
@@ -81,7 +89,11 @@ impl Bucket {
         })
     }
 
-    async fn find(&self, key: Key, range: Option<Range<u64>>) -> Result<Option<Object>, LogError> {
+    pub(super) async fn find(
+        &self,
+        key: Key,
+        range: Option<Range<u64>>,
+    ) -> Result<Option<Object>, LogError> {
         self.send(Method::Get, Some(key), self.store.get(key.to_string(), range)).await
     }
 
@@ -105,8 +117,32 @@ impl Bucket {
         }
     }
 
-    async fn put_if(&self, key: Key, bytes: Bytes, condition: Condition) -> Result<bool, LogError> {
+    pub(super) async fn put_if(
+        &self,
+        key: Key,
+        bytes: Bytes,
+        mut condition: Condition,
+    ) -> Result<bool, LogError> {
+        if let Condition::IfVersion(version) = &mut condition
+            && self.strips_quotes.load(Ordering::Relaxed)
+        {
+            version.retain(|character| character != '"');
+        }
         self.send(Method::Put, Some(key), self.store.put(key.to_string(), bytes, condition)).await
+    }
+
+    /// Writes an object if the condition holds, and returns whether it has these bytes afterwards. The condition alone
+    /// doesn't tell, since it fails for a retry whose first attempt has succeeded.
+    pub(super) async fn swap(
+        &self,
+        key: Key,
+        bytes: Bytes,
+        condition: Condition,
+    ) -> Result<bool, LogError> {
+        if self.put_if(key, bytes.clone(), condition).await? {
+            return Ok(true);
+        }
+        Ok(self.find(key, None).await?.is_some_and(|object| object.bytes == bytes))
     }
 
     /// Uploads an immutable object under a new name.
@@ -124,7 +160,7 @@ impl Bucket {
 
     /// Fails if the bucket has a backup. A new server or cluster would be fenced at once, and hide that backup.
     pub(crate) async fn check_unused(&self) -> Result<(), LogError> {
-        let Some(_) = self.root().await? else { return Ok(()) };
+        let Some(_) = self.root().await? else { return self.check_no_records().await };
         let url = &self.url;
         let reason = format!(
             "{url} has a backup, and this server would begin with no records: bring them back with \
@@ -133,10 +169,23 @@ impl Bucket {
         Err(LogError::BucketRejected { reason })
     }
 
+    /// Fails if a prefix without a root has packs or increments. The sweep of a new backup would delete them.
+    pub(crate) async fn check_no_records(&self) -> Result<(), LogError> {
+        let listed = self.list().await?;
+        if !listed.iter().any(|(key, _)| matches!(key, Key::Pack { .. } | Key::Increment(_))) {
+            return Ok(());
+        }
+        let reason = format!(
+            "{} has the records of a backup, but not its object `root`: bring that back, or run `proglog bucket \
+             take-over --yes` on the server that has written them; any other server needs another prefix",
+            self.url
+        );
+        Err(LogError::BucketRejected { reason })
+    }
+
     /// Replaces the root, unless it has changed since `old` was read. This is the commit point of a cycle.
     ///
-    /// After a failure, the new root may be the current one, now or later. That also holds for a failed condition,
-    /// which is what a retry meets if its first attempt has succeeded.
+    /// After a failure, the new root may be the current one, now or later.
     pub(crate) async fn replace_root(
         &self,
         old: Option<&VersionedRoot>,
@@ -144,31 +193,15 @@ impl Bucket {
     ) -> Result<(), LogError> {
         let condition =
             old.map_or(Condition::IfAbsent, |old| Condition::IfVersion(old.version.clone()));
-        if self.put_if(Key::Root, new.encode()?.into(), condition).await? {
+        self.swap_root(new, condition).await
+    }
+
+    pub(super) async fn swap_root(&self, new: &Root, condition: Condition) -> Result<(), LogError> {
+        if self.swap(Key::Root, new.encode()?.into(), condition).await? {
             return Ok(());
         }
         let reason = format!("the root of {} has changed since it was read; try again", self.url);
         Err(LogError::BucketUnavailable { reason })
-    }
-
-    /// Fails if the store accepts a write whose condition doesn't hold. It leaves a small object of this `cycle`,
-    /// which the sweep deletes.
-    pub(crate) async fn check_conditions(&self, cycle: u64) -> Result<(), LogError> {
-        let key = Key::Manifest(ObjectId::new(cycle));
-        let bytes = Bytes::from_static(b"a check of conditional writes");
-        self.put_if(key, bytes.clone(), Condition::Always).await?;
-        let other = Condition::IfVersion("\"00000000000000000000000000000000\"".to_owned());
-        for (header, condition) in [("If-None-Match", Condition::IfAbsent), ("If-Match", other)] {
-            if self.put_if(key, bytes.clone(), condition).await? {
-                let reason = format!(
-                    "the server of {} ignores {header}, so two writers could overwrite each other's backups: use one \
-                     that supports conditional writes",
-                    self.url
-                );
-                return Err(LogError::BucketRejected { reason });
-            }
-        }
-        Ok(())
     }
 
     pub(crate) async fn manifest(&self, id: ObjectId) -> Result<Manifest, LogError> {

@@ -10,26 +10,23 @@ use std::{fmt, io, iter};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Setting};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Setting, Checksum};
 use object_store::path::Path;
 use object_store::{
-    BackoffConfig, ClientOptions, Error, GetOptions, ObjectStore, PutMode, RetryConfig,
+    BackoffConfig, ClientOptions, Error, GetOptions, GetResult, ObjectStore, PutMode, RetryConfig,
     UpdateVersion,
 };
-use tokio::time::timeout;
 
 use super::store::{Condition, Object, Response, Store};
+use super::transport::Connector;
 use super::url::BucketUrl;
 
-/// How long a request may take with all its retries, apart from the time for its bytes.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// The most memory that is reserved for a download before its bytes have arrived.
+const MAX_RESERVED_BYTES: u64 = 128 << 20;
 
-/// The slowest transfer that doesn't time out, in bytes a second.
-const MIN_RATE: u64 = 256 << 10;
-
-/// The crate retries refused connections and statuses such as 409, 429 and 503. It gives up early enough to report
-/// the cause.
-const RETRY_TIME: Duration = Duration::from_secs(10);
+/// The crate retries lost connections and statuses such as 409, 429 and 503. The time includes that of a slow upload.
+/// It has to end before the request's signature does, after 15 minutes.
+const RETRY_TIME: Duration = Duration::from_secs(14 * 60);
 const MAX_RETRIES: usize = 5;
 
 /// A bucket on an S3 server.
@@ -61,7 +58,7 @@ impl S3 {
                 .to_owned());
         }
         let is_plain = is_plain_http(value(Setting::S3Endpoint).or(value(Setting::Endpoint)))?;
-        // The crate's timeout ignores the size of an object. A system may have no certificates if it needs none.
+        // The crate's timeout would end a slow transfer. A system may have no certificates if it needs none.
         let options = ClientOptions::new().with_timeout_disabled().with_allow_http(is_plain);
         let options =
             options.with_no_system_certificates(is_plain && value(Setting::AccessKeyId).is_some());
@@ -71,6 +68,9 @@ impl S3 {
             retry_timeout: RETRY_TIME,
         };
         let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retries);
+        // A bucket with Object Lock demands a checksum. This one is computed for the signature anyway.
+        let builder =
+            builder.with_http_connector(Connector).with_checksum_algorithm(Checksum::SHA256);
         let builder =
             settings.iter().fold(builder, |builder, (key, value)| builder.with_config(*key, value));
         let secrets = [Setting::AccessKeyId, Setting::SecretAccessKey, Setting::Token].map(value);
@@ -103,18 +103,43 @@ impl S3 {
         Path::from(format!("{}/{name}", self.prefix))
     }
 
-    /// Waits for a request that transfers `n_bytes`.
-    async fn send<T>(
-        &self,
-        n_bytes: u64,
-        request: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, String> {
-        let limit = TIMEOUT + Duration::from_secs(n_bytes / MIN_RATE);
-        let response = timeout(limit, request).await;
-        let response =
-            response.map_err(|_| format!("there was no response within {} s", limit.as_secs()))?;
-        response.map_err(|error| describe(&error, &self.secrets))
+    /// Waits for a request, and describes its failure.
+    async fn send<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, String> {
+        request.await.map_err(|error| describe(&error, &self.secrets))
     }
+
+    /// Downloads an object or a range of it. A download that breaks off continues for as long as it makes progress.
+    async fn download(&self, path: &Path, range: Option<Range<u64>>) -> Result<Object, Error> {
+        let request = |range: Option<Range<u64>>| {
+            let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+            self.client.get_opts(path, options)
+        };
+        let mut response = request(range).await?;
+        let e_tag = response.meta.e_tag.clone();
+        let Range { start, end } = response.range.clone();
+        let mut bytes = Vec::with_capacity((end - start).min(MAX_RESERVED_BYTES) as usize);
+        loop {
+            let n_before = bytes.len();
+            let Err(error) = append_body(response, &mut bytes).await else {
+                return Ok(Object { bytes: bytes.into(), version: e_tag.unwrap_or_default() });
+            };
+            if bytes.len() == n_before {
+                return Err(error);
+            }
+            response = request(Some(start + bytes.len() as u64..end)).await?;
+            if response.meta.e_tag != e_tag {
+                return Err(error);
+            }
+        }
+    }
+}
+
+async fn append_body(response: GetResult, bytes: &mut Vec<u8>) -> Result<(), Error> {
+    let mut parts = response.into_stream();
+    while let Some(part) = parts.try_next().await? {
+        bytes.extend_from_slice(&part);
+    }
+    Ok(())
 }
 
 /// Whether the crate finds credentials without asking the instance metadata service.
@@ -193,19 +218,12 @@ fn describe(error: &Error, secrets: &[String]) -> String {
 
 impl Store for S3 {
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>> {
-        Box::pin(async move {
-            let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
-            let begun = self.send(0, async {
-                match self.client.get_opts(&self.path(&name), options).await {
-                    Err(error) if is_missing(&error) => Ok(None),
-                    begun => begun.map(Some),
-                }
-            });
-            let Some(begun) = begun.await? else { return Ok(None) };
-            let version = begun.meta.e_tag.clone().unwrap_or_default();
-            let bytes = self.send(begun.range.end - begun.range.start, begun.bytes()).await?;
-            Ok(Some(Object { bytes, version }))
-        })
+        Box::pin(self.send(async move {
+            match self.download(&self.path(&name), range).await {
+                Err(error) if is_missing(&error) => Ok(None),
+                downloaded => downloaded.map(Some),
+            }
+        }))
     }
 
     fn put(&self, name: String, bytes: Bytes, condition: Condition) -> Response<'_, bool> {
@@ -219,7 +237,7 @@ impl Store for S3 {
             }
         };
         let is_conditional = mode != PutMode::Overwrite;
-        Box::pin(self.send(bytes.len() as u64, async move {
+        Box::pin(self.send(async move {
             match self.client.put_opts(&self.path(&name), bytes.into(), mode.into()).await {
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) if is_conditional => {
                     Ok(false)
@@ -231,10 +249,10 @@ impl Store for S3 {
 
     fn list(&self) -> Response<'_, Vec<(String, u64)>> {
         Box::pin(async move {
-            // The crate requests one page after the other, and each gets its own timeout.
+            // The crate requests one page after the other.
             let mut objects = self.client.list(Some(&self.prefix));
             let mut listed = Vec::new();
-            while let Some(object) = self.send(0, objects.try_next()).await? {
+            while let Some(object) = self.send(objects.try_next()).await? {
                 let name =
                     object.location.as_ref().strip_prefix(self.prefix.as_ref()).unwrap_or_default();
                 listed.push((name.trim_start_matches('/').to_owned(), object.size));
@@ -246,7 +264,7 @@ impl Store for S3 {
     fn delete(&self, names: Vec<String>) -> Response<'_, ()> {
         let paths = Vec::from_iter(names.iter().map(|name| Ok(self.path(name))));
         let mut deleted = self.client.delete_stream(stream::iter(paths).boxed());
-        Box::pin(self.send(0, async move {
+        Box::pin(self.send(async move {
             while let Some(result) = deleted.next().await {
                 if !result.as_ref().is_err_and(is_missing) {
                     result?;

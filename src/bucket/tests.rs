@@ -2,6 +2,7 @@
 //!
 //! - `settings`: URLs, endpoints and credentials
 //! - `requests`: what is sent to an S3 server, and what its responses mean
+//! - `slow_links`: which transfers time out
 //! - `root`: the root's compare-and-swap, and the check that a store supports it
 //! - `pieces`: reads of packs through the cache
 //! - `sweep`: what is deleted, and what is reported as missing
@@ -13,4 +14,5 @@ mod requests;
 mod responder;
 mod root;
 mod settings;
+mod slow_links;
 mod sweep;

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::responder::{ETAG, KEY_ID, Responder, SECRET, TOKEN, error, response, written};
+use super::responder::{ETAG, KEY_ID, RESET, Responder, SECRET, TOKEN, error, response, written};
 use crate::bucket::Bucket;
 use crate::log::bucket::testing::golden;
 use crate::log::bucket::{Key, Root};
@@ -88,7 +88,12 @@ async fn a_key_that_is_a_common_word_leaves_hints_whole() {
 
 #[tokio::test]
 async fn only_no_such_key_means_that_there_is_no_backup() {
-    Responder::start([error(404, "NoSuchKey")]).await.client().check_unused().await.unwrap();
+    Responder::start([error(404, "NoSuchKey"), page(0..0, None)])
+        .await
+        .client()
+        .check_unused()
+        .await
+        .unwrap();
     let used = Responder::start([the_root()]).await.client().check_unused().await;
     assert!(matches!(used, Err(LogError::BucketRejected { .. })), "{used:?}");
     let cases = [
@@ -165,7 +170,40 @@ async fn a_conflict_is_retried_with_the_same_condition() {
     assert_eq!(server.requests()[2].header("if-match"), Some("\"v1\""));
 }
 
-/// A retry gets 412 if its first attempt has succeeded, so that status must not fence the server.
+#[tokio::test]
+async fn a_retry_whose_first_attempt_has_succeeded_is_no_conflict() {
+    let script = [the_root(), RESET.to_vec(), error(412, "PreconditionFailed"), the_root()];
+    replace_root(&Responder::start(script).await.client()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_listing_that_breaks_off_is_repeated() {
+    let mut broken = page(0..3, None);
+    broken.truncate(broken.len() - 2);
+    let server = Responder::start([broken, page(0..3, None)]).await;
+    assert_eq!(server.client().list().await.unwrap().len(), 3);
+}
+
+#[tokio::test]
+async fn a_download_continues_for_as_long_as_each_connection_brings_a_byte() {
+    let responses = (0..10).map(|at| {
+        let head = format!("content-range: bytes {at}-9/10\r\n");
+        let mut response = response(206, &head, &"0123456789"[at..]);
+        response.truncate(response.len() - (9 - at));
+        response
+    });
+    let server = Responder::start(responses).await;
+    assert_eq!(server.client().get(PACK, Some(0..10)).await.unwrap(), "0123456789");
+}
+
+#[tokio::test]
+async fn an_upload_has_a_checksum() {
+    let server = Responder::start([written()]).await;
+    server.client().put(PACK, b"abc".to_vec()).await.unwrap();
+    let expected = "ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=";
+    assert_eq!(server.requests()[0].header("x-amz-checksum-sha256"), Some(expected));
+}
+
 #[tokio::test]
 async fn a_failed_condition_ends_the_retries_and_asks_for_another_cycle() {
     let failed = error(412, "PreconditionFailed");
@@ -174,7 +212,8 @@ async fn a_failed_condition_ends_the_retries_and_asks_for_another_cycle() {
         vec![the_root(), error(404, "NoSuchKey")],
         vec![error(404, "NoSuchKey"), failed],
     ];
-    for script in scripts {
+    for mut script in scripts {
+        script.push(response(200, ETAG, "another root"));
         let server = Responder::start(script.clone()).await;
         let reason = reason(replace_root(&server.client()).await);
         assert!(reason.contains("has changed since it was read"), "{reason}");

@@ -1,7 +1,9 @@
 //! An HTTP server on loopback that sends scripted responses, and records the requests.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use socket2::SockRef;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -12,6 +14,9 @@ pub(super) const KEY_ID: &str = "MADEUPKEYID";
 pub(super) const SECRET: &str = "made/up+secret";
 pub(super) const TOKEN: &str = "madeUpSessionToken";
 pub(super) const ETAG: &str = "etag: \"v1\"\r\n";
+
+/// In place of a response, this resets the connection.
+pub(super) const RESET: &[u8] = b"";
 
 /// A request that has arrived.
 #[derive(Clone, Debug)]
@@ -51,7 +56,7 @@ impl Request {
         self.headers.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
-    async fn read(stream: &mut BufReader<TcpStream>) -> Request {
+    pub(super) async fn read(stream: &mut BufReader<TcpStream>) -> Request {
         let mut lines = Vec::new();
         while lines.last().is_none_or(|line: &String| !line.is_empty()) {
             let mut line = String::new();
@@ -68,11 +73,16 @@ impl Request {
 }
 
 impl Responder {
-    /// Sends one response for each request. The request after the last response waits forever.
-    pub(super) async fn start(responses: impl IntoIterator<Item = Vec<u8>>) -> Responder {
+    /// Leaves the connections to the test.
+    pub(super) async fn manual() -> (Responder, TcpListener) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
-        let responder = Responder { endpoint, requests: Arc::default() };
+        (Responder { endpoint, requests: Arc::default() }, listener)
+    }
+
+    /// Sends one response for each request. The request after the last response waits forever.
+    pub(super) async fn start(responses: impl IntoIterator<Item = Vec<u8>>) -> Responder {
+        let (responder, listener) = Responder::manual().await;
         let requests = Arc::clone(&responder.requests);
         let mut responses = Vec::from_iter(responses).into_iter();
         tokio::spawn(async move {
@@ -81,6 +91,9 @@ impl Responder {
                 let request = Request::read(&mut stream).await;
                 requests.lock().push(request);
                 match responses.next() {
+                    Some(response) if response == RESET => {
+                        SockRef::from(stream.get_ref()).set_linger(Some(Duration::ZERO)).unwrap();
+                    }
                     Some(response) => stream.write_all(&response).await.unwrap(),
                     None => std::future::pending().await,
                 }
