@@ -14,8 +14,12 @@ const N_CONCURRENT: usize = 4;
 
 /// Reads the root, which has to be there.
 pub(super) async fn root(bucket: &Bucket) -> Result<VersionedRoot, LogError> {
+    if let Some(root) = bucket.root().await? {
+        return Ok(root);
+    }
+    bucket.check_no_records().await?;
     let reason = format!("{} has no backup: check the prefix, and AWS_ENDPOINT_URL", bucket.url);
-    bucket.root().await?.ok_or(LogError::BucketRejected { reason })
+    Err(LogError::BucketRejected { reason })
 }
 
 /// The current manifest, or the newest one up to a time.

@@ -2,8 +2,11 @@
 //! and `service/logs/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
+//! - `transport`: when a request times out, and when it is repeated
 //! - `memory`: a store in memory that fails on request, for tests
 //! - `client`: those requests for roots, manifests and packs
+//! - `conditions`: the check that a store supports compare-and-swap
+//! - `takeover`, `lost_root`: what a takeover checks first, and how it writes a lost root again
 //! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
 //! - `sweep`: deletes what no manifest needs
 //! - `download`, `restore`, `verify`: read a whole backup
@@ -13,7 +16,9 @@
 
 mod arrival;
 mod client;
+mod conditions;
 mod download;
+mod lost_root;
 mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]
 pub(crate) mod memory;
@@ -23,6 +28,8 @@ mod restore;
 mod s3;
 mod store;
 mod sweep;
+mod takeover;
+mod transport;
 mod url;
 mod verify;
 
@@ -33,6 +40,7 @@ pub(crate) use piece_cache::PieceCache;
 pub(crate) use piece_file::{Access, PieceFile};
 pub(crate) use restore::{Restore, Scope};
 pub(crate) use sweep::{find_missing, sweep};
+pub(crate) use takeover::{preview_going_back, preview_takeover};
 pub(crate) use url::BucketUrl;
 pub(crate) use verify::{Verified, verify};
 

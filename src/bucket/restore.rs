@@ -1,7 +1,8 @@
 //! Restores a directory from a bucket alone.
 //!
 //! 1. Choose a manifest. For a takeover, commit a copy of it, which fences the old writer. That fails if the old writer
-//!    has committed since the choice, because its newest records would be dropped unnoticed.
+//!    has committed since the choice, because its newest records would be dropped unnoticed. It also fails if objects
+//!    are lost. Other restores notice those when they download them.
 //! 2. Mark the directory as incomplete, and note the manifest in its catalog. A restore that was interrupted continues
 //!    with that manifest, even if the bucket has a newer one by then.
 //! 3. Append the packs of each log, and then the increments. A takeover leaves the packs in the bucket, unless their
@@ -20,6 +21,7 @@ use futures_util::StreamExt;
 
 use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
+use super::takeover::{Inventory, LostObject};
 use crate::log::backup::{self, BackupDir};
 use crate::log::bucket::{BucketCopy, Committed, Key, Manifest};
 use crate::log::fs::FileSystem;
@@ -53,6 +55,10 @@ pub(crate) struct Restore {
     pub(crate) manifest: Manifest,
     /// The logs to restore, as they will be in the catalog.
     pub(crate) logs: Vec<LogEntry>,
+    /// The objects that a takeover relies on, and the bucket lacks.
+    pub(crate) lost: Vec<LostObject>,
+    /// Whether a takeover may go on without the lost packs that it wouldn't download.
+    pub(crate) accepts_loss: bool,
 }
 
 impl Restore {
@@ -64,9 +70,11 @@ impl Restore {
         dir: &Path,
     ) -> Result<Restore, LogError> {
         let mut root = download::root(&bucket).await?;
+        let mut inventory = None;
         if scope == Scope::TakeOver {
-            // The check may take seconds, in which the old writer may commit.
+            // These checks may take seconds, in which the old writer may commit.
             bucket.check_conditions(root.root.current.id.cycle + 1).await?;
+            inventory = Some(Inventory::list(&bucket, root.root.current.id.cycle).await?);
             root = download::root(&bucket).await?;
         }
         let chosen = download::choose(&root.root, at_us)?;
@@ -85,7 +93,16 @@ impl Restore {
         if let (Scope::Only(only), []) = (&scope, &logs[..]) {
             return Err(CatalogError::NoSuchLog { name: only.to_string() }.into());
         }
-        Ok(Restore { bucket, scope, root, manifest, logs })
+        let lost = match inventory {
+            Some(inventory) => inventory.lost(&bucket, &manifest, &logs).await?,
+            None => Vec::new(),
+        };
+        Ok(Restore { bucket, scope, root, manifest, logs, lost, accepts_loss: false })
+    }
+
+    /// The first lost object that keeps a takeover from beginning.
+    pub(crate) fn obstacle(&self) -> Option<&LostObject> {
+        self.lost.iter().find(|lost| !(self.accepts_loss && lost.is_evicted))
     }
 
     /// The records that the backup has of a log.
@@ -111,6 +128,9 @@ impl Restore {
         compresses: bool,
         progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(), LogError> {
+        if let Some(lost) = self.obstacle() {
+            return Err(self.bucket.missing(lost.key));
+        }
         let default = self.logs.iter().find(|log| log.name.is_default());
         let first_offset = default.map_or(Offset(0), |log| self.first_local(log));
         let mut target = BackupDir::open_on(fs, dir, first_offset)?;
@@ -136,6 +156,7 @@ impl Restore {
         let evicts = self.logs.iter().any(|log| log.eviction.has_records());
         let state = confirmed.map(|_| BucketState {
             url: self.bucket.url.clone(),
+            former: None,
             confirmed,
             attempts: Vec::new(),
             evicts,
@@ -150,7 +171,7 @@ impl Restore {
     fn mark(&self, manifest: ObjectId) -> BucketState {
         let url = self.bucket.url.clone();
         let evicts = self.scope == Scope::TakeOver;
-        BucketState { url, confirmed: None, attempts: vec![manifest], evicts }
+        BucketState { url, former: None, confirmed: None, attempts: vec![manifest], evicts }
     }
 
     /// Returns whether the directory has the beginning of this restore. Fails if it has that of another copy.

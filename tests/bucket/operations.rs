@@ -47,9 +47,12 @@ fn the_status_needs_metrics_and_changes_need_admin_on_all_logs() {
         let issue = ["token", "issue", "--sub", who, "--ttl", "1h", "--key", &key];
         let token = block_on(proglog(&issue)).expect("a token");
         let file = write_private(&files, who, &token);
-        for (action, is_allowed) in
-            [("status", may_look), ("flush", may_change), ("take-over --yes", may_change)]
-        {
+        for (action, is_allowed) in [
+            ("status", may_look),
+            ("flush", may_change),
+            ("take-over --yes", may_change),
+            ("confirm", may_change),
+        ] {
             let run =
                 server.on_server(&format!("--output json bucket {action} --token-file {file}"));
             let is_denied = run.stderr.contains("permission_denied");
@@ -117,9 +120,24 @@ fn a_fenced_server_goes_on_serving_and_its_hint_makes_it_the_writer_again() {
     assert_fails(server.on_server("bucket take-over"), exit::USAGE, "--yes");
     assert_eq!(server.s3.names(), names, "a fenced server writes nothing");
 
-    server.on_server(command_in(&said)).success();
+    assert!(said.contains("`proglog bucket take-over` shows"), "{said}");
+    server.on_server("bucket take-over --yes").success();
     server.flush();
     assert_eq!(server.document("/v1/bucket")["fenced"], false);
     server.run(&format!("--dir copy restore {}", server.url)).success();
     assert_eq!(server.run("--dir copy --log t read").success(), lines(0..17));
+}
+
+#[test]
+fn a_server_that_has_lost_its_disk_is_told_to_restore_and_sees_what_a_takeover_drops() {
+    let mut server = Server::stopped_with_evicted();
+    std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
+    server.on_directory("logs create t").success();
+    server.start_again();
+    let said = assert_fails(server.on_server("bucket flush"), exit::PRECONDITION, "is fenced");
+    assert!(!said.contains("bucket take-over"), "{said}");
+    assert_fails(server.on_server("bucket take-over"), exit::USAGE, "offsets 0 to 14 of t");
+
+    server.run(command_in(&said)).success();
+    assert_eq!(printed(server.run("--dir NEW_DIR --log t --output json info"))["records"], 15);
 }

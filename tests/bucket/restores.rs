@@ -44,7 +44,7 @@ fn a_saved_time_brings_a_deleted_topic_back() {
         exit::PRECONDITION,
         "no log `t`",
     );
-    assert!(server.run(command_in(&said)).success().contains(&format!("saved: {time}")));
+    assert!(server.run(command_in(&said)).stdout.contains(&format!("saved: {time}")));
     server.run(&format!("--dir new restore {url} --log t --at {time}")).success();
     assert_eq!(server.run("--dir new --log t read").success(), lines(EVICTED));
 }
@@ -79,7 +79,8 @@ fn a_restore_that_is_rejected_changes_nothing() {
     }
     let into_used = server.on_directory(&format!("restore {url} --take-over --yes"));
     assert_fails(into_used, exit::PRECONDITION, "isn't empty");
-    assert!(server.s3.requests()[n_earlier..].iter().all(|(method, _)| method == "GET"));
+    let requests = server.s3.requests();
+    assert!(requests[n_earlier..].iter().all(|(method, _)| method == "GET" || method == "LIST"));
 }
 
 #[test]
@@ -101,5 +102,62 @@ fn a_missing_object_is_named_and_gives_no_restore() {
         );
         let appended = server.run("--dir new append");
         assert_ne!(appended.exit, Some(0), "an unfinished restore passes for a whole one");
+    }
+}
+
+#[test]
+fn a_takeover_without_a_pack_fences_nobody_until_the_loss_is_accepted() {
+    let server = Server::stopped_with_evicted();
+    server.s3.remove(&server.packs()[0]);
+    let n_earlier = server.s3.requests().len();
+    let take_over = format!("--dir new -q --output json restore {} --take-over --yes", server.url);
+    assert_fails(server.run(&take_over), exit::DAMAGED, "offsets 0 to 9 of t");
+    let fencing = ("PUT".to_owned(), "server/root".to_owned());
+    assert!(!server.s3.requests()[n_earlier..].contains(&fencing) && !server.path("new").exists());
+
+    let accepted = printed(server.run(&format!("{take_over} --accept-loss")));
+    assert!(accepted["problems"][0].to_string().contains("offsets 0 to 9 of t"), "{accepted}");
+    assert!(server.s3.requests()[n_earlier..].contains(&fencing));
+}
+
+#[test]
+fn a_takeover_of_an_earlier_time_shows_what_it_drops() {
+    let mut server = Server::stopped_with_evicted();
+    let verified = printed(server.run(&format!("--output json bucket verify {}", server.url)));
+    let time = verified["time"].as_str().expect("a time");
+    server.start_again();
+    server.append(15..18);
+    server.stop();
+    let asked = server.run(&format!("--dir new restore {} --take-over --at {time}", server.url));
+    assert_fails(asked, exit::USAGE, "offsets 15 to 17 of t");
+}
+
+#[test]
+fn a_backup_without_records_is_not_called_sound() {
+    let server = Server::start();
+    server.flush();
+    let verified = server.run(&format!("bucket verify {}", server.url));
+    assert_eq!(verified.exit, Some(exit::FAILED));
+    assert!(verified.stdout.ends_with("is empty\n"), "{}", verified.stdout);
+}
+
+#[test]
+fn a_restore_that_lacks_records_of_a_log_says_so_in_its_exit_code_and_json() {
+    let server = Server::start();
+    server.flush();
+    std::fs::write(server.path("input"), "needle\nlast\n").expect("written");
+    server.on_server("append input").success();
+    let store = server.servers.log_dir(0).join("0.store");
+    let mut bytes = std::fs::read(&store).expect("read");
+    let at = bytes.windows(6).position(|it| it == b"needle").expect("the record");
+    bytes[at] ^= 1;
+    std::fs::write(&store, bytes).expect("written");
+    server.flush();
+
+    for (flags, exit) in [("--dir one", exit::DAMAGED), ("--dir other --accept-loss", 0)] {
+        let restored = server.run(&format!("-q --output json restore {} {flags}", server.url));
+        assert_eq!(restored.exit, Some(exit), "{}", restored.stderr);
+        let problems = documents(&restored.stdout)[0]["problems"].to_string();
+        assert!(problems.contains("lacks records of @default"), "{problems}");
     }
 }

@@ -16,6 +16,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::runtime;
 use crate::service::BucketAction;
+use crate::text::printable::printable;
 use crate::text::time::now_us;
 use crate::text::time_point::TimePoint;
 
@@ -32,7 +33,8 @@ Examples:
 
 const TAKE_OVER_DETAILS: &str = "\
 The bucket's current backup is replaced by this server's state, and the server that wrote it is fenced. That backup
-stays available to `restore --at` for --bucket-keep. If the other server has evicted records, it loses them afterwards.";
+stays available to `restore --at` for --bucket-keep. If the other server has evicted records, it loses them afterwards.
+A lost or damaged root is written again. Without --yes, the command only shows what it would drop.";
 
 /// Show, flush, take over or verify the backup in a bucket
 #[derive(Args, Clone, Debug)]
@@ -64,6 +66,11 @@ enum BucketCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
+    /// Confirm that the server's --bucket was changed or left out on purpose
+    Confirm {
+        #[command(flatten)]
+        server: ServerArgs,
+    },
     /// Read every object of a backup, and list its logs and the saved times
     Verify {
         /// The backup: s3://NAME/PREFIX
@@ -88,10 +95,22 @@ pub(crate) fn run(
     let (server, action) = match args.command {
         BucketCommand::Status { server } => (server, BucketAction::Status),
         BucketCommand::Flush { server } => (server, BucketAction::Flush),
-        BucketCommand::TakeOver { yes: true, server } => (server, BucketAction::TakeOver),
-        BucketCommand::TakeOver { yes: false, .. } => {
-            let message = "a takeover replaces the bucket's current backup, and fences the server that wrote it";
-            return Err(Failure::usage(message).hint("stop that server, and add --yes").into());
+        BucketCommand::TakeOver { yes: true, server } => {
+            // A takeover has to work even if the backup that it replaces can't be read.
+            for line in preview(&server).unwrap_or_default() {
+                context.note(&printable(&line));
+            }
+            (server, BucketAction::TakeOver)
+        }
+        BucketCommand::TakeOver { yes: false, server } => {
+            let message = "a takeover makes this server's state the bucket's current backup, and fences any other writer";
+            let hint = "stop the other server, and add --yes; to keep the backup's records, use `proglog restore` instead";
+            return Err(with_preview(Failure::usage(message).hint(hint), preview(&server)).into());
+        }
+        BucketCommand::Confirm { server } => {
+            let server = server.client(DEFAULT_SERVER)?;
+            let status = server.call(server.client.ask_bucket(BucketAction::Confirm))?;
+            return Ok(report::confirmed(&status, context, out)?);
         }
         BucketCommand::Verify { url, at, credentials } => {
             local_time::note(context, at);
@@ -106,4 +125,17 @@ pub(crate) fn run(
     };
     let server = server.client(DEFAULT_SERVER)?;
     Ok(report::status(&server.call(server.client.ask_bucket(action))?, context, out)?)
+}
+
+fn preview(server: &ServerArgs) -> Result<Vec<String>, Failure> {
+    let server = server.client(DEFAULT_SERVER)?;
+    server.call(server.client.preview_takeover())
+}
+
+/// Puts what a takeover would drop before the hint of the failure that asks for `--yes`.
+pub(super) fn with_preview(failure: Failure, preview: Result<Vec<String>, Failure>) -> Failure {
+    let mut lines = preview
+        .unwrap_or_else(|error| vec![format!("what it would drop is unknown: {}", error.message)]);
+    lines.extend(failure.hint.clone());
+    failure.hint(lines.join("\n  "))
 }

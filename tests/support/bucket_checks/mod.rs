@@ -189,7 +189,11 @@ impl Checks {
     /// Checks that no log in the bucket goes beyond its end in the directory of a stopped standalone server.
     #[allow(dead_code, reason = "only a power cut takes records from a disk")]
     pub(crate) fn check_not_ahead_of(&self, dir: &Path) -> Result<(), String> {
-        let verified = self.commands.json(&on_dir(dir), &["bucket", "verify", &self.bucket.url])?;
+        let verified =
+            match self.commands.json(&on_dir(dir), &["bucket", "verify", &self.bucket.url]) {
+                Err(error) if error.contains("the backup has no record;") => return Ok(()),
+                verified => verified?,
+            };
         for log in verified["logs"].as_array().ok_or_else(|| format!("no logs: {verified}"))? {
             let name = log["log"].as_str().unwrap_or_default();
             let info = self.commands.json(&on_dir(dir), &["info", "--log", name])?;

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::bucket::Verified;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::output::{binary_bytes, print_json, print_table};
+use crate::cli::reporting::output::{binary_bytes, print_json, print_result, print_table};
 use crate::service::BucketStatus;
 use crate::text::printable::printable;
 use crate::text::time::display_time;
@@ -44,6 +44,19 @@ pub(super) fn status(
     out.flush().map(|()| exit)
 }
 
+pub(super) fn confirmed(
+    status: &BucketStatus,
+    context: &Context,
+    out: &mut impl Write,
+) -> io::Result<Exit> {
+    let url = (!status.url.is_empty()).then_some(&status.url);
+    let sentence = match url {
+        Some(url) => format!("confirmed that the backup is in {}", printable(url)),
+        None => "confirmed that the server has no backup in a bucket".to_owned(),
+    };
+    print_result(out, context.output, &sentence, &json!({"url": url})).map(|()| Exit::Done)
+}
+
 pub(super) fn verified(
     verified: &Verified,
     context: &Context,
@@ -55,8 +68,18 @@ pub(super) fn verified(
     let behind = logs.iter().filter(|(_, log)| log.is_behind).map(|(name, _)| {
         format!("the log {name} lacks its newest records; `proglog bucket status` says why")
     });
-    let problems = Vec::from_iter(damage.iter().map(ToString::to_string).chain(behind));
-    let exit = if problems.is_empty() { Exit::Done } else { Exit::Damaged };
+    let mut problems = Vec::from_iter(damage.iter().map(ToString::to_string).chain(behind));
+    let (exit, verdict) = if !problems.is_empty() {
+        (Exit::Damaged, "damaged")
+    } else if logs.iter().all(|(_, log)| log.copy.end.0 == 0) {
+        problems.push(
+            "the backup has no record; if its server has some, `proglog bucket status` says why"
+                .to_owned(),
+        );
+        (Exit::Failed, "empty")
+    } else {
+        (Exit::Done, "sound")
+    };
     let mut saved = Vec::from_iter(root.manifests().map(|it| it.cut_us).filter(|time| *time > 0));
     saved.sort_unstable();
     saved.dedup();
@@ -74,10 +97,6 @@ pub(super) fn verified(
     print_table(out, ["LOG", " LOWEST", " NEXT", " IN PACKS"], rows)?;
     saved.iter().try_for_each(|time| writeln!(out, "saved: {time}"))?;
     problems.iter().try_for_each(|problem| writeln!(out, "problem: {}", printable(problem)))?;
-    writeln!(
-        out,
-        "the backup of {time} is {}",
-        if problems.is_empty() { "sound" } else { "damaged" }
-    )?;
+    writeln!(out, "the backup of {time} is {verdict}")?;
     out.flush().map(|()| exit)
 }

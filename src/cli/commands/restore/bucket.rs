@@ -6,11 +6,13 @@ use std::sync::Arc;
 use clap::Args;
 use serde_json::json;
 
-use crate::bucket::{Restore, Scope};
+use crate::bucket::{Restore, Scope, preview_going_back};
 use crate::cli::commands::backup;
+use crate::cli::commands::bucket::with_preview;
 use crate::cli::parsing::bucket_args::CredentialArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result, quoted};
 use crate::cli::reporting::progress;
@@ -38,6 +40,10 @@ pub(super) struct BucketArgs {
     #[arg(long)]
     yes: bool,
 
+    /// From a bucket: succeed although a log wasn't uploaded whole, or --take-over finds that packs are lost
+    #[arg(long)]
+    accept_loss: bool,
+
     #[command(flatten)]
     credentials: CredentialArgs,
 }
@@ -45,9 +51,9 @@ pub(super) struct BucketArgs {
 impl BucketArgs {
     /// Rejects these flags for a backup in a directory.
     pub(super) fn check_unused(&self) -> Result<(), Failure> {
-        if self.at.is_some() || self.take_over {
+        if self.at.is_some() || self.take_over || self.accept_loss {
             return Err(Failure::usage(
-                "--at and --take-over are for a backup in a bucket: s3://NAME/PREFIX",
+                "--at, --take-over and --accept-loss are for a backup in a bucket: s3://NAME/PREFIX",
             ));
         }
         Ok(())
@@ -59,12 +65,24 @@ impl BucketArgs {
             (true, Some(_)) => {
                 Err(Failure::usage("--take-over restores all logs").hint("leave out --log"))
             }
-            (true, None) if self.yes => Ok(Scope::TakeOver),
-            (true, None) => {
-                Err(Failure::usage("--take-over fences the server that writes to this bucket")
-                    .hint("stop that server, and add --yes; for a drill, leave out --take-over"))
-            }
+            (true, None) => Ok(Scope::TakeOver),
         }
+    }
+
+    /// Asks for `--yes`, and says what going back to an earlier time would drop.
+    fn unconfirmed(&self, url: &str) -> Failure {
+        let failure = Failure::usage("--take-over fences the server that writes to this bucket")
+            .hint("stop that server, and add --yes; for a drill, leave out --take-over");
+        match self.at {
+            Some(at) => with_preview(failure, self.preview(url, at)),
+            None => failure,
+        }
+    }
+
+    fn preview(&self, url: &str, at: TimePoint) -> Result<Vec<String>, Failure> {
+        let bucket = self.credentials.open(url)?;
+        let previewed = runtime()?.block_on(preview_going_back(&bucket, at.to_micros(now_us())));
+        previewed.map_err(|error| Failure::from(&error))
     }
 
     /// Restores the backup at `url` into the directory of `--dir`.
@@ -74,15 +92,18 @@ impl BucketArgs {
         (only, compresses): (Option<&LogName>, bool),
         context: &Context,
         out: &mut impl Write,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<Exit> {
         let scope = self.scope(only)?;
+        if self.take_over && !self.yes {
+            return Err(self.unconfirmed(url).into());
+        }
         let bucket = self.credentials.open(url)?;
         let dir = &context.root;
         backup::prepare_restore(dir)?;
         local_time::note(context, self.at);
         let at_us = self.at.map(|at| at.to_micros(now_us()));
         let runtime = runtime()?;
-        let restore = runtime
+        let mut restore = runtime
             .block_on(Restore::prepare(Arc::clone(&bucket), scope, at_us, dir))
             .map_err(|error| {
                 let failure = Failure::from(&error);
@@ -92,39 +113,62 @@ impl BucketArgs {
                     failure
                 }
             })?;
+        restore.accepts_loss = self.accept_loss;
+        check_objects(&restore, &bucket.url)?;
         let bar = progress::of_records(context, "restoring", restore.n_records());
         let restored =
             runtime
                 .block_on(restore.run((Arc::new(OsFileSystem), dir), compresses, &|n| bar.inc(n)));
         bar.finish_and_clear();
         restored?;
-        report(&restore, context, out)?;
+        let exit = report(&restore, context, out)?;
         let flag = if self.take_over { format!(" --bucket {}", bucket.url) } else { String::new() };
         let dir = quoted(dir.as_os_str());
         context.note(&format!(
             "`proglog -d {dir} serve{flag}` serves it; add your other flags, such as --kafka-addr"
         ));
-        Ok(())
+        Ok(exit)
     }
 }
 
-fn report(restore: &Restore, context: &Context, out: &mut impl Write) -> anyhow::Result<()> {
-    for log in restore.logs.iter().filter(|log| restore.manifest.logs[&log.id].is_behind) {
-        tracing::warn!(
-            "the backup lacks the newest records of {}, since the server couldn't read them",
-            log.name
-        );
-    }
+/// Explains why a takeover can't begin, if objects are lost.
+fn check_objects(restore: &Restore, url: &str) -> Result<(), Failure> {
+    let Some(lost) = restore.obstacle() else { return Ok(()) };
+    let n_lost = restore.lost.len() as u64;
+    let message = format!(
+        "nothing was taken over, since the backup lacks {}: {}",
+        counted(n_lost, "object"),
+        lost.problem
+    );
+    let otherwise = if restore.lost.iter().all(|lost| lost.is_evicted) {
+        "add --accept-loss to go on without their records"
+    } else {
+        "restore an earlier state with --at"
+    };
+    let hint = format!(
+        "keep the old server's disk, which may have the only copy; `proglog bucket verify {url}` lists the objects: \
+         bring them back, or {otherwise}"
+    );
+    Err(Failure::new(Exit::Damaged, "bucket_damaged", message)
+        .hint(hint)
+        .field("lost_objects", n_lost))
+}
+
+/// Prints what was restored, and what it lacks.
+fn report(restore: &Restore, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let behind = restore.logs.iter().filter(|log| restore.manifest.logs[&log.id].is_behind);
+    let mut problems = Vec::from_iter(behind.map(|log| {
+        format!("the backup lacks records of {}, which the server couldn't upload", log.name)
+    }));
+    problems.extend(restore.lost.iter().map(|lost| lost.problem.clone()));
     let time = display_time(restore.manifest.cut_us);
     let logs = restore.logs.iter().map(|log| {
         let copy = restore.copy_of(log);
         json!({"log": log.name.as_str(), "lowest_offset": copy.start.0, "next_offset": copy.end.0})
     });
-    let sentence = format!("restored {} as of {time}", counted(restore.logs.len() as u64, "log"));
-    Ok(print_result(
-        out,
-        context.output,
-        &sentence,
-        &json!({"time": time, "logs": Vec::from_iter(logs)}),
-    )?)
+    let mut text = format!("restored {} as of {time}", counted(restore.logs.len() as u64, "log"));
+    text.extend(problems.iter().map(|problem| format!("\nproblem: {problem}")));
+    let document = json!({"time": time, "logs": Vec::from_iter(logs), "problems": problems});
+    print_result(out, context.output, &text, &document)?;
+    Ok(if problems.is_empty() || restore.accepts_loss { Exit::Done } else { Exit::Damaged })
 }

@@ -1,0 +1,124 @@
+//! What a takeover finds out before it fences the old writer: which objects are lost, and which records it would drop.
+
+use std::collections::HashMap;
+
+use super::client::Bucket;
+use super::download;
+use crate::log::bucket::{Key, Manifest};
+use crate::log::{LogEntry, LogError, ObjectId};
+use crate::text::time::display_time;
+
+/// The most logs that a preview names.
+const MAX_NAMED_LOGS: usize = 20;
+
+/// The sizes of a bucket's objects. A listing takes long, so it is made before the root is read for the last time.
+pub(super) struct Inventory {
+    sizes: HashMap<Key, u64>,
+    /// This cycle was committed before the listing began.
+    cycle: u64,
+}
+
+/// An object that is missing, or has another size than it should.
+#[derive(Debug)]
+pub(crate) struct LostObject {
+    pub(super) key: Key,
+    /// Whether this is a pack that the takeover leaves in the bucket, so that it can finish without it.
+    pub(crate) is_evicted: bool,
+    /// What is lost, as a sentence for an operator.
+    pub(crate) problem: String,
+}
+
+impl Inventory {
+    pub(super) async fn list(bucket: &Bucket, cycle: u64) -> Result<Inventory, LogError> {
+        Ok(Inventory { sizes: HashMap::from_iter(bucket.list().await?), cycle })
+    }
+
+    /// The lost objects among those that the restored `logs` rely on.
+    pub(super) async fn lost(
+        &self,
+        bucket: &Bucket,
+        manifest: &Manifest,
+        logs: &[LogEntry],
+    ) -> Result<Vec<LostObject>, LogError> {
+        let mut lost = Vec::new();
+        for log in logs {
+            for pack in &manifest.logs[&log.id].copy.packs {
+                let key = pack.key(log.id);
+                if !self.has(bucket, key, pack.info.n_bytes).await? {
+                    let problem = format!(
+                        "the bucket has lost the offsets {} to {} of {}, in {}/{key}",
+                        pack.info.base,
+                        pack.info.end.0 - 1,
+                        log.name,
+                        bucket.url
+                    );
+                    lost.push(LostObject {
+                        key,
+                        is_evicted: pack.info.end <= log.eviction.end,
+                        problem,
+                    });
+                }
+            }
+        }
+        for increment in &manifest.increments {
+            let key = Key::Increment(increment.id);
+            if !self.has(bucket, key, increment.n_bytes).await? {
+                let problem =
+                    format!("the bucket has lost recent records, in {}/{key}", bucket.url);
+                lost.push(LostObject { key, is_evicted: false, problem });
+            }
+        }
+        Ok(lost)
+    }
+
+    async fn has(&self, bucket: &Bucket, key: Key, n_bytes: u64) -> Result<bool, LogError> {
+        if key.cycle() > Some(self.cycle) && !self.sizes.contains_key(&key) {
+            let last = bucket.find(key, Some(n_bytes.saturating_sub(1)..n_bytes + 1)).await?;
+            return Ok(last.is_some_and(|it| it.bytes.len() == 1));
+        }
+        Ok(self.sizes.get(&key) == Some(&n_bytes))
+    }
+}
+
+/// Says which records the backup loses if it continues from the manifest `kept` in place of the `current` one.
+pub(crate) async fn preview_takeover(
+    bucket: &Bucket,
+    current: ObjectId,
+    kept: Option<ObjectId>,
+) -> Result<Vec<String>, LogError> {
+    let current = bucket.manifest(current).await?;
+    let Some(catalog) = &current.catalog else {
+        return Ok(vec!["a takeover drops another server's unfinished first upload".to_owned()]);
+    };
+    let kept = match kept {
+        Some(id) => match bucket.manifest(id).await {
+            Err(LogError::BucketDamaged { .. }) => Manifest::default(),
+            manifest => manifest?,
+        },
+        None => Manifest::default(),
+    };
+    let mut dropped = catalog.logs().filter_map(|log| {
+        let copy = &current.logs[&log.id].copy;
+        let from = kept.logs.get(&log.id).map_or(copy.start, |it| it.copy.end.max(copy.start));
+        (from < copy.end).then(|| {
+            format!("it drops that backup's offsets {from} to {} of {}", copy.end.0 - 1, log.name)
+        })
+    });
+    let mut lines =
+        vec![format!("a takeover replaces the backup of {}", display_time(current.cut_us))];
+    lines.extend(dropped.by_ref().take(MAX_NAMED_LOGS));
+    let n_more = dropped.count();
+    if n_more > 0 {
+        lines.push(format!("it drops records of further logs, {} in all", MAX_NAMED_LOGS + n_more));
+    }
+    Ok(lines)
+}
+
+/// The same for a takeover that goes back to the state of a time.
+pub(crate) async fn preview_going_back(
+    bucket: &Bucket,
+    at_us: u64,
+) -> Result<Vec<String>, LogError> {
+    let root = download::root(bucket).await?.root;
+    preview_takeover(bucket, root.current.id, Some(download::choose(&root, Some(at_us))?)).await
+}
