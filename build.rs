@@ -109,6 +109,8 @@ const ADDED_METHODS: &[&str] = &[
     "GetBucket",
     "FlushBucket",
     "TakeOverBucket",
+    "PreviewTakeOver",
+    "ConfirmBucket",
 ];
 
 /// What servers of a cluster say to each other. They trust each other, so no message is checked before it is decoded.

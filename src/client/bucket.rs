@@ -25,12 +25,21 @@ impl Client {
                 BucketAction::Status => connection.logs.get_bucket(request).await,
                 BucketAction::Flush => connection.logs.flush_bucket(request).await,
                 BucketAction::TakeOver => connection.logs.take_over_bucket(request).await,
+                BucketAction::Confirm => connection.logs.confirm_bucket(request).await,
             };
             response.map_err(explain)
         };
         let timeout =
             if action == BucketAction::Status { self.call_timeout() } else { UPLOAD_TIMEOUT };
         self.unbound().with_call_timeout(timeout).call_with_retries(call).await.map(Into::into)
+    }
+
+    /// What a takeover would drop, as sentences for an operator.
+    pub(crate) async fn preview_takeover(&self) -> Result<Vec<String>, ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.logs.preview_take_over(v1::BucketRequest {}).await.map_err(explain)
+        };
+        Ok(self.unbound().call_with_retries(call).await?.effects)
     }
 }
 
@@ -42,7 +51,7 @@ fn explain(status: Status) -> Status {
     with_code(
         Code::FailedPrecondition,
         UPGRADE_NEEDED,
-        "the server is older than 0.1.3, and has no bucket",
+        "the server is too old for this request about its bucket",
         "upgrade it",
     )
 }

@@ -98,7 +98,8 @@ impl Node {
         if state.config.wants_vote {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
-        let frontend = Arc::new(Frontend::start(state, member, metrics.as_ref()));
+        let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
+        let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
         let log = Arc::new(ClusterLog::new(
             Arc::clone(&frontend),
             &LogName::default(),

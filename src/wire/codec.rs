@@ -258,6 +258,7 @@ impl MessageLimits for v1::GetRollbackRequest {}
 impl MessageLimits for v1::GetRollbackResponse {}
 impl MessageLimits for v1::BucketRequest {}
 impl MessageLimits for v1::BucketStatus {}
+impl MessageLimits for v1::TakeOverPreview {}
 impl MessageLimits for v1::ReadFramesRequest {}
 impl MessageLimits for v1::ReadFramesResponse {}
 

@@ -8,12 +8,14 @@
 //! - `library`: `Log` and `LogReader` on such a directory
 //! - `backups`: `backup` neither omits nor prunes evicted records
 //! - `operations`: `bucket`, its permissions, the last cycle of a server, and fencing
+//! - `changed_urls`: a start with another `--bucket`, or without one
 //! - `restores`: `restore` from a bucket, and `bucket verify`
 //! - `kills`: servers and clusters that are killed beside a faulty bucket
 //!
 //! `support` has the server.
 
 mod backups;
+mod changed_urls;
 mod cold_reads;
 mod commands;
 mod consumers;

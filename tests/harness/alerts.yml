@@ -249,7 +249,7 @@ tests:
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
               summary: "The backup of b in its bucket has a problem"
-              description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, or a log may be damaged."
+              description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, a log may be damaged, or --bucket may have changed."
       - eval_time: 16m
         alertname: ProglogBucketBehind
         exp_alerts:

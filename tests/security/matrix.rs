@@ -102,7 +102,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 49] = [
+const METHODS: [(&str, Permission); 51] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -147,6 +147,8 @@ const METHODS: [(&str, Permission); 49] = [
     ("/log.v1.Logs/FlushBucket", Permission::Admin),
     ("/log.v1.Logs/TakeOverBucket", Permission::Admin),
     ("/log.v1.Logs/GetRollback", Permission::Authenticated),
+    ("/log.v1.Logs/PreviewTakeOver", Permission::Admin),
+    ("/log.v1.Logs/ConfirmBucket", Permission::Admin),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),
     ("/log.v1.Cluster/ChangeCluster", Permission::Admin),
     ("/grpc.health.v1.Health/Check", Permission::Nothing),

@@ -249,6 +249,7 @@ async fn serve(
     let started = tokio::select! {
         opened = opener.run() => opened.and_then(|opened| {
             opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
+            opened.service().watch_bucket(&metrics);
             uploads = opened.service().start_bucket();
             open.insert(opened).offer(&logs);
             notifier.status(&addresses);
@@ -291,7 +292,6 @@ impl Opening<'_> {
         bucket: Option<Arc<ServedBucket>>,
     ) -> LogOpener {
         let Opening { args, context, ports, metrics, progress } = self;
-        bucket.as_ref().inspect(|bucket| bucket.export(metrics));
         let observer = Some(service::observer(metrics, progress.clone()));
         let log_config = LogConfig { observer, ..args.log.to_config() };
         let dir = context.dir.clone();

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use tokio::sync::{Mutex, OnceCell, watch};
@@ -28,7 +28,7 @@ use crate::locks;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
-use crate::service::{DiskUse, KafkaAddresses, ServedBucket, ServiceError};
+use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,6 +41,8 @@ pub(crate) struct NodeState {
     pub(crate) limits: NodeLimits,
     /// Set before the node starts, if it runs with a bucket.
     pub(crate) bucket: OnceLock<Arc<ServedBucket>>,
+    /// Set once the node serves its logs.
+    pub(crate) backend: OnceLock<Weak<dyn Backend>>,
     pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) channels: Arc<Channels>,
     /// Runs Raft and the peer connections.
@@ -81,6 +83,7 @@ impl NodeState {
             is_stopping: watch::Sender::new(false),
             retention: OnceLock::new(),
             bucket: OnceLock::new(),
+            backend: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
             inbound: Inbound::default(),

@@ -1,5 +1,7 @@
 //! Forwards an operator's request about the bucket to the leader, which is its writer.
 
+use std::sync::Weak;
+
 use tonic::Code;
 
 use crate::cluster::member::local_member::Member;
@@ -7,7 +9,7 @@ use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader, to_rejection};
 use crate::cluster::peers::channels::Lane;
 use crate::log::LogError;
-use crate::service::{BucketAction, BucketStatus, ServedBucket, ServiceError};
+use crate::service::{BucketAction, BucketStatus, ServiceError, serve_bucket_request};
 use crate::wire::peers::{BucketRequest, BucketResponse};
 
 pub(crate) async fn ask_leader(
@@ -17,7 +19,7 @@ pub(crate) async fn ask_leader(
 ) -> Result<BucketStatus, ServiceError> {
     let leader = member.consensus.leader().ok_or_else(no_leader)?;
     if leader == member.id() {
-        return ServedBucket::ask(state.bucket.get(), action).await;
+        return serve_here(state, action).await;
     }
     let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
     let route = Some(member.links.route(leader));
@@ -25,6 +27,7 @@ pub(crate) async fn ask_leader(
         route,
         flush: action == BucketAction::Flush,
         take_over: action == BucketAction::TakeOver,
+        confirm: action == BucketAction::Confirm,
     };
     // Each of these requests can safely be repeated.
     match client.ask_bucket(request).await.map(tonic::Response::into_inner) {
@@ -40,10 +43,16 @@ pub(crate) async fn respond(state: &NodeState, request: &BucketRequest) -> Bucke
     let action = match request {
         BucketRequest { take_over: true, .. } => BucketAction::TakeOver,
         BucketRequest { flush: true, .. } => BucketAction::Flush,
+        BucketRequest { confirm: true, .. } => BucketAction::Confirm,
         _ => BucketAction::Status,
     };
-    match ServedBucket::ask(state.bucket.get(), action).await {
+    match serve_here(state, action).await {
         Ok(status) => BucketResponse { status: Some(status.into()), rejection: None },
         Err(error) => BucketResponse { status: None, rejection: Some(to_rejection(&error)) },
     }
+}
+
+async fn serve_here(state: &NodeState, action: BucketAction) -> Result<BucketStatus, ServiceError> {
+    let backend = state.backend.get().and_then(Weak::upgrade).ok_or_else(no_leader)?;
+    serve_bucket_request(&*backend, action).await
 }

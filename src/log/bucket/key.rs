@@ -29,14 +29,14 @@ impl Key {
     pub(crate) fn parse(name: &str) -> Option<Key> {
         let key = match Vec::from_iter(name.split('/'))[..] {
             ["root"] => Key::Root,
-            ["manifests", id] => Key::Manifest(parse_id(id)?),
-            ["increments", id] => Key::Increment(parse_id(id)?),
+            ["manifests", id] => Key::Manifest(ObjectId::parse(id)?),
+            ["increments", id] => Key::Increment(ObjectId::parse(id)?),
             ["logs", log, file] => {
                 let (base, id) = file.strip_suffix(".store")?.split_once('-')?;
                 Key::Pack {
                     log: LogId::parse(log)?,
                     base: Offset(base.parse().ok()?),
-                    id: parse_id(id)?,
+                    id: ObjectId::parse(id)?,
                 }
             }
             _ => return None,
@@ -57,11 +57,6 @@ impl Key {
             DecodeError::Damage(reason) => LogError::BucketDamaged { path, reason },
         }
     }
-}
-
-fn parse_id(text: &str) -> Option<ObjectId> {
-    let (cycle, random) = text.split_once('-')?;
-    Some(ObjectId { cycle: cycle.parse().ok()?, random: u64::from_str_radix(random, 16).ok()? })
 }
 
 impl fmt::Display for Key {

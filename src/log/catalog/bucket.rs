@@ -21,13 +21,24 @@ pub(crate) struct ObjectId {
 /// The bucket of a server or a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BucketState {
+    /// Empty once an operator has confirmed that the server runs without a bucket.
     pub(crate) url: String,
+    /// The bucket before a change of the URL, until an operator confirms that change.
+    pub(crate) former: Option<FormerBucket>,
     /// The last manifest that is known to be committed.
     pub(crate) confirmed: Option<ObjectId>,
     /// The manifests that the server has tried to commit since. A request that has timed out may still take effect.
     pub(crate) attempts: Vec<ObjectId>,
     /// Whether logs may have evicted records. It is set before the first eviction, and stays set.
     pub(crate) evicts: bool,
+}
+
+/// A bucket that a server has left, perhaps by mistake.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FormerBucket {
+    pub(crate) url: String,
+    /// The last manifest that was confirmed there.
+    manifest: ObjectId,
 }
 
 /// The records of a log that have left the disk, and are read from the bucket.
@@ -46,6 +57,14 @@ pub(crate) struct Eviction {
 impl ObjectId {
     pub(crate) fn new(cycle: u64) -> ObjectId {
         ObjectId { cycle, random: LogId::random().0 }
+    }
+
+    /// `None` unless the text has exactly the form in which an id is displayed.
+    pub(in crate::log) fn parse(text: &str) -> Option<ObjectId> {
+        let (cycle, random) = text.split_once('-')?;
+        let id =
+            ObjectId { cycle: cycle.parse().ok()?, random: u64::from_str_radix(random, 16).ok()? };
+        (id.to_string() == text).then_some(id)
     }
 
     pub(in crate::log) fn write(self, message: &mut MessageWriter) {
@@ -70,6 +89,23 @@ impl BucketState {
         self.confirmed == Some(manifest) || self.attempts.contains(&manifest)
     }
 
+    /// The state for a server that runs with this URL, which is empty if it has no bucket.
+    pub(crate) fn at(&self, url: &str) -> BucketState {
+        let mut state = BucketState { url: url.to_owned(), ..self.clone() };
+        match &self.former {
+            Some(former) if former.url == url => {
+                state.confirmed = Some(former.manifest);
+                state.former = None;
+            }
+            None if self.url != url && !self.url.is_empty() => {
+                state.former =
+                    self.confirmed.map(|manifest| FormerBucket { url: self.url.clone(), manifest });
+            }
+            _ => {}
+        }
+        state
+    }
+
     /// The state before the root is replaced by one that names `manifest`, which continues `base`.
     pub(crate) fn attempting(&self, base: Option<ObjectId>, manifest: ObjectId) -> BucketState {
         // If the root has moved on, the conditions of the earlier attempts can no longer hold.
@@ -84,7 +120,12 @@ impl BucketState {
     }
 
     pub(in crate::log) fn write(&self, message: &mut MessageWriter) {
-        message.bytes(1, self.url.as_bytes());
+        // Version 0.1.3 rejects a new field, but accepts any text as the URL.
+        let text = match &self.former {
+            Some(former) => format!("{} {} {}", self.url, former.url, former.manifest),
+            None => self.url.clone(),
+        };
+        message.bytes(1, text.as_bytes());
         self.confirmed.inspect(|id| message.message(2, |message| id.write(message)));
         self.attempts.iter().for_each(|id| message.message(3, |message| id.write(message)));
         message.number(4, self.evicts.into());
@@ -93,9 +134,18 @@ impl BucketState {
     pub(in crate::log) fn read(
         message: &mut MessageReader<'_>,
     ) -> Result<BucketState, DecodeError> {
-        let url = str::from_utf8(message.bytes(1)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
+        let text = str::from_utf8(message.bytes(1)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
+        let (url, former) = match Vec::from_iter(text.splitn(3, ' '))[..] {
+            [url] => (url, None),
+            [url, former, manifest] => {
+                let manifest = ObjectId::parse(manifest).ok_or(MALFORMED)?;
+                (url, Some(FormerBucket { url: former.to_owned(), manifest }))
+            }
+            _ => return Err(MALFORMED),
+        };
         Ok(BucketState {
             url: url.to_owned(),
+            former,
             confirmed: message.message(2, ObjectId::read)?,
             attempts: std::iter::from_fn(|| message.message(3, ObjectId::read).transpose())
                 .collect::<Result<_, _>>()?,

@@ -10,7 +10,7 @@ use crate::security::Refusal;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 49] = [
+pub(super) const METHODS: [(&str, Access); 51] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -53,6 +53,8 @@ pub(super) const METHODS: [(&str, Access); 49] = [
     ("/log.v1.Logs/AbortTransaction", Access::PerLog),
     ("/log.v1.Logs/FlushBucket", Access::PerLog),
     ("/log.v1.Logs/TakeOverBucket", Access::PerLog),
+    ("/log.v1.Logs/PreviewTakeOver", Access::PerLog),
+    ("/log.v1.Logs/ConfirmBucket", Access::PerLog),
     ("/log.v1.Logs/GetBucket", Access::Needs(Action::Metrics)),
     ("/log.v1.Logs/GetRollback", Access::Known),
     ("/log.v1.Cluster/GetCluster", Access::Known),

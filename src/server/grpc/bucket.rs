@@ -21,3 +21,15 @@ pub(super) async fn ask(
     let asked = async { logs.set()?.backend.ask_bucket(action).await };
     Ok(Response::new(asked.await.map_err(|error| status(&error))?.into()))
 }
+
+pub(super) async fn preview_takeover(
+    logs: &LogRegistry,
+    request: Request<v1::BucketRequest>,
+) -> Result<Response<v1::TakeOverPreview>, Status> {
+    target::caller(&request)
+        .require_for_all(Action::Admin)
+        .map_err(|refusal| access::status(&refusal))?;
+    let previewed = async { logs.set()?.preview_takeover().await };
+    let effects = previewed.await.map_err(|error| status(&error))?;
+    Ok(Response::new(v1::TakeOverPreview { effects }))
+}

@@ -392,6 +392,20 @@ impl extended::logs_server::Logs for LogService {
     ) -> Responded<extended::BucketStatus> {
         bucket::ask(&self.logs, request, BucketAction::TakeOver).await
     }
+
+    async fn preview_take_over(
+        &self,
+        request: Request<extended::BucketRequest>,
+    ) -> Responded<extended::TakeOverPreview> {
+        bucket::preview_takeover(&self.logs, request).await
+    }
+
+    async fn confirm_bucket(
+        &self,
+        request: Request<extended::BucketRequest>,
+    ) -> Responded<extended::BucketStatus> {
+        bucket::ask(&self.logs, request, BucketAction::Confirm).await
+    }
 }
 
 /// The name after which a page of logs or topics begins.

@@ -15,8 +15,8 @@ use crate::log::{
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
 use crate::service::{
-    Backend, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply, Retention, ServedLog,
-    ServiceError, TransactionCoordinator,
+    Backend, BucketAction, BucketStatus, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply,
+    Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
 };
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
@@ -136,6 +136,10 @@ impl Backend for Direct {
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {
         self.slots.directory.cached()
+    }
+
+    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
+        Box::pin(serve_bucket_request(self, action))
     }
 
     fn is_catalog_durable(&self) -> bool {

@@ -92,9 +92,7 @@ pub(crate) trait Backend: Send + Sync {
     }
 
     /// Passes an operator's request to the writer of the bucket.
-    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
-        Box::pin(async move { ServedBucket::ask(self.table().bucket(), action).await })
-    }
+    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus>;
 
     /// Runs disk I/O on a thread that may block.
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()>;

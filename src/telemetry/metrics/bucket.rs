@@ -9,13 +9,20 @@ use prometheus_client::metrics::MetricType;
 use super::collectors::{Probe, counter, family, gauge};
 
 /// A server's use of its bucket at one moment.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct BucketStats {
-    /// The number of requests, by their kind.
-    pub(crate) n_requests: [(&'static str, u64); 4],
-    pub(crate) n_failed_requests: u64,
+    /// `None` if the server has no bucket.
+    pub(crate) requests: Option<BucketRequests>,
     /// `None` unless the server leads.
     pub(crate) writer: Option<WriterStats>,
+    pub(crate) n_problems: u64,
+}
+
+/// The numbers of requests to the bucket.
+#[derive(Debug)]
+pub(crate) struct BucketRequests {
+    pub(crate) by_method: Vec<(&'static str, u64)>,
+    pub(crate) n_failed: u64,
 }
 
 /// The state of the backup.
@@ -25,7 +32,6 @@ pub(crate) struct WriterStats {
     pub(crate) waiting_bytes: u64,
     pub(crate) stored_bytes: u64,
     pub(crate) is_fenced: bool,
-    pub(crate) n_problems: u64,
 }
 
 pub(super) struct BucketCollector(pub(super) Probe<BucketStats>);
@@ -38,8 +44,15 @@ impl fmt::Debug for BucketCollector {
 
 impl Collector for BucketCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let BucketStats { n_requests, n_failed_requests, writer } = (self.0)();
-        let n_requests = n_requests.map(|(method, count)| (vec![("method", method)], count));
+        let BucketStats { requests, writer, n_problems } = (self.0)();
+        if writer.is_some() || n_problems > 0 {
+            let help = "Problems that the status of the bucket lists";
+            gauge(&mut encoder, "proglog_bucket_problems", help, n_problems as f64)?;
+        }
+        let Some(BucketRequests { by_method, n_failed }) = requests else { return Ok(()) };
+        let n_requests = Vec::from_iter(
+            by_method.into_iter().map(|(method, count)| (vec![("method", method)], count)),
+        );
         let series = n_requests.iter().map(|(labels, count)| (labels, *count));
         family(
             &mut encoder,
@@ -48,7 +61,7 @@ impl Collector for BucketCollector {
             MetricType::Counter,
         )?;
         let help = "Requests to the bucket that have failed after their retries";
-        counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed_requests as f64)?;
+        counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
         let Some(writer) = writer else { return Ok(()) };
         let gauges = [
             (
@@ -70,11 +83,6 @@ impl Collector for BucketCollector {
                 "proglog_bucket_fenced",
                 "1 if the server may not write to its bucket",
                 writer.is_fenced.into(),
-            ),
-            (
-                "proglog_bucket_problems",
-                "Problems that the status of the bucket lists",
-                writer.n_problems,
             ),
         ];
         gauges

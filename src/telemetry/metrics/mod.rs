@@ -13,7 +13,7 @@ mod registry;
 mod requests;
 mod transactions;
 
-pub(crate) use bucket::{BucketStats, WriterStats};
+pub(crate) use bucket::{BucketRequests, BucketStats, WriterStats};
 pub use collectors::LogFigures;
 pub use disk::DiskFigures;
 pub use exposition::ExpositionFormat;

@@ -158,7 +158,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The backup of {{ $labels.instance }} in its bucket has a problem"
-          description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, or a log may be damaged."
+          description: "`proglog bucket status` lists it. The bucket may be unreachable or lack objects, a log may be damaged, or --bucket may have changed."
       - alert: ProglogBackupJobFailed
         # From kube-state-metrics: a job has failed since the CronJob's last success, or since its creation.
         expr: |

@@ -22,6 +22,7 @@ fn name(text: &str) -> LogName {
 /// A server that has tried twice to commit its sixth cycle.
 fn state() -> BucketState {
     BucketState {
+        former: None,
         url: "s3://backups/prod".to_owned(),
         confirmed: Some(id(5, 0x555)),
         attempts: vec![id(6, 0x666), id(6, 0x667)],
@@ -156,4 +157,18 @@ fn evicting_more_records_keeps_the_log_start_offset() {
     assert_eq!((second.log_start(Offset(20)), second.last_timestamp_us), (Offset(5), 200));
     let truncated = Eviction { start: Offset(20), ..second };
     assert_eq!(truncated.log_start(Offset(30)), Offset(30));
+}
+
+#[test]
+fn a_former_bucket_is_stored_as_a_part_of_the_url() {
+    let encode = |state: BucketState| {
+        let mut catalog = Catalog::default();
+        catalog.bucket = Some(Arc::new(state));
+        codec::encode(&catalog).unwrap()
+    };
+    let old =
+        BucketState { url: "s3://b/old".to_owned(), confirmed: Some(id(5, 0xabc)), ..state() };
+    let changed = encode(old.at("s3://b/new"));
+    let url = "s3://b/new s3://b/old 5-0000000000000abc".to_owned();
+    assert_eq!(changed, encode(BucketState { url, ..old }));
 }

@@ -25,6 +25,12 @@ impl Catalog {
         self.bucket.as_ref().is_some_and(|bucket| bucket.evicts)
     }
 
+    /// Whether any log has records that are only in the bucket.
+    #[cfg(feature = "program")]
+    pub(crate) fn has_evicted_records(&self) -> bool {
+        self.logs().any(|log| log.eviction.has_records())
+    }
+
     /// The evicted records of a log. Costs no lookup on a server that doesn't evict.
     pub(crate) fn eviction(&self, name: &LogName) -> Eviction {
         self.evicts()

@@ -23,6 +23,7 @@ const EVICTION: Eviction = Eviction {
 fn state() -> Arc<BucketState> {
     let id = |cycle, random| ObjectId { cycle, random };
     Arc::new(BucketState {
+        former: None,
         url: "s3://backups/prod".to_owned(),
         confirmed: Some(id(5, 0x555)),
         attempts: vec![id(6, 0x666), id(6, 0x667)],

@@ -108,6 +108,8 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "GetBucket"
         | "FlushBucket"
         | "TakeOverBucket"
+        | "PreviewTakeOver"
+        | "ConfirmBucket"
         | "GetCluster"
         | "GetRollback"
         | "ChangeCluster"

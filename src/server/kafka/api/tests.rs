@@ -18,8 +18,8 @@ use crate::server::kafka::call::{Call, Client};
 use crate::server::kafka::decoded::DecodedRequest;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
-    Backend, Limits, LocalLogSet, LocalLogSetConfig, LogHandle, LogRegistry, LogTable, Logs, Reply,
-    Retention,
+    Backend, BucketAction, BucketStatus, Limits, LocalLogSet, LocalLogSetConfig, LogHandle,
+    LogRegistry, LogTable, Logs, Reply, Retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::kafka::api_key::ApiKey;
@@ -40,6 +40,10 @@ impl Backend for Counting {
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
         self.n_reads.fetch_add(1, Ordering::Relaxed);
         self.backend.read_barrier()
+    }
+
+    fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
+        self.backend.ask_bucket(action)
     }
 
     fn is_replicated(&self) -> bool {

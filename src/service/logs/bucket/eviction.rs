@@ -99,9 +99,9 @@ impl Evictor {
         manifest: &Manifest,
         incomplete: &BTreeSet<LogId>,
     ) -> Result<Evictions, ServiceError> {
-        let Context { logs, served, .. } = context;
+        let logs = context.logs;
         let is_under_pressure = is_under_pressure(context);
-        let Some(local_age) = served.settings.local_age else { return Ok(BTreeMap::new()) };
+        let Some(local_age) = context.local_age() else { return Ok(BTreeMap::new()) };
         let evictable = manifest.logs.iter().filter(|(id, log)| {
             !incomplete.contains(id)
                 && !log.is_behind

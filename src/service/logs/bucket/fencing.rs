@@ -37,34 +37,35 @@ impl Base {
         let Context { logs, served, .. } = context;
         let takes_over = goal == Goal::TakeOver;
         let url = &served.bucket.url;
-        let root = served.bucket.root().await?;
+        if takes_over && let Some(stored) = logs.backend.read_barrier().await?.bucket.clone() {
+            served.bucket.rewrite_lost_root(&stored.at(url)).await?;
+        }
+        let root = match served.bucket.root().await {
+            Err(error @ LogError::BucketDamaged { .. }) => {
+                return Ok(Admission::Fenced(format!("{error}: {}", advice_without_root(goal))));
+            }
+            root => root?,
+        };
         // A deposed leader mustn't take its successor's manifest for a stranger's, so the catalog is read second.
         let catalog = logs.backend.read_barrier().await?;
         let stored = catalog.bucket.as_deref().cloned().unwrap_or_default();
+        let mut state = stored.at(url);
+        state.evicts |= served.settings.local_age.is_some();
         let own = match root.as_ref().map(|it| &it.root) {
-            Some(root) if stored.names(root.current.id) => Some(root.current.id),
+            Some(root) if state.names(root.current.id) => Some(root.current.id),
             Some(root) if takes_over => own_for_takeover(served, &catalog, root).await?,
-            Some(_) => {
-                return Ok(Admission::Fenced(format!(
-                    "{url} has another server's backup, so this one is fenced: stop this server, or give it another \
-                     --bucket, or stop the other one and run `proglog bucket take-over --yes`"
-                )));
-            }
-            None if has_evicted(&catalog) || stored.confirmed.is_some() && stored.url == *url => {
-                return Ok(Admission::Fenced(format!(
-                    "{url} lacks this server's backup: check AWS_ENDPOINT_URL, or bring its objects back; a server \
-                     that has evicted nothing may begin anew with another --bucket"
-                )));
-            }
-            None => None,
+            Some(_) => return Ok(Admission::Fenced(advice_for_foreign_root(&state))),
+            None => match check_may_begin(served, &catalog, goal).await {
+                Ok(()) => None,
+                Err(LogError::BucketRejected { reason }) => return Ok(Admission::Fenced(reason)),
+                Err(error) => return Err(error.into()),
+            },
         };
         let manifest = match (own, served.manifests.loaded()) {
             (None, _) => Arc::default(),
             (Some(own), Some(loaded)) if loaded.id == own => loaded,
             (Some(own), _) => Arc::new(served.bucket.manifest(own).await?),
         };
-        let evicts = stored.evicts || served.settings.local_age.is_some();
-        let state = BucketState { url: url.clone(), evicts, ..stored.clone() };
         let is_stored = state == stored && stored.confirmed == own && stored.attempts.is_empty();
         Ok(Admission::Writer(Box::new(Base { root, manifest, own, state, is_stored })))
     }
@@ -84,11 +85,17 @@ impl Base {
     }
 
     /// Gives a catalog its first state of a bucket. That fails while a node is too old, before anything is uploaded.
+    /// A new backup at another URL is announced, too, so that the server recognizes its uploads after a failure.
     pub(super) async fn announce(&self, context: Context<'_>) -> Result<(), ServiceError> {
-        if context.logs.backend.cached_catalog().is_some_and(|catalog| catalog.bucket.is_some()) {
-            return Ok(());
+        let stored =
+            context.logs.backend.cached_catalog().and_then(|catalog| catalog.bucket.clone());
+        match stored {
+            None => store(context, self.state.clone()).await,
+            Some(stored) if self.root.is_none() && stored.url != self.state.url => {
+                store(context, BucketState { confirmed: None, ..self.state.clone() }).await
+            }
+            Some(_) => Ok(()),
         }
-        store(context, self.state.clone()).await
     }
 
     /// Adds a manifest's name to the catalog, before the root may name it.
@@ -135,8 +142,51 @@ async fn store(context: Context<'_>, state: BucketState) -> Result<(), ServiceEr
     logs.backend.commit_as_leader(term, Change::SetBucket(Arc::new(state))).await
 }
 
-fn has_evicted(catalog: &Catalog) -> bool {
-    catalog.logs().any(|log| log.eviction.has_records())
+/// Fails unless the server may begin a new backup at a prefix that has no root.
+async fn check_may_begin(
+    served: &ServedBucket,
+    catalog: &Catalog,
+    goal: Goal,
+) -> Result<(), LogError> {
+    let url = &served.bucket.url;
+    let lacks_backup = || LogError::BucketRejected {
+        reason: format!("{url} lacks this server's backup: {}", advice_without_root(goal)),
+    };
+    if catalog.has_evicted_records() {
+        return Err(lacks_backup());
+    }
+    match catalog.bucket.as_ref().filter(|stored| stored.url == *url) {
+        None => served.bucket.check_no_records().await,
+        // Any objects are those of this server's unfinished first cycle.
+        Some(stored) if stored.confirmed.is_none() => Ok(()),
+        Some(_) => Err(lacks_backup()),
+    }
+}
+
+const fn advice_without_root(goal: Goal) -> &'static str {
+    if matches!(goal, Goal::TakeOver) {
+        "a takeover needs this server's last manifest, which isn't there; check AWS_ENDPOINT_URL, or bring the objects \
+         back; a server that has evicted nothing may begin anew with another --bucket"
+    } else {
+        "check --bucket and AWS_ENDPOINT_URL, or bring the objects back; if only the root is lost or damaged, `proglog \
+         bucket take-over --yes` writes it again; a server that has evicted nothing may begin anew with another --bucket"
+    }
+}
+
+/// A server that has never had a backup has probably lost its disk, and its takeover would drop all records.
+fn advice_for_foreign_root(state: &BucketState) -> String {
+    let url = &state.url;
+    let advice = format!(
+        "{url} has another server's backup, so this one is fenced: to continue from that backup, stop this server, and \
+         run `proglog -d NEW_DIR restore {url} --take-over --yes`; if its server still runs, stop this one or give it \
+         another --bucket"
+    );
+    if state.confirmed.is_none() {
+        return advice;
+    }
+    format!(
+        "{advice}; `proglog bucket take-over` shows what it would cost to keep this server's state instead"
+    )
 }
 
 /// The manifest from which a fenced server continues: its confirmed one, if the other server's sweeps can't have
@@ -146,7 +196,7 @@ async fn own_for_takeover(
     catalog: &Catalog,
     root: &Root,
 ) -> Result<Option<ObjectId>, LogError> {
-    let confirmed = catalog.bucket.as_ref().and_then(|state| state.confirmed);
+    let confirmed = catalog.bucket.as_ref().and_then(|it| it.at(&served.bucket.url).confirmed);
     if let Some(id) =
         confirmed.filter(|id| (root.oldest_cycle()..=root.current.id.cycle).contains(&id.cycle))
     {
@@ -158,7 +208,7 @@ async fn own_for_takeover(
             Err(error) => return Err(error),
         }
     }
-    if !has_evicted(catalog) {
+    if !catalog.has_evicted_records() {
         return Ok(None);
     }
     let reason = format!(

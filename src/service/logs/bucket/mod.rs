@@ -29,14 +29,17 @@
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
 //! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
+//! - `operator`, `changed_url`: an operator's requests and the metrics; a start with another `--bucket`, or none
 //! - `evicted`: reads of evicted records
 
+mod changed_url;
 mod context;
 mod cut;
 pub(in crate::service) mod evicted;
 mod eviction;
 mod fencing;
 mod local_frames;
+pub(in crate::service) mod operator;
 mod pressure;
 pub(super) mod retention;
 pub(in crate::service) mod served;

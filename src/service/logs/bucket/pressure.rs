@@ -27,7 +27,7 @@ pub(super) type Ends = BTreeMap<LogId, Offset>;
 /// Whether a disk is filling up, so that records are evicted whatever their age.
 pub(super) fn is_under_pressure(context: Context<'_>) -> bool {
     let settings = &context.served.settings;
-    settings.local_age.is_some()
+    context.local_age().is_some()
         && context.logs.backend.disk_percent().is_some_and(|it| it >= settings.pressure_percent)
 }
 

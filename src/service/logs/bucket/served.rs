@@ -10,7 +10,6 @@ use crate::bucket::{Bucket, ManifestCache, PieceCache};
 use crate::locks::Mutex;
 use crate::log::LogError;
 use crate::service::error::ServiceError;
-use crate::telemetry::{BucketStats, Metrics, WriterStats};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::now_us;
 
@@ -51,6 +50,8 @@ pub(crate) enum BucketAction {
     Flush,
     /// Makes a fenced server the writer again.
     TakeOver,
+    /// Accepts that the server has another bucket than before, or none.
+    Confirm,
 }
 
 /// What the writer's cycles have to achieve.
@@ -74,6 +75,8 @@ pub(crate) struct ServedBucket {
     pub(super) pieces: Arc<PieceCache>,
     /// `None` unless this server leads.
     pub(super) progress: Mutex<Option<Progress>>,
+    /// Held during a cycle, which would overwrite any other change of the catalog's state of the bucket.
+    pub(super) cycling: tokio::sync::Mutex<()>,
     /// Set once the writer's task runs.
     pub(super) requests: OnceLock<mpsc::Sender<Request>>,
     is_compaction_paused: AtomicBool,
@@ -98,6 +101,7 @@ impl ServedBucket {
             bucket,
             settings,
             progress: Mutex::default(),
+            cycling: tokio::sync::Mutex::default(),
             requests: OnceLock::new(),
             is_compaction_paused: AtomicBool::new(false),
         })
@@ -114,26 +118,11 @@ impl ServedBucket {
     }
 
     /// The writer's status; `None` unless this server leads.
-    fn status(&self) -> Option<BucketStatus> {
+    pub(super) fn status(&self) -> Option<BucketStatus> {
         let progress = self.progress.lock();
         let Progress { status, current_at_us, has_changes } = progress.as_ref()?;
         let age_us = if *has_changes { now_us().saturating_sub(*current_at_us) } else { 0 };
         Some(BucketStatus { age_seconds: age_us / 1_000_000, ..status.clone() })
-    }
-
-    /// Serves an operator's request on the server that leads.
-    pub(crate) async fn ask(
-        served: Option<&Arc<ServedBucket>>,
-        action: BucketAction,
-    ) -> Result<BucketStatus, ServiceError> {
-        let reason = "this server, or the leader of its cluster, runs without --bucket".to_owned();
-        let served = served.ok_or(LogError::BucketRejected { reason })?;
-        match action {
-            BucketAction::Status => {}
-            BucketAction::Flush => served.reach(Goal::Flush).await?,
-            BucketAction::TakeOver => served.reach(Goal::TakeOver).await?,
-        }
-        Ok(served.status().ok_or(LogError::NoLeader)?)
     }
 
     /// Lets the writer run cycles until it has reached a goal, or fails.
@@ -142,21 +131,5 @@ impl ServedBucket {
         let requests = self.requests.get().ok_or(LogError::NoLeader)?;
         requests.send((goal, sender)).await.map_err(|_| ServiceError::Closed)?;
         reached.await.unwrap_or(Err(ServiceError::Closed))
-    }
-
-    /// Exports the metrics of the bucket.
-    pub(crate) fn export(self: &Arc<Self>, metrics: &Metrics) {
-        let served = Arc::clone(self);
-        metrics.watch_bucket(move || {
-            let (n_requests, n_failed_requests) = served.bucket.counts();
-            let writer = served.status().map(|status| WriterStats {
-                age_seconds: status.age_seconds,
-                waiting_bytes: status.waiting_bytes,
-                stored_bytes: status.stored_bytes,
-                is_fenced: status.fenced,
-                n_problems: status.problems.len() as u64,
-            });
-            BucketStats { n_requests, n_failed_requests, writer }
-        });
     }
 }

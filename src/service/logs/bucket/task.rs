@@ -87,6 +87,7 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
                 || Instant::now() >= due
                 || n_failures == 0 && writer.is_urgent().await)
         {
+            let _cycling = served.cycling.lock().await;
             let began = Instant::now();
             let cycled = writer.run(goal).await;
             let interval = served.settings.interval;

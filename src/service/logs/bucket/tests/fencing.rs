@@ -30,12 +30,41 @@ async fn an_empty_server_is_fenced() {
 }
 
 #[tokio::test]
-async fn a_vanished_root_is_never_created_again() {
-    let scene = Scene::new(backing_up()).await;
-    scene.back_up().await;
-    scene.memory.edit("root", |_| None);
-    assert_fenced(&scene).await;
-    assert!(scene.attempt(Goal::TakeOver).await.fenced);
+async fn only_a_takeover_writes_a_lost_or_damaged_root_again() {
+    for root in [None, Some(Vec::new())] {
+        let scene = Scene::evicted().await;
+        // This leaves a manifest and the object of a check, both of a later cycle than the confirmed one.
+        scene.fail_at_root(Goal::Backup, FAIL).await;
+        scene.memory.edit("root", |_| root);
+        assert_fenced(&scene).await;
+        scene.reach(Goal::TakeOver).await;
+        scene.flush().await;
+        assert_eq!(scene.restore().await.read("a").await, numbers(0..6));
+    }
+}
+
+#[tokio::test]
+async fn only_the_last_writer_may_write_a_lost_root_again() {
+    let old = Scene::evicted().await;
+    let new = old.restore_with(Scope::TakeOver, None).await;
+    let stranger = Scene::of(Server::new().await, &old.memory, evicting());
+    old.memory.edit("root", |_| None);
+    let names = old.memory.names();
+    let problems = old.attempt(Goal::TakeOver).await.problems;
+    assert!(problems.concat().contains("is newer than"), "{problems:?}");
+    for goal in [Goal::Flush, Goal::TakeOver] {
+        assert!(stranger.attempt(goal).await.fenced);
+    }
+    assert_eq!(old.client().check_unused().await.unwrap_err().code(), "bucket_rejected");
+    assert_eq!(old.memory.names(), names);
+    new.reach(Goal::TakeOver).await;
+    assert_fenced(&old).await;
+}
+
+/// Flushes, and expects the change of the URL to be the only problem.
+async fn flush_unconfirmed(scene: &Scene) {
+    let problems = scene.attempt(Goal::Flush).await.problems;
+    assert!(matches!(&problems[..], [one] if one.contains("bucket confirm")), "{problems:?}");
 }
 
 #[tokio::test]
@@ -45,7 +74,8 @@ async fn only_a_server_that_has_evicted_nothing_begins_anew_at_another_url() {
     scene.flush().await;
     scene.flush().await;
     let moved = scene.restart_at(&MemoryBucket::default());
-    moved.back_up().await;
+    moved.fail_at_root(Goal::Flush, FAIL).await;
+    flush_unconfirmed(&moved).await;
     assert_eq!(moved.restore().await.read("a").await, numbers(0..5));
     assert_fenced(&Scene::evicted().await.restart_at(&MemoryBucket::default())).await;
 }
@@ -55,8 +85,8 @@ async fn a_server_continues_in_a_copy_of_its_bucket() {
     let scene = Scene::evicted().await;
     let moved = scene.restart_at(&scene.memory);
     moved.fill("a", 6..8).await;
-    moved.flush().await;
-    assert_eq!((moved.starts("a").await, moved.read("a").await), ((0, 8), numbers(0..8)));
+    flush_unconfirmed(&moved).await;
+    assert_eq!((moved.starts("a").await, moved.read("a").await), ((0, 6), numbers(0..8)));
 }
 
 #[tokio::test]

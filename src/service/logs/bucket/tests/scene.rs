@@ -179,7 +179,7 @@ impl Scene {
 
     /// The status of the writer, which has to exist.
     pub(super) async fn status(&self) -> BucketStatus {
-        ServedBucket::ask(Some(&self.served), BucketAction::Status).await.unwrap()
+        self.logs.backend.ask_bucket(BucketAction::Status).await.unwrap()
     }
 
     /// Lets a new writer reach a goal, and returns its status.
