@@ -59,12 +59,12 @@ class Seaweed:
         command += [f"-{name}={port}" for name, port in self._ports.items()]
         command += [f"-{part}.localSocket={self.folder}/{part}.sock" for part in ("filer", "s3")]
         # SeaweedFS would take keys in its environment for another identity.
-        with open(self.folder / "weed.log", "ab") as log, environment({}):
+        with open(self.folder / "server.log", "ab") as log, environment({}):
             self.process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
         wait_until("SeaweedFS stores an object", self._is_ready)
 
     def _is_ready(self) -> bool:
-        assert self.process.poll() is None, (self.folder / "weed.log").read_text()[-3000:]
+        assert self.process.poll() is None, (self.folder / "server.log").read_text()[-3000:]
         # The status is 409 if the bucket is there already.
         return self.request("PUT", "")[0] in (200, 409) and self.request("PUT", "/ready", b"ready")[0] == 200
 
@@ -104,13 +104,13 @@ def environment(variables: dict[str, str]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def seaweed() -> Iterator[Seaweed]:
+def seaweed(kind: type[Seaweed] = Seaweed) -> Iterator[Seaweed]:
     """Yields a server with a bucket. Programs that are started meanwhile inherit the writer's variables.
 
     SeaweedFS 4.18 delays further uploads until 15 s after its start. PROGLOG_BENCH_DIR names a directory for its data.
     """
     with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
-        server = Seaweed(Path(folder).resolve())
+        server = kind(Path(folder).resolve())
         try:
             server.start()
             with environment(server.variables()):

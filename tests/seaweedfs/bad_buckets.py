@@ -70,9 +70,9 @@ def expect_alert(message: str, is_fenced: bool = False) -> None:
         lines = Path("served").read_text().splitlines()
         return any("the backup has stopped" in line and message in line for line in lines)
 
+    wait_until(f"the log says {message!r}", is_logged)
     wait_until("the metric has a problem", lambda: metric(HTTP, "problems") > 0)
     fails(f"bucket status {TO}", message)
-    wait_until(f"the log says {message!r}", is_logged)
     assert metric(HTTP, "fenced") == is_fenced
     without_keys(get(HTTP, "/metrics") + get(HTTP, "/v1/bucket"))
     # A problem of the bucket must not make a load balancer drop the server.

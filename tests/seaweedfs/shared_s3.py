@@ -1,9 +1,11 @@
-"""One SeaweedFS for all checks, since a new one takes 15 s to warm up. Each check has a prefix of its own."""
+"""One S3 server for all checks, since a new SeaweedFS takes 15 s to warm up. Each check has a prefix of its own."""
 
 import contextlib
 import functools
 import itertools
+import os
 
+from minio_server import Minio
 from seaweed import Seaweed, seaweed
 
 CLEANUP = contextlib.ExitStack()
@@ -12,7 +14,8 @@ _NUMBERS = itertools.count()
 
 @functools.cache
 def s3() -> Seaweed:
-    return CLEANUP.enter_context(seaweed())
+    kind = {"seaweedfs": Seaweed, "minio": Minio}[os.environ.get("PROGLOG_STORE", "seaweedfs")]
+    return CLEANUP.enter_context(seaweed(kind))
 
 
 def new_url() -> str:
