@@ -242,7 +242,7 @@ impl Restore {
         while let Some(pack) = packs.next().await {
             pack?.for_each(copy.offsets().end..Offset(u64::MAX), |frames| {
                 progress(frames.end().since(copy.offsets().end));
-                copy.append(&frames)
+                copy.append_downloaded(frames)
             })?;
         }
         Ok(copy.finish()?.end)
@@ -294,7 +294,7 @@ impl Restore {
             for pack in packs {
                 pack.reader.for_each(copy.offsets().end..self.copy_of(log).end, |frames| {
                     progress(frames.end().since(copy.offsets().end));
-                    copy.append(&Frames { starts_segment: false, ..frames })
+                    copy.append_downloaded(Frames { starts_segment: false, ..frames })
                 })?;
             }
             copy.finish()?;

@@ -39,6 +39,7 @@ impl Client {
             purged_to: Offset(response.purged_to),
             lost_to: Offset(response.lost_to),
             highest_transaction: response.highest_number,
+            is_compressed: response.compressed,
         })
     }
 

@@ -72,6 +72,8 @@ pub(crate) struct LogCopy {
     /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
     /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can cut the log back.
     marked_at: Option<Offset>,
+    /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
+    last_tag: Option<u64>,
     /// The copy's file `outcomes`, with all aborts of its catalog. The open log has those of when it was opened.
     outcomes: Outcomes,
     /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
@@ -222,6 +224,7 @@ impl BackupDir {
             root: self.default.dir().clone(),
             is_default,
             marked_at: None,
+            last_tag: None,
             outcomes,
             numbers: entry.numbers,
         })
@@ -296,6 +299,9 @@ impl LogCopy {
 
     /// See [`Frames::previous_tag`].
     pub(crate) fn tag_before(&self, offset: Offset) -> Result<Option<u64>, LogError> {
+        if offset == self.receiver.next() && offset > self.log().next_offset() {
+            return Ok(self.last_tag);
+        }
         tag_before(self.log().view(), offset)
     }
 
@@ -347,6 +353,7 @@ impl LogCopy {
             self.root.mark_incomplete()?;
             self.marked_at = Some(self.receiver.next());
         }
+        self.last_tag = frames.last_tag();
         self.receiver.append(frames)
     }
 

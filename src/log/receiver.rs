@@ -1,4 +1,7 @@
-//! Appends the frames of another log to a copy: a backup, or that of a snapshot. Compacted frames become packs.
+//! Appends the frames of another log to a copy: a backup, or that of a snapshot.
+//!
+//! Frames that the source has compacted or compressed are written straight into packs. They never lie unpacked on the
+//! disk, so a copy needs about the space of its source, however many logs there are.
 //!
 //! Two rules hold for each response, since a source goes on packing and may be replaced by a peer:
 //! 1. A copy continues only if the source has purged no delete marker beyond the copy's `clean_to`. Otherwise it is
@@ -9,7 +12,7 @@
 use std::sync::Arc;
 
 #[cfg(feature = "directory")]
-use crate::log::format::{frame, pack::split_frame};
+use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::PackOptions;
@@ -27,6 +30,17 @@ impl Frames {
             Offset(0) => self.next.since(start),
             _ => self.records().count() as u64 + self.end().since(self.next),
         }
+    }
+
+    /// The tag of the record just before their end, unless that was removed or lost.
+    pub(in crate::log) fn last_tag(&self) -> Option<u64> {
+        let (mut last, mut rest) = split_frame(&self.bytes).ok()?;
+        while !rest.is_empty() {
+            (last, rest) = split_frame(rest).ok()?;
+        }
+        let record = frame::decode(last).ok()?;
+        (record.offset.next() == self.end() && record.record_type != TYPE_LOST)
+            .then(|| record.tag())
     }
 
     /// Drops the first frame whose transaction has `number` or a higher one, and all frames after it. Returns whether
@@ -58,7 +72,7 @@ pub(in crate::log) struct Receiver {
     pack: Option<NewPack>,
     pub(in crate::log) log: Arc<Log>,
     buffer: WriteBuffer,
-    /// Whether segments are compressed as they are sealed, so that the copy needs no more space than its source.
+    /// Whether all sealed segments are compressed, including those that the source hasn't compressed.
     pub(in crate::log) compresses: bool,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
@@ -106,16 +120,29 @@ impl Receiver {
 
     /// Verifies frames that continue the copy, and appends them. The caller has checked rule 1.
     pub(in crate::log) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        let is_other = |pack: &NewPack| pack.head().compacted_to != frames.compacted_to;
-        if frames.starts_segment || self.pack.as_ref().is_some_and(is_other) {
-            self.end_pack()?;
+        if frames.is_compressed || frames.compacted_to > Offset(0) {
+            self.append_packed(frames)
+        } else {
+            self.append_plain(frames)
         }
-        if frames.compacted_to == Offset(0) {
-            return self.append_dense(frames);
+    }
+
+    /// Like [`Receiver::append`], but writes into a pack even if the frames come from a plain segment.
+    pub(in crate::log) fn append_packed(&mut self, frames: &Frames) -> Result<(), LogError> {
+        let compresses = self.compresses || frames.is_compressed;
+        if let Some(head) = self.pack.as_ref().map(NewPack::head) {
+            let is_other =
+                head.compacted_to != frames.compacted_to || head.is_compressed != compresses;
+            // A peer tells only where its compacted segments begin, so other packs need a limit.
+            let is_full = head.compacted_to == Offset(0)
+                && head.frame_bytes + frames.bytes.len() as u64 > self.log.config().segment_bytes;
+            if frames.starts_segment || is_other || is_full {
+                self.end_pack()?;
+            }
         }
         let mut pack = match self.pack.take() {
             Some(pack) => pack,
-            None => self.log.begin_pack(self.compresses, frames.compacted_to)?,
+            None => self.log.begin_pack(compresses, frames.compacted_to)?,
         };
         pack.is_read_back = self.reads_packs_back;
         // A pack that has taken only some of the frames is dropped.
@@ -124,7 +151,8 @@ impl Receiver {
         Ok(())
     }
 
-    fn append_dense(&mut self, frames: &Frames) -> Result<(), LogError> {
+    fn append_plain(&mut self, frames: &Frames) -> Result<(), LogError> {
+        self.end_pack()?;
         let mut batch = ReceivedBatch::copied(&frames.bytes, None)?;
         batch.is_standalone = self.is_standalone;
         let active = |log: &Log| log.view().segments().last().map(|active| active.base);
@@ -163,7 +191,19 @@ mod tests {
     use std::ops::Range;
 
     use super::*;
-    use crate::log::LogConfig;
+    use crate::log::{Append, LogConfig, NewRecord};
+
+    #[test]
+    fn a_pack_that_is_not_compacted_rejects_frames_with_a_gap() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [source, copy] =
+            dirs.each_ref().map(|dir| Log::open(dir.path(), LogConfig::default()).unwrap());
+        source.append(&Append::new(&[NewRecord::new(b"a"), NewRecord::new(b"b")])).unwrap();
+        let mut copy = Receiver::new(Arc::new(copy));
+        let appended = copy.append_packed(&source.read_frames(Offset(1)..Offset(2)).unwrap());
+        assert!(matches!(appended, Err(LogError::EntryRefused { .. })), "{appended:?}");
+        assert_eq!(copy.next(), Offset(0));
+    }
 
     #[test]
     fn a_lost_block_of_billions_of_offsets_is_copied_with_one_response() {

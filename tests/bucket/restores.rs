@@ -1,5 +1,7 @@
 //! `restore` from a bucket, and `bucket verify`.
 
+use proglog::log::CatalogReader;
+
 use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,
 };
@@ -47,6 +49,23 @@ fn a_saved_time_brings_a_deleted_topic_back() {
     assert!(server.run(command_in(&said)).stdout.contains(&format!("saved: {time}")));
     server.run(&format!("--dir new restore {url} --log t --at {time}")).success();
     assert_eq!(server.run("--dir new --log t read").success(), lines(EVICTED));
+}
+
+#[test]
+fn a_restore_leaves_no_record_of_a_compressed_log_unpacked() {
+    let mut server = Server::with_evicted();
+    server.on_server("topics set t --compress").success();
+    server.stop();
+    for (dir, flags) in [("drill", ""), ("successor", " --take-over --yes")] {
+        server.run(&format!("--dir {dir} restore {}{flags}", server.url)).success();
+        server.run(&format!("--dir {dir} verify --all")).success();
+        let reader = CatalogReader::open(&server.path(dir)).expect("a directory");
+        let catalog = reader.load().expect("a catalog");
+        let log = reader.read(catalog.logs().last().expect("the topic")).expect("a log");
+        assert_eq!(log.next_offset().0, ALL.end);
+        let status = log.pack_status();
+        assert_eq!(status.active_bytes + status.uncompressed_bytes, 0, "{status:?}");
+    }
 }
 
 #[test]

@@ -266,6 +266,31 @@ fn an_unfinished_copy_that_was_accepted_is_not_continued() {
 }
 
 #[test]
+fn what_the_source_has_compressed_is_compressed_in_a_backup_and_a_restore() {
+    let size = |dir: &Path| -> u64 {
+        stores(dir).iter().map(|store| fs::metadata(store).expect("a store").len()).sum()
+    };
+    for setting in [" --compress", ""] {
+        from_both(|source| {
+            source.run(&format!("logs create kv{setting}"));
+            // The second run continues the copy after its plain newest record.
+            for _ in 0..2 {
+                update(source, &"ab".repeat(100));
+                source.run("--log kv pack --compress");
+                update(source, "c");
+                source.back_up("").success();
+            }
+            source.assert_equal("kv");
+            let restored = source.copy().with_file_name("restored");
+            source.place.run_bare("-d restored restore copy").success();
+            source.place.run_bare("-d restored verify --all").success();
+            let sizes = [source.place.log(), source.copy(), restored].map(|dir| size(&dir));
+            assert!(sizes.iter().all(|size| *size < sizes[0] + 1024), "{sizes:?}");
+        });
+    }
+}
+
+#[test]
 fn a_flag_compresses_the_copies_of_logs_without_a_setting() {
     from_both(|source| {
         source.run("logs create kv --segment-bytes 1KiB");

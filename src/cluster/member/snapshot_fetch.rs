@@ -55,6 +55,7 @@ impl From<Frames> for peers::Frames {
             // A node rolls plain segments by its own size.
             starts_pack: frames.starts_segment && frames.compacted_to > Offset(0),
             lost_to: frames.lost_to.0,
+            compressed: frames.is_compressed,
             producers: Default::default(),
         }
     }
@@ -70,6 +71,7 @@ impl From<peers::Frames> for Frames {
             compacted_to: Offset(frames.compacted_to),
             purged_to: Offset(frames.purged_to),
             lost_to: Offset(frames.lost_to),
+            is_compressed: frames.compressed,
             ..Frames::default()
         }
     }

@@ -134,7 +134,7 @@ impl Log {
     }
 }
 
-/// For copies of compacted logs.
+/// For copies of compacted or compressed logs.
 #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
 impl Log {
     /// Seals the active segment, and begins a pack at the log's end. Nothing may be appended before the pack is.

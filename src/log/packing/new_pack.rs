@@ -14,7 +14,7 @@ use crate::log::segments::pack::writer::PackWriter;
 use crate::log::segments::pack::{Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]
@@ -61,7 +61,13 @@ impl NewPack {
         frames: &Frames,
         is_standalone: bool,
     ) -> Result<(), LogError> {
-        copy_frames(&mut self.writer, &self.store_path, frames, is_standalone).map(drop)
+        copy_frames(&mut self.writer, &self.store_path, frames, is_standalone)?;
+        let head = self.head();
+        if head.compacted_to == Offset(0) && head.n_records != head.end.since(head.base) {
+            let reason = format!("a record before {} is missing", head.end);
+            return Err(LogError::EntryRefused { index: 0, reason });
+        }
+        Ok(())
     }
 
     /// Syncs the store and the index. Normally it also reads the store back and decodes it.
@@ -126,7 +132,7 @@ pub(in crate::log) fn copy_frames(
         // This fetch then gets placeholders for the second half. They carry the timestamp from before the block,
         // which may be older than the records that the earlier fetch copied.
         let is_older = record.record_type != TYPE_LOST
-            && record.timestamp_us.unwrap_or(0) < writer.head.last_timestamp_us;
+            && record.timestamp_us.is_some_and(|time| time < writer.head.last_timestamp_us);
         if is_older || !(writer.head.end..frames.next).contains(&record.offset) {
             return Err(rejected(format!("record {} is out of order", record.offset)));
         }

@@ -35,6 +35,8 @@ pub struct Frames {
     pub lost_to: Offset,
     /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
     pub(crate) highest_transaction: u64,
+    /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
+    pub(crate) is_compressed: bool,
 }
 
 impl Frames {
@@ -55,6 +57,7 @@ impl Frames {
         let pinned = scan.pin_segment()?.ok_or_else(|| view.out_of_range(range.start))?;
         frames.starts_segment = pinned.offsets.start == range.start;
         frames.compacted_to = pinned.compacted_to;
+        frames.is_compressed = pinned.is_compressed;
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end));

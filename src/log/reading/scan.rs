@@ -45,6 +45,7 @@ pub(super) struct Pinned {
     pub(super) offsets: Range<Offset>,
     pub(super) compacted_to: Offset,
     pub(super) purged_to: Offset,
+    pub(super) is_compressed: bool,
 }
 
 /// The position of a scan in its segment.
@@ -113,6 +114,7 @@ impl Scan {
                 offsets: head.map_or(plain, |head| head.base..head.end),
                 compacted_to: head.unwrap_or_default().compacted_to,
                 purged_to: head.unwrap_or_default().purged_to,
+                is_compressed: head.unwrap_or_default().is_compressed,
             }
         }))
     }

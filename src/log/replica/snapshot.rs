@@ -73,7 +73,13 @@ impl LogCopy {
             self.bytes_since_sync_request = 0;
             self.receiver.log.writer().request_early_sync();
         }
-        self.receiver.append(frames)
+        // The peer's active segment is compressed here, too. The peer will soon pack it, whereas this node packs
+        // nothing until all logs are copied.
+        if self.receiver.compresses {
+            self.receiver.append_packed(frames)
+        } else {
+            self.receiver.append(frames)
+        }
     }
 
     /// Whether the copy is compacted. Its producer table then has to come from the source, because the remaining
@@ -297,6 +303,8 @@ impl Replica {
                 None => move_segments(copy, &dir)?,
             }
             move_producers(&self.copy_dir(entry.id), &dir)?;
+            // Remove an overlapping copy now, so that only one log at a time is on the disk twice.
+            self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
         }
         self.install_outcomes(entry, &dir)?;
         // Closing the log has cut off the preallocated space, so the store's length is the position after its last

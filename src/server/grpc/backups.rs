@@ -115,6 +115,7 @@ pub(super) async fn frames(
         lost_to: frames.lost_to.0,
         producers: table.into(),
         highest_number: frames.highest_transaction,
+        compressed: frames.is_compressed,
     })
 }
 

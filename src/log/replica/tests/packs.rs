@@ -239,6 +239,41 @@ fn packs_continue_the_records_of_a_node() {
     install_with_crashes(&leader, &updates, 4, 8);
 }
 
+/// A node with all rounds whose records are compressed, but not compacted.
+#[cfg(feature = "zstd")]
+fn compressed_node(updates: &Updates) -> Replica {
+    let replica = updates.node(&MemoryDisk::new(true), N_ROUNDS);
+    let log = replica.log(LOG).unwrap();
+    replica.seal(&log).unwrap();
+    replica.checkpoint().unwrap();
+    let options = PackOptions { compress: true, ..PackOptions::default() };
+    let control = &mut |_| ControlFlow::Continue(());
+    replica.with_log(&log, |open| replica.pack((&log, open), &options, 0, control)).unwrap();
+    replica
+}
+
+#[cfg(feature = "zstd")]
+#[test]
+fn a_snapshot_leaves_no_record_of_a_compressed_log_unpacked() {
+    let updates = Updates::random(10, N_ROUNDS);
+    let plain = updates.node(&MemoryDisk::new(true), N_ROUNDS);
+    for (leader, compresses) in [(compressed_node(&updates), false), (plain, true)] {
+        let follower = updates.node(&MemoryDisk::new(true), 0);
+        follower.set_compression(compresses);
+        Copying::new(&follower, &snapshot_of(&leader)).finish(&leader).unwrap();
+        updates.check(&follower);
+        let status = status(&follower);
+        assert_eq!(status.active_bytes + status.uncompressed_bytes, 0, "{status:?}");
+    }
+}
+
+#[cfg(feature = "zstd")]
+#[test]
+fn compressed_packs_continue_a_log_that_has_grown_during_the_copy() {
+    let updates = Updates::random(11, N_ROUNDS);
+    install_with_crashes(&compressed_node(&updates), &updates, N_ROUNDS - 5, N_ROUNDS - 3);
+}
+
 #[test]
 fn a_copy_starts_again_when_a_later_response_shows_a_purge() {
     let updates = Updates::random(4, N_ROUNDS);

@@ -49,7 +49,11 @@ impl BackupPass<'_> {
                 finished.entry.numbers = copy.numbers().clone();
                 result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
                 if copy.has_transactions() {
-                    finished.needs_packing = is_packed && result.is_ok();
+                    // Only compaction has to wait for the new catalog, which is written after all logs.
+                    let is_stopped = || self.stop.check().is_err();
+                    result = result
+                        .and_then(|()| self.own(copy.pack(&entry, false, now_us(), &is_stopped)));
+                    finished.needs_packing = entry.settings.compact && result.is_ok();
                 } else {
                     result = result.and_then(|()| self.pack(&entry, &mut copy, is_first));
                 }

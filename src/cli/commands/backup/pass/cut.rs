@@ -99,7 +99,7 @@ impl BackupPass<'_> {
         Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))
     }
 
-    /// Compresses and compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
+    /// Compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
     /// of their records are committed.
     pub(super) fn pack_decided(
         &self,
