@@ -57,10 +57,12 @@ fn generate() -> Result<(), Box<dyn Error>> {
 /// The first field that messages were released without. A new field breaks a program that builds or destructures the
 /// struct, so `wire::v1` lacks these and the fields after them, and `wire::extended` has them.
 #[cfg(feature = "program")]
-const ADDED_FIELDS: [(&str, &str); 10] = [
+const ADDED_FIELDS: &[(&str, &str)] = &[
     ("ReadFramesRequest", "accepts_transactions"),
     ("ReadFramesResponse", "highest_number"),
     ("LogSummary", "saved_bytes"),
+    ("GetCatalogRequest", "with_transactional_ids"),
+    ("CatalogPart", "transactional_ids"),
     ("LogSettings", "compact"),
     ("Cursor", "group"),
     ("ProduceBatchRequest", "producer"),
@@ -82,7 +84,6 @@ const CONTAINERS: &[&str] = &[
     "CreateTopicRequest",
     "ConfigureTopicRequest",
     "ListTopicsResponse",
-    "CatalogPart",
 ];
 
 /// The methods of services that were released without them. A new method breaks a program that implements the

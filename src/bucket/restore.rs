@@ -22,6 +22,7 @@ use futures_util::StreamExt;
 use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
 use super::takeover::{Inventory, LostObject};
+use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::{self, BackupDir};
 use crate::log::bucket::{BucketCopy, Committed, Key, Manifest};
 use crate::log::fs::FileSystem;
@@ -161,7 +162,8 @@ impl Restore {
             attempts: Vec::new(),
             evicts,
         });
-        target.finish_restore(&self.logs, state)?;
+        let catalog = download::catalog(&self.bucket, &self.manifest)?;
+        target.finish_restore(&self.logs, &KeptIds::of(&catalog).renewed(now_us()), state)?;
         target.mark_complete()?;
         target.settle()?;
         target.close()

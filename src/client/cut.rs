@@ -5,34 +5,51 @@ use tonic::Response;
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
+use crate::log::backup::kept_ids::{KeptId, KeptIds};
 use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::{CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset};
-use crate::wire::extended;
+use crate::log::{
+    CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset, TransactionChange,
+    TransactionOutcome,
+};
+use crate::wire::{extended, v1};
 
 impl Client {
     /// The cursors and the numbers of the logs that the caller may consume, or of those that `only` covers, at one
-    /// moment. Each log comes with a stable offset from before that moment, and without its settings.
+    /// moment. Each log comes with a stable offset from before that moment, and without its settings. A server of
+    /// version 0.1.4 or later also sends the transactional ids of that moment.
     pub(crate) async fn catalog(
         &self,
         only: Option<&LogName>,
-    ) -> Result<Vec<(LogEntry, Offset)>, ClientError> {
+    ) -> Result<(Vec<(LogEntry, Offset)>, Option<KeptIds>), ClientError> {
         // A retry begins anew, because the parts have to be of one version.
         let call = |mut connection: Connection| async move {
             let only = only.map(ToString::to_string).unwrap_or_default();
-            let response = connection.logs.get_catalog(extended::GetCatalogRequest { only }).await;
+            let request = extended::GetCatalogRequest { only, with_transactional_ids: true };
+            let response = connection.logs.get_catalog(request).await;
             let mut stream = response.map_err(Connection::explain)?.into_inner();
             let mut logs: Vec<extended::CatalogPart> = Vec::new();
+            let mut pages = Vec::new();
             while let Some(part) = stream.message().await? {
+                if let Some(page) = part.transactional_ids {
+                    pages.push(page);
+                    continue;
+                }
                 match logs.last_mut().filter(|_| part.log.is_empty()) {
                     Some(log) => log.cursors.extend(part.cursors),
                     None => logs.push(part),
                 }
             }
-            Ok(Response::new(logs))
+            Ok(Response::new((logs, pages)))
         };
-        let logs = self.unbound().call_with_retries(call).await?;
+        let (logs, pages) = self.unbound().call_with_retries(call).await?;
         let logs: Option<_> = logs.into_iter().map(parse).collect();
-        logs.ok_or_else(|| self.error(AttemptFailure::Protocol("it has an invalid log".to_owned())))
+        let invalid =
+            |what: &str| self.error(AttemptFailure::Protocol(format!("it has an invalid {what}")));
+        let logs = logs.ok_or_else(|| invalid("log"))?;
+        if pages.is_empty() {
+            return Ok((logs, None));
+        }
+        Ok((logs, Some(parse_ids(pages).ok_or_else(|| invalid("transactional id"))?)))
     }
 
     /// The outcomes of the client's log, which is `log` of a catalog, and has reported `end` since.
@@ -61,4 +78,17 @@ fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
     let open = part.open_numbers.into_iter().map(|(number, end)| (number, Offset(end)));
     log.numbers = Numbers::new(part.next_number.max(1), open, part.unsaved_aborts, part.n_aborts);
     Some((log, Offset(part.stable_offset)))
+}
+
+fn parse_ids(pages: Vec<v1::TransactionalIds>) -> Option<KeptIds> {
+    let has_hidden = pages.iter().any(|page| page.has_hidden);
+    let ids = pages.into_iter().flat_map(|page| page.ids).map(|message| {
+        let v1::TransactionalId { id, producer_id, timeout_ms, committed, used_us } = message;
+        TransactionChange::check_id(&id).ok()?;
+        let last_outcome = committed.map(|is_commit| {
+            if is_commit { TransactionOutcome::Commit } else { TransactionOutcome::Abort }
+        });
+        Some((id, KeptId { producer_id, timeout_ms, last_outcome, used_us }))
+    });
+    Some(KeptIds { ids: ids.collect::<Option<_>>()?, has_hidden })
 }

@@ -16,6 +16,7 @@ pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
 #[cfg(feature = "program")]
 pub(crate) mod kafka_source;
+pub(crate) mod kept_ids;
 pub(crate) mod outcomes;
 #[cfg(test)]
 pub(crate) mod test_source;
@@ -25,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use self::kept_ids::KeptIds;
 use crate::log::catalog::{Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::format::frame::{self, Stamp};
@@ -267,14 +269,23 @@ impl BackupDir {
     }
 
     /// Gives logs the settings, definitions, cursors and numbers of these entries, in one write. The records before a
-    /// cursor, and those of committed transactions, have to be durable.
-    pub(crate) fn update(&self, entries: &[LogEntry]) -> Result<(), LogError> {
+    /// cursor, and those of committed transactions, have to be durable. Without `ids`, the backup keeps its own.
+    pub(crate) fn update(
+        &self,
+        entries: &[LogEntry],
+        ids: Option<&KeptIds>,
+    ) -> Result<(), LogError> {
         let catalog = self.catalog()?;
-        if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry)) {
+        if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry))
+            && ids.is_none_or(|ids| ids.are_in(&catalog))
+        {
             return Ok(());
         }
         self.logs.catalog().file.update(|catalog| {
             entries.iter().for_each(|entry| catalog.put_entry(entry.clone()));
+            if let Some(ids) = ids {
+                ids.put_into(catalog);
+            }
         })
     }
 

@@ -1,5 +1,5 @@
 //! Settles a backup, so that it can be written to: aborts the transactions that its catalog hasn't decided. No producer
-//! could ever end them, because a backup has no transactional ids.
+//! could ever end them, because a backup has fenced all producers.
 //!
 //! The files get the aborts first, then the catalog closes the numbers, and the marks are removed last. Readers see
 //! the same records after each step, and after a crash the marks make the next start repeat all steps.

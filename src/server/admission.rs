@@ -277,6 +277,13 @@ impl Caller {
         [Action::Produce, Action::Admin].into_iter().any(|it| guard.allows(subject, &object, it))
     }
 
+    /// Whether a backup by the caller gets a transactional id. `consume` is enough, as for all else in a backup.
+    pub(super) fn may_back_up_transaction(&self, id: &str) -> bool {
+        let Some((guard, subject)) = &self.identity else { return true };
+        guard.allows(subject, &format!("transaction:{id}"), Action::Consume)
+            || self.may_see_transaction(id)
+    }
+
     /// When its credentials expire, in Unix seconds.
     pub(super) fn expires_at_s(&self) -> Option<u64> {
         let Some((_, Subject::Named { expires_at_s, .. })) = &self.identity else { return None };

@@ -197,7 +197,7 @@ impl MessageLimits for extended::ConsumeBatchResponse {}
 impl MessageLimits for extended::GetLogResponse {}
 impl MessageLimits for extended::ReadFramesRequest {}
 impl MessageLimits for extended::ReadFramesResponse {}
-impl MessageLimits for v1::GetCatalogRequest {}
+impl MessageLimits for extended::GetCatalogRequest {}
 impl MessageLimits for extended::CatalogPart {}
 impl MessageLimits for v1::GetOutcomesRequest {}
 impl MessageLimits for v1::GetOutcomesResponse {}

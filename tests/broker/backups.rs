@@ -38,6 +38,15 @@ fn read(dir: &Path) -> String {
     Vec::from_iter(parts).join(" | ")
 }
 
+/// The transactional ids of a directory, each with its state.
+fn ids(dir: &Path) -> Vec<String> {
+    let describe = |line: &str| {
+        let id: serde_json::Value = serde_json::from_str(line).expect(line);
+        ["id", "state"].map(|name| id[name].as_str().expect(name)).join(" ")
+    };
+    run_in(dir, "transactions list --all --output json").success().lines().map(describe).collect()
+}
+
 /// Aborts a transaction, and commits one that lies behind an open one in [`TOPIC`]. Returns the open one.
 fn fill(address: &str) -> Transactional {
     Connection::to(address).create_topic(OTHER, 1, &[]).expect("created");
@@ -110,7 +119,9 @@ fn a_backup_of_a_server_of_its_directory_or_of_a_backup_is_a_cut() {
     for copy in &copies {
         assert_eq!(read(copy), " | first | 1");
         run_in(copy, "verify --all").success();
-        assert_eq!(read(&restore(copy)), COMMITTED);
+        let restored = restore(copy);
+        assert_eq!(read(&restored), COMMITTED);
+        assert_eq!(ids(&restored), ["app committed", "slow aborted"]);
     }
 
     // Commands that append nothing leave a backup as it is, and a commit needs no new frame to be copied.
@@ -120,6 +131,7 @@ fn a_backup_of_a_server_of_its_directory_or_of_a_backup_is_a_cut() {
     source.slow.commit().expect("committed");
     back_up_all(&source);
     copies.iter().for_each(|copy| assert_eq!(read(copy), "slow first | first | 1"));
+    copies.iter().for_each(|copy| assert_eq!(ids(copy), ["app committed", "slow committed"]));
 
     // The restored directory has equal frames, but has aborted that transaction.
     let mismatch = back_up(&copies[0].with_extension("restored"), &copies[0]);
@@ -143,8 +155,7 @@ fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
     let mut standby = Servers::stopped_standalone(&[]);
     source.back_up(&standby.log_dir(0), "").success();
     start(&mut standby);
-    let unknown = source.slow.reconnected(&standby.kafka[0]).commit();
-    assert_eq!(unknown, Err(code::INVALID_PRODUCER_ID_MAPPING));
+    assert_eq!(source.slow.reconnected(&standby.kafka[0]).commit(), Err(code::PRODUCER_FENCED));
     assert_eq!(read(&standby.log_dir(0)), COMMITTED);
     // The marks are gone, so a restart keeps the server's own open transaction.
     let mut app = Transactional::start(&standby.kafka[0], "app");
@@ -165,6 +176,62 @@ fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
     source.back_up(&node, "").success();
     run_in(&node, "cluster init --node-name a").success();
     assert_eq!(run_in(&node, &format!("--log {TOPIC} read")).success(), "first\n");
+    let of_node = source.path("of-node");
+    back_up(&node, &of_node).success();
+    assert_eq!(ids(&of_node), ["app committed", "slow aborted"]);
+}
+
+#[test]
+fn a_restored_server_confirms_no_transaction_that_may_be_lost() {
+    let mut source = Source::start();
+    let copy = source.path("copy");
+    source.slow.commit().expect("committed");
+    source.back_up(&copy, "").success();
+    // The backup lacks a transaction of the epoch that it has, and those of the following epochs.
+    source.slow.send(TOPIC, 0, &["lost"]).expect("sent");
+    let later = [(); 2].map(|()| Transactional::start(&source.server.kafka[0], "slow"));
+
+    let mut restored = Servers::stopped_standalone(&[]);
+    run_in(&restored.log_dir(0), &format!("restore {}", copy.display())).success();
+    start(&mut restored);
+    // They stay fenced when new producers have taken the id.
+    for _ in 0..3 {
+        for old in later.iter().chain([&source.slow]) {
+            let mut old = old.reconnected(&restored.kafka[0]);
+            assert_eq!(old.commit(), Err(code::PRODUCER_FENCED));
+            assert_eq!(old.add(TOPIC, 0), Err(code::PRODUCER_FENCED));
+        }
+        let mut new = Transactional::start(&restored.kafka[0], "slow");
+        new.send(TOPIC, 0, &["new"]).and_then(|_| new.commit()).expect("committed");
+    }
+    assert_eq!(read(&restored.log_dir(0)), "slow first new new new | first | 1");
+}
+
+#[test]
+fn a_backup_gets_the_ids_that_the_acl_allows_and_says_if_there_are_more() {
+    let server = Guarded::start(
+        "p, root, *, admin\np, root, *, produce\np, all, *, consume\n\
+         p, ann, mine, consume\np, ann, transaction:id-99, consume\n",
+    );
+    let mut kafka = server.login("root");
+    kafka.create_topic("mine", 1, &[]).expect("created");
+    // The ids take two messages.
+    for number in 0..260 {
+        let mut app =
+            Transactional::try_start(kafka, &format!("id-{number}"), 600_000).expect("started");
+        if number == 99 {
+            app.send("mine", 0, &["value"]).and_then(|_| app.commit()).expect("committed");
+        }
+        kafka = app.connection;
+    }
+    for (who, n_ids) in [("all", 260), ("ann", 1)] {
+        let copy = tempfile::tempdir().expect("a place");
+        let ran = run(&format!("backup {} {}", copy.path().display(), server.flags(who)));
+        assert_eq!(ran.stderr.contains("the ACL hides them"), who == "ann", "{}", ran.stderr);
+        ran.success();
+        let ids = ids(copy.path());
+        assert_eq!((ids.len(), &*ids[n_ids - 1]), (n_ids, "id-99 committed"));
+    }
 }
 
 #[test]
@@ -276,6 +343,7 @@ fn a_backup_of_a_cluster_or_of_a_nodes_directory_is_a_cut() {
     slow.send(OTHER, 0, &["slow"]).and_then(|_| slow.commit()).expect("committed");
     until("a backup", || run(&words).exit.filter(|exit| *exit == 0));
     assert_eq!(read(&of_cluster), "slow first | first slow | 1");
+    assert_eq!(ids(&of_cluster), ["app committed", "slow committed"]);
     back_up(&servers.log_dir(follower), &of_node).success();
     let found = read(&restore(&of_node));
     assert!([COMMITTED, &read(&of_cluster)].contains(&&*found), "{found}");

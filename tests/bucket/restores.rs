@@ -5,6 +5,7 @@ use proglog::log::CatalogReader;
 use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,
 };
+use crate::kafka::{Transactional, code};
 
 #[test]
 fn a_drill_restores_all_logs_or_one_and_writes_nothing_to_the_bucket() {
@@ -66,6 +67,36 @@ fn a_restore_leaves_no_record_of_a_compressed_log_unpacked() {
         let status = log.pack_status();
         assert_eq!(status.active_bytes + status.uncompressed_bytes, 0, "{status:?}");
     }
+}
+
+#[test]
+fn a_restore_and_a_takeover_keep_the_transactional_ids_and_fence_their_producers() {
+    let mut server = Server::start();
+    let mut producers =
+        ["done", "open"].map(|id| Transactional::start(&server.servers.kafka[0], id));
+    for producer in &mut producers {
+        producer.send("t", 0, &["value"]).expect("sent");
+    }
+    producers[0].commit().expect("committed");
+    server.stop();
+    for flags in ["", " --take-over --yes"] {
+        std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
+        server.on_directory(&format!("restore {}{flags}", server.url)).success();
+        let ids =
+            documents(&server.on_directory("transactions list --all --output json").success());
+        assert_eq!(
+            Vec::from_iter(ids.iter().map(|id| id["state"].clone())),
+            ["committed", "aborted"]
+        );
+    }
+    server.start_again();
+    for producer in producers {
+        assert_eq!(
+            producer.reconnected(&server.servers.kafka[0]).commit(),
+            Err(code::PRODUCER_FENCED)
+        );
+    }
+    assert_eq!(server.on_server("--log t read").success(), "value\n");
 }
 
 #[test]

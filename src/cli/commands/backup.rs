@@ -213,7 +213,7 @@ fn open_destination(
         return Err(mismatch::of_kafka(path));
     }
     // A server's producers could end transactions that the source's outcomes have decided otherwise.
-    if backup.catalog().is_ok_and(|catalog| catalog.n_transactional_ids() > 0) {
+    if backup.catalog().is_ok_and(|catalog| catalog.has_own_transactional_ids()) {
         return Err(mismatch::of_server(path));
     }
     if !options.is_restore {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
+use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogError, LogId, LogName, Offset};
 
@@ -14,9 +15,15 @@ use crate::log::{LogEntry, LogError, LogId, LogName, Offset};
 pub(crate) struct Cut {
     /// Each log's entry, and a stable offset that the log had no later than that. The settings aren't filled in.
     logs: BTreeMap<LogId, (LogEntry, Offset)>,
+    /// `None` from a server that is too old to send its transactional ids.
+    pub(crate) ids: Option<KeptIds>,
 }
 
 impl Cut {
+    fn new(logs: Vec<(LogEntry, Offset)>, ids: Option<KeptIds>) -> Cut {
+        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids }
+    }
+
     /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.
     pub(crate) fn entry(&self, listed: &LogEntry) -> LogEntry {
         let mut entry = self.logs.get(&listed.id).map(|(it, _)| it.clone()).unwrap_or_default();
@@ -42,15 +49,14 @@ impl Target {
     /// Reads the stable offsets and then the catalog, for all logs that the caller may consume, or those that `only`
     /// covers. `None` from a server that is too old for that, and so has no transactions.
     pub(crate) fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, Failure> {
-        let logs = match self {
-            Target::Directory(dir) => dir.cut(only)?,
+        match self {
+            Target::Directory(dir) => Ok(Some(dir.cut(only)?)),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
-                Err(failure) if failure.code == "upgrade_needed" => return Ok(None),
-                logs => logs?,
+                Err(failure) if failure.code == "upgrade_needed" => Ok(None),
+                catalog => catalog.map(|(logs, ids)| Some(Cut::new(logs, ids))),
             },
-        };
-        Ok(Some(Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect() }))
+        }
     }
 
     /// Fails if a directory's log doesn't know the outcomes of its transactions. A server checks that by itself.
@@ -78,7 +84,7 @@ impl Target {
 }
 
 impl Directory {
-    fn cut(&self, only: Option<&LogName>) -> Result<Vec<(LogEntry, Offset)>, LogError> {
+    fn cut(&self, only: Option<&LogName>) -> Result<Cut, LogError> {
         let reader = self.catalog()?;
         let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
         // The frames of a node or of a backup may be ahead of its catalog, so its end says nothing about that catalog.
@@ -94,6 +100,8 @@ impl Directory {
             BTreeMap::from_iter(logs.filter_map(|log| Some((log.id, stable_offset(log)?))));
         let with_stable =
             |log: &LogEntry| (log.clone(), stable.get(&log.id).copied().unwrap_or_default());
-        Ok(reader.load()?.logs().filter(is_wanted).map(with_stable).collect())
+        let catalog = reader.load()?;
+        let logs = catalog.logs().filter(is_wanted).map(with_stable);
+        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog))))
     }
 }

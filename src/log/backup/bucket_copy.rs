@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::kept_ids::KeptIds;
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::{BucketState, LogEntry};
 use crate::log::reading::frames::Frames;
@@ -14,10 +15,11 @@ impl BackupDir {
         self.logs.catalog().file.update(|catalog| catalog.bucket = Some(Arc::new(state)))
     }
 
-    /// Gives the catalog these entries and this state in one write. The logs' files have their aborts already.
+    /// Gives the catalog these entries, ids and state in one write. The logs' files have their aborts already.
     pub(crate) fn finish_restore(
         &self,
         logs: &[LogEntry],
+        ids: &KeptIds,
         state: Option<BucketState>,
     ) -> Result<(), LogError> {
         self.logs.catalog().file.update(|catalog| {
@@ -25,6 +27,7 @@ impl BackupDir {
                 catalog.put_entry(log.clone());
                 catalog.put_numbers(&log.name, log.numbers.without_aborts());
             }
+            ids.put_into(catalog);
             catalog.bucket = state.map(Arc::new);
         })
     }

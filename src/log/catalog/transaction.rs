@@ -10,6 +10,9 @@ const MAX_ID_BYTES: usize = 255;
 /// The highest epoch. Kafka's clients expect a new producer id after it.
 const MAX_EPOCH: u16 = i16::MAX as u16 - 1;
 
+/// The epoch of an id that comes from a backup. No producer ever gets it. `backup/kept_ids.rs` says why.
+const RETIRED_EPOCH: u16 = MAX_EPOCH + 1;
+
 /// One instance of a transactional producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerEpoch {
@@ -21,7 +24,8 @@ pub(crate) struct ProducerEpoch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TransactionState {
     pub(crate) producer: ProducerEpoch,
-    /// The instance that has asked for the current epoch. If it asks again, that is a retry.
+    /// The instance that has asked for the current epoch. If it asks again, that is a retry. If none has asked, this
+    /// may be the retired instance from before a restore.
     pub(crate) previous: Option<ProducerEpoch>,
     pub(crate) timeout_ms: u32,
     /// How the last transaction of this epoch has ended.
@@ -96,12 +100,28 @@ impl ProducerEpoch {
         (LogId::random().0 >> 1).cast_signed()
     }
 
+    /// The instance that fences all epochs of a producer id.
+    pub(in crate::log) const fn retired(id: i64) -> ProducerEpoch {
+        ProducerEpoch { id, epoch: RETIRED_EPOCH }
+    }
+
+    pub(super) const fn is_retired(self) -> bool {
+        self.epoch == RETIRED_EPOCH
+    }
+
     /// The instance that fences this one.
     pub(super) const fn successor(self, new_producer_id: i64) -> ProducerEpoch {
         match self.epoch < MAX_EPOCH {
             true => ProducerEpoch { id: self.id, epoch: self.epoch + 1 },
             false => ProducerEpoch { id: new_producer_id, epoch: 0 },
         }
+    }
+}
+
+impl TransactionState {
+    /// The instance that stands for the id's producers from before a restore.
+    pub(super) fn retired_producer(&self) -> Option<ProducerEpoch> {
+        [self.producer].into_iter().chain(self.previous).find(|producer| producer.is_retired())
     }
 }
 

@@ -34,7 +34,7 @@ impl CatalogEntry {
             let (_, number) = state.open.as_ref()?.logs.get(&entry.name)?;
             Some((id.to_owned(), *number))
         });
-        let is_backup = catalog.n_transactional_ids() == 0
+        let is_backup = !catalog.has_own_transactional_ids()
             && root.open_file(&root.path.join(BACKUP_ID_FILE), Access::Read).is_ok();
         Ok(Some(CatalogEntry { owners: owners.collect(), file, entry, is_backup }))
     }

@@ -1,6 +1,7 @@
 //! The methods that only backups need: one version of the catalog, a log's outcomes, and its frames.
 
 use std::iter;
+use std::sync::Arc;
 
 use futures_util::stream;
 use tonic::{Code, Request, Status};
@@ -10,14 +11,18 @@ use super::log_service::LogService;
 use super::response_memory::ResponseMemory;
 use super::status::status;
 use super::target;
-use crate::log::{CursorStatus, Frames, LogEntry, LogName, Offset};
-use crate::server::admission::Action;
+use crate::log::backup::kept_ids::KeptId;
+use crate::log::{Catalog, CursorStatus, Frames, LogEntry, LogName, Offset, TransactionOutcome};
+use crate::server::admission::{Action, Caller};
 use crate::service::LogHandle;
-use crate::wire::extended;
 use crate::wire::status::with_code;
+use crate::wire::{extended, v1};
 
 /// The most cursors in one message of the catalog.
 const MAX_CURSORS: usize = 256;
+
+/// The most transactional ids in one message of the catalog.
+const MAX_IDS: usize = 256;
 
 /// Streams the catalog. Its messages are made as the caller takes them, from one version that the stream keeps.
 pub(super) async fn catalog(
@@ -30,6 +35,8 @@ pub(super) async fn catalog(
         (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
     let logs = service.logs.set().map_err(|error| status(&error))?;
     let (stable, catalog) = logs.cut().await.map_err(|error| status(&error))?;
+    let wants_ids = request.get_ref().with_transactional_ids;
+    let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
     let is_wanted = move |name: &LogName| {
         only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, Action::Consume)
     };
@@ -40,7 +47,7 @@ pub(super) async fn catalog(
         Some(log)
     });
     let parts = logs.flat_map(move |log| parts(stable.get(&log.id).copied(), log));
-    Ok(Box::pin(stream::iter(parts.map(Ok))))
+    Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
 /// The messages for one log. The first has its numbers, and each has some of its cursors.
@@ -55,6 +62,7 @@ fn parts(stable: Option<Offset>, log: LogEntry) -> impl Iterator<Item = extended
         unsaved_aborts: numbers.unsaved_aborts().collect(),
         n_aborts: numbers.n_aborts(),
         cursors: Vec::new(),
+        transactional_ids: None,
     });
     let mut after = String::new();
     iter::from_fn(move || {
@@ -63,6 +71,32 @@ fn parts(stable: Option<Offset>, log: LogEntry) -> impl Iterator<Item = extended
         after = cursors.last().map(|cursor| cursor.name.clone()).unwrap_or_default();
         let cursors = cursors.into_iter().map(|it| CursorStatus::of(it.clone(), it.offset).into());
         Some(extended::CatalogPart { cursors: cursors.collect(), ..part })
+    })
+}
+
+/// The messages for the transactional ids. There is at least one, which tells this server from one that sends no ids.
+fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = extended::CatalogPart> {
+    let mut after = Some(String::new());
+    iter::from_fn(move || {
+        let states = Vec::from_iter(catalog.transactions_after(&after.take()?).take(MAX_IDS));
+        after = states.last().map(|(id, _)| (*id).to_owned());
+        let mut page = v1::TransactionalIds::default();
+        for (id, state) in states {
+            if !caller.may_back_up_transaction(id) {
+                page.has_hidden = true;
+                continue;
+            }
+            let KeptId { producer_id, timeout_ms, last_outcome, used_us } = KeptId::of(state);
+            let committed = last_outcome.map(|outcome| outcome == TransactionOutcome::Commit);
+            page.ids.push(v1::TransactionalId {
+                id: id.to_owned(),
+                producer_id,
+                timeout_ms,
+                committed,
+                used_us,
+            });
+        }
+        Some(extended::CatalogPart { transactional_ids: Some(page), ..Default::default() })
     })
 }
 

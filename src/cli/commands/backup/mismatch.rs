@@ -203,10 +203,11 @@ pub(super) fn of_kafka(backup: &Path) -> Failure {
         .hint("continue it with --kafka, or name another directory as DEST")
 }
 
-/// The destination has transactional ids, which only a server's own directory has.
+/// The destination has transactional ids that no backup has copied, which only a server's own directory has.
 pub(super) fn of_server(backup: &Path) -> Failure {
     let backup = quoted(backup.as_os_str());
-    let message = format!("{backup} has transactional ids, so it is a server's directory");
+    let message =
+        format!("{backup} has transactional ids of its own, so it is a server's directory");
     Failure::new(Exit::Precondition, CODE, message).hint("name another directory as DEST")
 }
 

@@ -123,6 +123,7 @@ impl BackupPass<'_> {
         let shows_notes = is_first && is_first_attempt;
         if has_transactions && shows_notes {
             self.note_left_out(&excluded);
+            self.note_missing_ids(cut.as_ref().and_then(|cut| cut.ids.as_ref()));
         }
         let checked = self.prepare(logs, (cut.as_ref(), &catalog), shows_notes, outcome)?;
         let finished = self.copy_all(checked, is_first, outcome)?;
@@ -136,7 +137,7 @@ impl BackupPass<'_> {
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
         }
-        self.own(self.backup.update(&Vec::from_iter(finished.iter().map(|it| it.entry.clone()))))?;
+        self.write_cut(cut, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
         }

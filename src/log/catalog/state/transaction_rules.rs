@@ -91,7 +91,7 @@ impl Catalog {
         }
         let (mut edits, state) = self.close(old, TransactionOutcome::Abort)?;
         let producer = old.producer.successor(new_producer_id);
-        let previous = named;
+        let previous = named.or(old.retired_producer());
         edits.push(store(
             id,
             TransactionState { producer, previous, timeout_ms, last_outcome: None, ..state },
@@ -175,7 +175,8 @@ impl Catalog {
         found_us.ok_or_else(|| TransactionError::NothingOpen { id: id.to_owned() })?;
         let (mut edits, state) = self.close(old, TransactionOutcome::Abort)?;
         let producer = old.producer.successor(new_producer_id);
-        edits.push(store(id, TransactionState { producer, previous: None, ..state }));
+        let previous = old.retired_producer();
+        edits.push(store(id, TransactionState { producer, previous, ..state }));
         Ok(edits)
     }
 

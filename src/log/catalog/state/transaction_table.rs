@@ -35,6 +35,12 @@ impl TransactionTable {
         self.states.size() as u64
     }
 
+    /// An upper bound on the size of the encoded ids, with their open transactions.
+    pub(super) fn n_bytes(&self) -> u64 {
+        let open = self.open().filter_map(|(_, state)| state.open.as_ref());
+        self.id_bytes + open.map(open_bytes).sum::<u64>()
+    }
+
     pub(super) fn after<'a>(
         &'a self,
         after: &str,

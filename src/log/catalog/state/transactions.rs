@@ -30,6 +30,11 @@ impl Catalog {
         self.transactions.len()
     }
 
+    /// Whether a producer has used a transactional id in this directory. The ids that a backup has copied don't count.
+    pub(crate) fn has_own_transactional_ids(&self) -> bool {
+        self.transactions_after("").any(|(_, state)| !state.producer.is_retired())
+    }
+
     /// The ids without an open transaction that were last used before this Unix time, the longest idle one first.
     pub(crate) fn idle_ids(&self, before_us: u64) -> impl Iterator<Item = &str> {
         self.transactions.idle_before(before_us)
@@ -46,7 +51,11 @@ impl Catalog {
         id: &str,
         producer: ProducerEpoch,
     ) -> Result<&TransactionState, CatalogError> {
-        match self.transaction(id).filter(|state| state.producer.id == producer.id) {
+        let knows = |state: &&TransactionState| {
+            state.producer.id == producer.id
+                || state.previous == Some(ProducerEpoch::retired(producer.id))
+        };
+        match self.transaction(id).filter(knows) {
             Some(state) if state.producer == producer => Ok(state),
             Some(_) => Err(TransactionError::Fenced.into()),
             None => Err(TransactionError::UnknownProducer.into()),
@@ -90,6 +99,13 @@ impl Catalog {
         self.n_bytes += state_bytes(id, state.as_deref());
         self.n_bytes -= state_bytes(id, self.transaction(id));
         self.transactions.put(id, state);
+    }
+
+    /// Gives a catalog without transactional ids those of another one. They are shared, not copied.
+    pub(super) fn with_transactions_of(mut self, other: &Catalog) -> Catalog {
+        self.transactions = other.transactions.clone();
+        self.n_bytes += self.transactions.n_bytes();
+        self
     }
 
     pub(in crate::log) fn put_numbers(&mut self, name: &LogName, numbers: Numbers) {

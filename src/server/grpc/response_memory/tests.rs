@@ -67,7 +67,9 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
             extended::ReadFramesRequest { log: log(), end_offset: 2000, ..Default::default() }
                 .encode_to_vec()
         }
-        "GetCatalog" => extended::GetCatalogRequest { only: log() }.encode_to_vec(),
+        "GetCatalog" => {
+            extended::GetCatalogRequest { only: log(), ..Default::default() }.encode_to_vec()
+        }
         "ListCursors" => {
             extended::ListCursorsRequest { log: log(), ..Default::default() }.encode_to_vec()
         }

@@ -230,7 +230,7 @@ impl<'a> KafkaPass<'a> {
                 &mut self.notes,
             )?);
         }
-        session.own(session.backup.update(&entries))
+        session.own(session.backup.update(&entries, None))
     }
 
     /// The catalog's entries for a topic, with the settings that its copy needs now. There are none if the size of a

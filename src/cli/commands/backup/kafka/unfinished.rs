@@ -57,7 +57,7 @@ impl Unfinished {
             entries.push(partition.entry.with_cursors(cursors));
         }
         if !entries.is_empty() {
-            session.own(session.backup.update(&entries))?;
+            session.own(session.backup.update(&entries, None))?;
         }
         Ok(())
     }

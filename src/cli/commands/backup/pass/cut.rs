@@ -13,8 +13,10 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::cli::target::{Bounds, Cut};
 use crate::log::backup::LogCopy;
+use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogName, Offset};
+use crate::text::time::now_us;
 
 /// The most logs that a note names.
 const MAX_NAMED_LOGS: usize = 10;
@@ -99,6 +101,16 @@ impl BackupPass<'_> {
         Ok(logs.iter().filter(is_beyond).find(has_changed).map(|log| &log.entry.name))
     }
 
+    /// Gives the copy's catalog the entries of these logs and the cut's transactional ids, in one write.
+    pub(super) fn write_cut(&self, cut: &Cut, logs: &[Finished]) -> Result<(), Failure> {
+        let entries = Vec::from_iter(logs.iter().map(|log| log.entry.clone()));
+        if self.options.is_restore {
+            let ids = cut.ids.clone().map(|ids| ids.renewed(now_us()));
+            return self.own(self.backup.update(&entries, ids.as_ref()));
+        }
+        self.own(self.backup.update(&entries, cut.ids.as_ref()))
+    }
+
     /// Compacts the logs with transactions. That has to wait for the copy's new catalog, which says which
     /// of their records are committed.
     pub(super) fn pack_decided(
@@ -126,6 +138,20 @@ impl BackupPass<'_> {
                 log.entry.name
             ));
         }
+    }
+
+    /// Says so if a server hasn't sent all its transactional ids.
+    pub(super) fn note_missing_ids(&self, ids: Option<&KeptIds>) {
+        let cause = match ids {
+            None => "the server is older than 0.1.4, so upgrade it or back up its directory",
+            Some(ids) if ids.has_hidden => {
+                "the ACL hides them, so ask for `consume` on `transaction:ID` or on `*`"
+            }
+            Some(_) => return,
+        };
+        self.context.note(&format!(
+            "the backup lacks transactional ids, which Flink needs after a restore: {cause}"
+        ));
     }
 
     /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
