@@ -10,6 +10,7 @@ use super::model::{DEFAULT_MODEL, Model};
 use super::object::flaw_of;
 use super::policy::{Policy, Rule};
 use super::rules::Rules;
+use super::wildcard::has_inner_star;
 use crate::security::reload::{FileSource, LiveValue, Reload};
 use crate::security::text::read_text;
 
@@ -94,6 +95,7 @@ impl FileSource for AccessListConfig {
             .map_err(|reason| AccessListError::Model { path: self.model_file.clone(), reason })?;
         let policy = Policy::parse(&text.policy, &self.policy_file, &model)?;
         warn_of_useless_rules(&policy, &model);
+        warn_of_inner_stars(&policy, &model);
         Rules::new(model, self.model_file.as_deref(), policy)
     }
 }
@@ -107,6 +109,24 @@ fn warn_of_useless_rules(policy: &Policy, model: &Model) {
         if let Some(flaw) = flaw_of(&fields[object], is_built_in) {
             tracing::warn!("this rule never matches: {rule}; {flaw}");
         }
+    }
+}
+
+/// Warns of patterns that Casbin and versions up to 0.1.3 match only up to their first star.
+fn warn_of_inner_stars(policy: &Policy, model: &Model) {
+    let names = model.fields("p").unwrap_or_default();
+    let patterns = Vec::from_iter((0..names.len()).filter(|at| model.has_wildcards_in(names[*at])));
+    let effect = names.iter().position(|name| *name == "eft");
+    for (fields, rule) in &policy.rules {
+        if !patterns.iter().any(|at| has_inner_star(&fields[*at])) {
+            continue;
+        }
+        let meaning = if effect.is_some_and(|at| fields[at] == "deny") {
+            "a deny rule ignores that text, and denies every name that begins like the pattern"
+        } else {
+            "the whole pattern has to match, whereas versions up to 0.1.3 ignore that text and allow more"
+        };
+        tracing::warn!("this rule has text after a star: {rule}; {meaning}");
     }
 }
 

@@ -14,6 +14,7 @@ use super::effect::Effect;
 use super::model::Model;
 use super::policy::Policy;
 use super::verdicts::{Request, Verdict, Verdicts};
+use super::wildcard;
 use crate::locks::RwLock;
 
 const MAX_CACHE_BYTES: usize = 64 << 20;
@@ -33,6 +34,7 @@ impl Evaluator {
         let enforcer = Enforcer::new(model.casbin, NullAdapter).now_or_never();
         let mut enforcer =
             enforcer.ok_or("it can't be read")?.map_err(|error| error.to_string())?;
+        wildcard::register(&mut enforcer);
         enforcer.set_effector(Box::new(model.effect));
         for (fields, _) in &policy.rules {
             enforcer.get_mut_model().add_policy("p", "p", fields.clone());

@@ -65,7 +65,7 @@ fn compile((name, placeholder): PatternFunction, text: &str) -> Result<(), Strin
 }
 
 /// Returns the second argument of each call of a function.
-fn second_arguments<'a>(matcher: &'a str, name: &str) -> Vec<&'a str> {
+pub(super) fn second_arguments<'a>(matcher: &'a str, name: &str) -> Vec<&'a str> {
     let calls = matcher.match_indices(name).filter_map(|(at, _)| {
         let arguments = matcher[at + name.len()..].trim_start().strip_prefix('(')?;
         arguments_of(arguments).get(1).copied()

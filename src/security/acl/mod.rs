@@ -1,4 +1,5 @@
-//! Access control lists (ACLs). They consist of a model and a policy file, and mean what they mean to Casbin.
+//! Access control lists (ACLs). They consist of a model and a policy file, and mean what they mean to Casbin,
+//! except for the patterns that `wildcard` matches more strictly.
 //!
 //! The policy holds the rules, and the model defines how a request is matched with them. The default model is that of
 //! the Go original: subject, object and action have to be equal to those of the rule. The original always asked for the
@@ -24,6 +25,7 @@ mod object;
 mod policy;
 mod rules;
 mod verdicts;
+mod wildcard;
 
 pub use access_list::{AccessList, AccessListConfig, Decision};
 pub use action::Action;

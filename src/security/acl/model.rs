@@ -1,11 +1,15 @@
 //! The model: it defines the fields of rules, and how a request is matched with them.
 
-use casbin::{Assertion, DefaultModel, Model as _};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use casbin::rhai::EvalAltResult;
+use casbin::{Assertion, CoreApi, DefaultModel, Enforcer, Model as _, NullAdapter};
 use futures_util::FutureExt;
 
 use super::action::Action;
 use super::effect::Effect;
-use super::expression::Expressions;
+use super::expression::{Expressions, second_arguments};
+use super::wildcard::{KEY_MATCH, with_whole_matches};
 
 /// The default model, the same as the Go original's.
 pub const DEFAULT_MODEL: &str = include_str!("model.conf");
@@ -27,17 +31,17 @@ impl Model {
     pub(super) fn parse(text: &str) -> Result<Model, String> {
         // The text is in memory, so the future is ready at once.
         let parsed = DefaultModel::from_str(text).now_or_never();
-        let casbin = parsed.ok_or("it can't be read")?.map_err(|error| error.to_string())?;
+        let mut casbin = parsed.ok_or("it can't be read")?.map_err(|error| error.to_string())?;
         let missing = |section: &str| format!("it has no `{section}`");
         let section = |name: &str| assertion(&casbin, name);
         let request = section("r").ok_or_else(|| missing("[request_definition] r"))?;
         if request.tokens != ["r_sub", "r_obj", "r_act"] {
             return Err("a request has to be `r = sub, obj, act`".into());
         }
-        section("p").ok_or_else(|| missing("[policy_definition] p"))?;
-        let matcher = section("m").ok_or_else(|| missing("[matchers] m"))?;
-        let expressions = Expressions::of(&matcher.value)?;
-        let matcher = matcher.value.split_whitespace().collect();
+        let rule = section("p").ok_or_else(|| missing("[policy_definition] p"))?;
+        let has_deny_rules = rule.tokens.iter().any(|field| field == "p_eft");
+        let matcher = section("m").ok_or_else(|| missing("[matchers] m"))?.value.clone();
+        let expressions = Expressions::of(&matcher)?;
         let effect = section("e").ok_or_else(|| missing("[policy_effect] e"))?;
         let effect = Effect::parse(&effect.value).ok_or(UNKNOWN_EFFECT)?;
         if let Some(roles) = section("g")
@@ -45,7 +49,9 @@ impl Model {
         {
             return Err("roles have to be `g = _, _` or `g = _, _, _`".into());
         }
-        Ok(Model { casbin, effect, expressions, matcher })
+        check_names(casbin.clone(), effect, &matcher)?;
+        casbin.add_def("m", "m", &with_whole_matches(&matcher, has_deny_rules));
+        Ok(Model { casbin, effect, expressions, matcher: matcher.split_whitespace().collect() })
     }
 
     /// Returns the names of the fields of a rule of type `p` or `g`; `None` if the model has no such rules.
@@ -61,6 +67,12 @@ impl Model {
         }
     }
 
+    /// Whether the matcher takes this field of a rule for a pattern with stars.
+    pub(super) fn has_wildcards_in(&self, field: &str) -> bool {
+        let field = format!("p_{field}");
+        second_arguments(&self.matcher, KEY_MATCH).iter().any(|pattern| pattern.contains(&field))
+    }
+
     /// Whether this model decides as the built-in one does, however its file is laid out.
     pub(super) fn is_built_in(&self) -> bool {
         self.matcher == "r_sub==p_sub&&r_obj==p_obj&&r_act==p_act"
@@ -73,6 +85,33 @@ impl Model {
         let compares = ["r_act==p_act", "p_act==r_act"].iter().any(|it| self.matcher.contains(it));
         let is_quoted = || self.matcher.contains(&format!("\"{action}\""));
         Action::from_name(action).is_some() || !compares || is_quoted()
+    }
+}
+
+/// Rejects a matcher with an unknown function or field. Casbin notices one only when a request gets that far, so this
+/// evaluates the matcher once with operators that don't short-circuit.
+fn check_names(mut model: DefaultModel, effect: Effect, matcher: &str) -> Result<(), String> {
+    model.add_def("m", "m", &matcher.replace("&&", " & ").replace("||", " | "));
+    // Any other error is left to the evaluator, which has the real matcher and the rules.
+    let Some(Ok(mut enforcer)) = Enforcer::new(model, NullAdapter).now_or_never() else {
+        return Ok(());
+    };
+    enforcer.set_effector(Box::new(effect));
+    let trial = catch_unwind(AssertUnwindSafe(|| enforcer.enforce(("", "", ""))));
+    let Ok(Err(casbin::Error::RhaiError(error))) = trial else { return Ok(()) };
+    match *error {
+        EvalAltResult::ErrorFunctionNotFound(call, _) if call.starts_with(char::is_alphabetic) => {
+            let name = call.split(' ').next().unwrap_or_default();
+            Err(format!(
+                "the function `{name}` in its matcher is unknown, or takes other arguments: use `keyMatch`, \
+                 `keyMatch2` to `keyMatch5`, `regexMatch`, or the `g` of a `[role_definition]`"
+            ))
+        }
+        EvalAltResult::ErrorVariableNotFound(name, _) => Err(format!(
+            "`{}` in its matcher is unknown: use the fields that `r` and `p` define",
+            name.replacen('_', ".", 1)
+        )),
+        _ => Ok(()),
     }
 }
 

@@ -45,12 +45,23 @@ impl Policy {
         let mut known = HashSet::new();
         for (index, text) in text.lines().enumerate() {
             let text = text.trim();
-            if text.is_empty() || text.starts_with('#') {
+            // A spreadsheet puts a comment in quotes if it has a comma.
+            if text.trim_start_matches('"').starts_with('#') {
                 continue;
             }
             let line = index + 1;
-            let error = |reason| AccessListError::Policy { path: file.into(), line, reason };
+            let error = |reason| {
+                let reason = wrong_separator(text).unwrap_or(reason);
+                AccessListError::Policy { path: file.into(), line, reason }
+            };
             let mut fields = fields(text).map_err(error)?;
+            // A spreadsheet fills each line with empty cells, up to the length of the longest.
+            while fields.last().is_some_and(String::is_empty) {
+                fields.pop();
+            }
+            if fields.is_empty() {
+                continue;
+            }
             check(&fields, model).map_err(error)?;
             if !known.insert(fields.clone()) {
                 continue;
@@ -113,6 +124,19 @@ fn check(fields: &[String], model: &Model) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Explains an invalid line that has a spreadsheet's other separators in place of commas.
+fn wrong_separator(line: &str) -> Option<String> {
+    let first_field = line.split(',').next()?.trim();
+    let separators = if first_field.contains(';') || line.ends_with(';') {
+        "semicolons"
+    } else if first_field.contains('\t') {
+        "tabs"
+    } else {
+        return None;
+    };
+    Some(format!("its fields are separated by {separators}: save the file with commas instead"))
 }
 
 /// Splits a line at its commas. White space around a field is dropped, and a field in quotes may contain commas.
@@ -188,7 +212,7 @@ mod tests {
             ("p, root, *, produce # all", "is not an action"),
             ("p, root, *", "has 2 fields after the `p`"),
             ("p, root, *, produce, allow", "has 4 fields"),
-            ("p, root, *, produce,", "has 4 fields"),
+            ("p, root, *, produce,,x", "has 5 fields"),
             ("p, , *, produce", "its `sub` is empty"),
             ("p", "has 0 fields"),
             ("p2, root, *, produce", "a rule starts with `p`, not `p2`"),

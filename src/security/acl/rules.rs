@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn a_matcher_that_cannot_be_evaluated_is_rejected() {
-        let text = DEFAULT_MODEL.replace("r.sub == p.sub", "nothing(r.sub)");
+        let text = DEFAULT_MODEL.replace("r.sub == p.sub", "r.sub");
         let model = Model::parse(&text).expect("it parses");
         let error = Rules::new(model, None, Policy::default()).err().expect("rejected");
         assert!(error.to_string().starts_with("the model (default): evaluation failed"), "{error}");
@@ -246,7 +246,8 @@ mod tests {
     #[test]
     fn a_function_that_panics_denies() {
         // The rule is cut before its `*`, and so is the subject: within a character of two bytes.
-        let rules = rules(&[("r.sub == p.sub", "keyMatch(r.sub, p.sub)")], "p, a*, *, produce");
+        let rules =
+            rules(&[("r.sub == p.sub", r#"keyGet(r.sub, p.sub) != """#)], "p, a*, *, produce");
         assert_eq!(by(&rules, "ab", "log"), (true, Some(1)));
         assert_eq!(by(&rules, "\u{e4}", "log"), (false, None));
     }
@@ -255,7 +256,7 @@ mod tests {
     #[test]
     fn a_rule_that_panics_for_one_log_denies_what_a_rule_for_all_logs_allows() {
         let [fields, effect] = WITH_DENIAL;
-        let pattern = ("r.obj == p.obj", "keyMatch(r.obj, p.obj)");
+        let pattern = ("r.obj == p.obj", r#"keyGet(r.obj, p.obj) != """#);
         let policy = "p, bob, *, produce, allow\np, bob, a*, produce, deny";
         let rules = rules(&[fields, effect, pattern], policy);
         assert_eq!(by(&rules, "bob", "mine"), (true, Some(1)));
