@@ -68,7 +68,7 @@ pub(crate) struct CursorDocument {
 
 impl From<CursorStatus> for CursorDocument {
     fn from(CursorStatus { cursor, lag }: CursorStatus) -> CursorDocument {
-        let Cursor { name, offset, note, updated_us, hold, is_group } = cursor;
+        let Cursor { name, offset, note, updated_us, hold, is_group, .. } = cursor;
         let updated = display_time(updated_us);
         CursorDocument { name, offset: offset.0, lag, note, hold, group: is_group, updated }
     }

@@ -162,8 +162,8 @@ fn set(
     let set_to = |offset, expected| {
         let hold = (args.hold || args.no_hold).then_some(args.hold);
         let note = args.note.clone();
-        target
-            .set_cursor(log, CursorUpdate { name: args.name.clone(), offset, expected, note, hold })
+        let update = CursorUpdate { expected, note, hold, ..CursorUpdate::new(&args.name, offset) };
+        target.set_cursor(log, update)
     };
     let n_ahead = match args.position {
         Some(Position::At(spec)) => {

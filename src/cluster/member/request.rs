@@ -373,18 +373,19 @@ fn from_update(name: &LogName, id: LogId, update: &CursorUpdate) -> peers::Curso
         },
         note: update.note.clone(),
         hold: update.hold,
+        is_foreign: update.is_foreign,
     }
 }
 
 fn to_update(message: peers::CursorUpdate) -> Option<(LogName, LogId, CursorUpdate)> {
-    let peers::CursorUpdate { log, name, offset, expected, note, hold } = message;
+    let peers::CursorUpdate { log, name, offset, expected, note, hold, is_foreign } = message;
     let expected = match expected {
         None => Expected::Any,
         Some(cursor_update::Expected::Absent(_)) => Expected::Absent,
         Some(cursor_update::Expected::At(offset)) => Expected::At(Offset(offset)),
     };
     let (log, id) = to_log(log)?;
-    Some((log, id, CursorUpdate { name, offset: Offset(offset), expected, note, hold }))
+    Some((log, id, CursorUpdate { name, offset: Offset(offset), expected, note, hold, is_foreign }))
 }
 
 #[cfg(test)]

@@ -37,6 +37,9 @@ const EVICTION_FIELD: u8 = 15;
 /// The field with the state of the server's bucket.
 const BUCKET_FIELD: u8 = 9;
 
+/// The field that says whether any cursor has ever been foreign.
+const HAD_FOREIGN_FIELD: u8 = 11;
+
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
 
@@ -75,6 +78,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
         write_bucket(message, BUCKET_FIELD, catalog);
+        message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
     })
 }
 
@@ -91,6 +95,20 @@ pub(super) fn read_bucket(
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
     catalog.bucket = message.message(field, BucketState::read)?.map(Arc::new);
+    Ok(catalog)
+}
+
+/// Reads [`Catalog::had_foreign_cursors`], which has to be set if the catalog has such a cursor now.
+pub(super) fn read_had_foreign(
+    message: &mut MessageReader<'_>,
+    field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    let is_set = message.flag(field)?;
+    if catalog.had_foreign_cursors && !is_set {
+        return Err(MALFORMED);
+    }
+    catalog.had_foreign_cursors = is_set;
     Ok(catalog)
 }
 
@@ -204,6 +222,7 @@ pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor)
     message.fixed_64(4, cursor.updated_us);
     message.number(5, cursor.hold.into());
     message.number(6, cursor.is_group.into());
+    message.number(7, cursor.is_foreign.into());
 }
 
 /// Decodes the message of the first item. Accepts only what [`encode`] can have written.
@@ -214,7 +233,8 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
-        read_bucket(message, BUCKET_FIELD, catalog)
+        let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
+        read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)
     })
 }
 
@@ -285,5 +305,6 @@ pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cur
         updated_us: message.fixed_64(4)?,
         hold: message.flag(5)?,
         is_group: message.flag(6)?,
+        is_foreign: message.flag(7)?,
     })
 }

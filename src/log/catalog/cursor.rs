@@ -23,6 +23,8 @@ pub struct Cursor {
     pub hold: bool,
     /// Whether it is marked as an offset of the consumer group of its name.
     pub is_group: bool,
+    /// Whether its offset was set by a caller who may not use the consumer group of its name. That group ignores it.
+    pub(crate) is_foreign: bool,
 }
 
 /// The condition of a compare-and-set.
@@ -52,6 +54,8 @@ pub struct CursorUpdate {
     pub note: Option<String>,
     /// A new [`Cursor::hold`]; `None` keeps it.
     pub hold: Option<bool>,
+    /// Whether the caller may not use the consumer group of this name.
+    pub(crate) is_foreign: bool,
 }
 
 impl Cursor {
@@ -106,7 +110,14 @@ impl CursorUpdate {
     /// Moves a cursor without a condition.
     #[must_use]
     pub fn new(name: impl Into<String>, offset: Offset) -> CursorUpdate {
-        CursorUpdate { name: name.into(), offset, expected: Expected::Any, note: None, hold: None }
+        CursorUpdate {
+            name: name.into(),
+            offset,
+            expected: Expected::Any,
+            note: None,
+            hold: None,
+            is_foreign: false,
+        }
     }
 
     /// Makes it a compare-and-set.
@@ -126,6 +137,11 @@ impl CursorUpdate {
     /// The cursor after this update.
     pub(super) fn apply(&self, cursor: Option<&Cursor>) -> Result<Cursor, CatalogError> {
         self.expected.check(&self.name, cursor)?;
+        let is_foreign = match cursor {
+            // A change of only the note or the hold doesn't make the offset the caller's own.
+            Some(old) if self.expected == Expected::At(self.offset) => old.is_foreign,
+            _ => self.is_foreign,
+        };
         Ok(Cursor {
             name: self.name.clone(),
             offset: self.offset,
@@ -133,6 +149,7 @@ impl CursorUpdate {
             updated_us: unix_micros(),
             hold: self.hold.or(cursor.map(|old| old.hold)).unwrap_or_default(),
             is_group: cursor.is_some_and(|old| old.is_group),
+            is_foreign,
         })
     }
 }

@@ -74,6 +74,11 @@ impl LogEntry {
         self.cursors.get(name)
     }
 
+    /// The cursor from which the consumer group of this name starts.
+    pub(crate) fn group_offset(&self, group: &str) -> Option<&Cursor> {
+        self.cursor(group).filter(|cursor| !cursor.is_foreign)
+    }
+
     pub(crate) fn find_cursor(&self, name: &str) -> Result<&Cursor, CatalogError> {
         Cursor::check_name(name)?;
         self.cursor(name).ok_or_else(|| CatalogError::NoSuchCursor { name: name.to_owned() })

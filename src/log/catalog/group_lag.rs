@@ -78,8 +78,8 @@ impl<'a> GroupReader<'a> {
             partitions.extend(topic.partitions.iter().map(|(number, (log, unread))| {
                 GroupPartition {
                     topic: name.to_string(),
-                    offset: log.cursor(group).map(|cursor| cursor.offset),
-                    updated_us: log.cursor(group).map(|cursor| cursor.updated_us),
+                    offset: log.group_offset(group).map(|cursor| cursor.offset),
+                    updated_us: log.group_offset(group).map(|cursor| cursor.updated_us),
                     member: owners.get(&(name.as_str(), *number)).map(|id| (*id).clone()),
                     ..unread.clone()
                 }

@@ -43,7 +43,7 @@ impl<'a> ResetPlan<'a> {
         }
         if let ResetTo::Shift(_) = options.to {
             // Where a consumer starts without a committed offset is up to its own settings.
-            logs.retain(|log| log.cursor(group).is_some());
+            logs.retain(|log| log.group_offset(group).is_some());
             if logs.is_empty() {
                 return Err(no_such_offset(group, topic, options.partition));
             }
@@ -61,7 +61,8 @@ impl<'a> ResetPlan<'a> {
             ResetTo::Time(timestamp_us) => return Destination::Time(timestamp_us),
             ResetTo::Offset(offset) => offset,
             ResetTo::Shift(n_offsets) => {
-                let committed = log.cursor(self.group).map_or(kept.start, |cursor| cursor.offset);
+                let committed =
+                    log.group_offset(self.group).map_or(kept.start, |cursor| cursor.offset);
                 Offset(committed.0.saturating_add_signed(n_offsets))
             }
         };
@@ -73,7 +74,7 @@ impl<'a> ResetPlan<'a> {
         self.offsets.push((log.name.clone(), log.id, offset));
         self.reset.partitions.push(PartitionReset {
             partition: log.name.partition_number(),
-            previous: log.cursor(self.group).map(|cursor| cursor.offset),
+            previous: log.group_offset(self.group).map(|cursor| cursor.offset),
             offset,
             lag: next.0.saturating_sub(offset.0),
         });

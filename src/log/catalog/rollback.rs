@@ -10,6 +10,10 @@ pub(crate) const PREVIOUS_RELEASE: &str = "0.1.3";
 impl Catalog {
     /// Describes each newer feature that is in use. The texts name no log, because every caller may see them.
     pub(crate) fn rollback_obstacles(&self) -> Vec<&'static str> {
-        Vec::new()
+        let mut obstacles = Vec::new();
+        if self.had_foreign_cursors {
+            obstacles.push("a cursor was set by a caller who may not use the group of its name");
+        }
+        obstacles
     }
 }

@@ -54,6 +54,8 @@ pub struct Catalog {
     pub(crate) cluster_id: Option<u64>,
     /// The state of the server's bucket, if it has ever written to one.
     pub(crate) bucket: Option<Arc<BucketState>>,
+    /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
+    pub(crate) had_foreign_cursors: bool,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -85,6 +87,7 @@ impl Catalog {
         let mut catalog = Catalog {
             cluster_id: None,
             bucket: None,
+            had_foreign_cursors: false,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -290,7 +293,12 @@ impl Catalog {
             if old.is_none_or(|old| old.offset != cursor.offset) {
                 self.check_movable(name, &cursor.name)?;
             }
-            cursor.is_group |= self.marks.has(&cursor.name, name.topic());
+            // The server has checked this, but the group may have committed since.
+            if update.is_foreign && self.is_group_offset(name, &cursor.name) {
+                let reason = "its name belongs to a consumer group that the caller may not use";
+                return Err(CatalogError::bad_cursor(&cursor.name, reason));
+            }
+            cursor.is_group |= !cursor.is_foreign && self.marks.has(&cursor.name, name.topic());
             cursors.push(cursor);
             removed_bytes += old.map_or(0, cursor_bytes);
         }
@@ -324,6 +332,7 @@ impl Catalog {
     pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
         self.unlist_log(&log.name);
         self.n_bytes += log_bytes(&log);
+        self.had_foreign_cursors |= log.cursors().any(|cursor| cursor.is_foreign);
         log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
         log.cursors().for_each(|cursor| self.marks.add(&log.name, cursor));
         self.logs.insert_mut(log.name.clone(), log);
@@ -360,6 +369,7 @@ impl Catalog {
 
     pub(in crate::log) fn put_cursor(&mut self, name: &LogName, cursor: Cursor) {
         let Some(log) = self.logs.get_mut(name) else { return };
+        self.had_foreign_cursors |= cursor.is_foreign;
         let old = log.cursor(&cursor.name);
         if old.is_none_or(|old| old.is_group != cursor.is_group) {
             old.inspect(|old| self.marks.remove(name, old));

@@ -265,10 +265,18 @@ impl extended::logs_server::Logs for LogService {
                 Some(cursor_update::Expected::ExpectNone(false)) | None => Expected::Any,
             };
             let extended::CursorUpdate { cursor, offset, note, hold, .. } = message;
+            let is_foreign = !caller.may_see_group(&cursor);
             updates.push((
                 name,
                 id,
-                CursorUpdate { name: cursor, offset: Offset(offset), expected, note, hold },
+                CursorUpdate {
+                    name: cursor,
+                    offset: Offset(offset),
+                    expected,
+                    note,
+                    hold,
+                    is_foreign,
+                },
             ));
         }
         let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();

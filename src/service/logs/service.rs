@@ -173,7 +173,11 @@ impl Logs {
         let logs = Vec::from_iter(updates.iter().map(|(name, id, _)| (name, *id)));
         let catalog = self.catalog_for(logs.into_iter()).await?;
         let mut bound = Vec::with_capacity(updates.len());
-        for (name, id, update) in updates {
+        for (name, id, mut update) in updates {
+            if update.is_foreign && !catalog.had_foreign_cursors {
+                // The first foreign cursor rules out a rollback.
+                update.is_foreign = self.backend.may_write_new_formats();
+            }
             let id = find(&catalog, &name, id)?.id;
             bound.push((name, id, update));
         }

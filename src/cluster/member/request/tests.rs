@@ -25,7 +25,11 @@ fn every_request_comes_through_whole() {
     let change =
         SettingsChange::from_fn(|key| [None, Some(None), Some(Some(1))][position_of(key) % 3]);
     let update = CursorUpdate { note: Some(String::new()), ..CursorUpdate::new("c", Offset(3)) };
-    let held = CursorUpdate { hold: Some(false), ..update.clone().expecting(Expected::Absent) };
+    let held = CursorUpdate {
+        hold: Some(false),
+        is_foreign: true,
+        ..update.clone().expecting(Expected::Absent)
+    };
     let settings = LogSettings { retain_bytes: Some(9), ..LogSettings::default() };
     let expected = Expected::At(Offset(0));
     let changes = [

@@ -1,7 +1,8 @@
 //! The consumer groups of a catalog, and the rules for changing them.
 //!
 //! A group's topics are those in which it has a marked cursor, or that its members consume. All cursors of its name in
-//! these topics are its offsets: an unmarked one may be from an earlier release, and consumers start there, too.
+//! these topics are its offsets: an unmarked one may be from an earlier release, and consumers start there, too. The
+//! exception is a foreign cursor, which someone without the right to the group has set.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -75,7 +76,7 @@ impl Catalog {
         let logs = self.logs_with_cursor(group).filter(move |log| {
             self.marks.has(group, log.name.topic()) || consumed.contains(log.name.topic())
         });
-        logs.filter_map(move |log| Some((log, log.cursor(group)?)))
+        logs.filter_map(move |log| Some((log, log.group_offset(group)?)))
     }
 
     /// The logs in which a group has offsets.

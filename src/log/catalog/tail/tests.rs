@@ -28,6 +28,7 @@ fn cursor(name: &str, offset: u64, hold: bool) -> Cursor {
         updated_us: 1_800_000_000_000_000,
         hold,
         is_group: false,
+        is_foreign: false,
     }
 }
 

@@ -107,6 +107,7 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     }
     let logs = context.app.logs.set()?;
     require_group(&context, &name).await?;
+    let is_foreign = !context.caller.may_see_group(&name);
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
     loop {
@@ -120,8 +121,14 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
                 (offset, Expected::At(offset))
             }
         };
-        let update =
-            CursorUpdate { name: name.clone(), offset, expected, note: note.clone(), hold };
+        let update = CursorUpdate {
+            name: name.clone(),
+            offset,
+            expected,
+            note: note.clone(),
+            hold,
+            is_foreign,
+        };
         match logs.set_cursors(vec![(context.name().clone(), context.log_id, update)]).await {
             // A consumer has moved the cursor meanwhile.
             Err(error) if error.code() == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,

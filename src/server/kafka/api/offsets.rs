@@ -191,7 +191,7 @@ fn offset_of<'a>(
     if requires_stable && catalog.has_pending_cursor(group, &log.name) {
         return Err(code::UNSTABLE_OFFSET_COMMIT.into());
     }
-    Ok(log.cursor(group))
+    Ok(log.group_offset(group))
 }
 
 /// Rejects deleting offsets of a group while the commit of a transaction could bring them back.
@@ -211,7 +211,7 @@ fn committed(call: &Call<'_>, catalog: &Catalog, group: &str) -> Topics<i32> {
         let topic = &LogName::new(topic).ok().filter(|topic| !topic.is_default())?;
         let logs = (0..).zip(partitions(catalog, topic));
         let indexes = Vec::from_iter(
-            logs.filter(|(_, log)| log.cursor(group).is_some()).map(|(index, _)| index),
+            logs.filter(|(_, log)| log.group_offset(group).is_some()).map(|(index, _)| index),
         );
         (!indexes.is_empty() && call.caller.may(topic, Action::Consume))
             .then(|| (topic.to_string(), indexes))

@@ -188,17 +188,34 @@ impl extended::Topic {
 
 impl From<CursorStatus> for extended::Cursor {
     fn from(CursorStatus { cursor, lag }: CursorStatus) -> extended::Cursor {
-        let Cursor { name, offset, note, updated_us, hold, is_group } = cursor;
-        extended::Cursor { name, offset: offset.0, note, updated_us, hold, lag, group: is_group }
+        let Cursor { name, offset, note, updated_us, hold, is_group, is_foreign } = cursor;
+        extended::Cursor {
+            name,
+            offset: offset.0,
+            note,
+            updated_us,
+            hold,
+            lag,
+            group: is_group,
+            foreign: is_foreign,
+        }
     }
 }
 
 impl From<extended::Cursor> for CursorStatus {
     fn from(cursor: extended::Cursor) -> CursorStatus {
-        let extended::Cursor { name, offset, note, updated_us, hold, lag, group } = cursor;
+        let extended::Cursor { name, offset, note, updated_us, hold, lag, group, foreign } = cursor;
         let offset = Offset(offset);
         CursorStatus {
-            cursor: Cursor { name, offset, note, updated_us, hold, is_group: group },
+            cursor: Cursor {
+                name,
+                offset,
+                note,
+                updated_us,
+                hold,
+                is_group: group,
+                is_foreign: foreign,
+            },
             lag,
         }
     }
@@ -214,7 +231,8 @@ impl From<CursorStatus> for v1::Cursor {
 impl From<v1::Cursor> for CursorStatus {
     fn from(cursor: v1::Cursor) -> CursorStatus {
         let v1::Cursor { name, offset, note, updated_us, hold, lag } = cursor;
-        extended::Cursor { name, offset, note, updated_us, hold, lag, group: false }.into()
+        extended::Cursor { name, offset, note, updated_us, hold, lag, group: false, foreign: false }
+            .into()
     }
 }
 

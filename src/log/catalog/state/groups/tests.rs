@@ -76,3 +76,26 @@ fn an_expiry_that_members_or_a_commit_have_overtaken_deletes_nothing() {
     assert!(expire(&mut catalog, UPDATED_US + 1));
     assert_eq!(Vec::from_iter(catalog.logs_with_cursor("plain")).len(), 1);
 }
+
+#[test]
+fn a_foreign_cursor_is_read_and_written_as_ever_and_is_remembered_when_it_is_gone() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/catalog-with-foreign-cursor");
+    let golden = std::fs::read(path).expect("the golden file");
+    let mut catalog = replay(&golden).expect("a catalog").catalog;
+    assert_eq!(encode(&catalog).expect("bytes"), golden);
+    assert_eq!(catalog.logs_with_cursor(GROUP).count(), 1);
+    assert_eq!(catalog.offsets_of_group(GROUP).count(), 0);
+    catalog.remove_cursor(&LogName::new("orders").expect("a name"), GROUP);
+    let rewritten = replay(&encode(&catalog).expect("bytes")).expect("a catalog").catalog;
+    assert_eq!(rewritten.rollback_obstacles().len(), 1);
+}
+
+#[test]
+fn a_foreign_update_that_a_commit_has_overtaken_is_rejected() {
+    let mut catalog = catalog();
+    catalog.put_group(GROUP, None);
+    let update = CursorUpdate { is_foreign: true, ..CursorUpdate::new(GROUP, Offset(3)) };
+    let set =
+        catalog.set_cursors(&[(LogName::new("orders").expect("a name"), LogId(0xa1), update)]);
+    assert!(matches!(set, Err(CatalogError::BadCursor { .. })), "{set:?}");
+}
