@@ -1,16 +1,19 @@
 //! The guard: authenticates and authorizes each request.
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use thiserror::Error;
 
+use super::access_error::{AccessError, CredentialKind};
 use super::acl::{AccessList, Action};
 use super::login::Passwords;
 use super::reload::Reload;
-use super::subject::{BadSubject, Subject, check_subject};
+use super::subject::{ANONYMOUS, BadSubject, Subject, check_subject};
 use super::token::{TokenError, Verifier};
 use super::users::{LoginError, Session, Users};
+use super::warning_limit::WarningLimit;
 
 /// The credentials that came with a request.
 #[derive(Clone, Copy, Default)]
@@ -22,6 +25,16 @@ pub struct Credentials<'a> {
     pub certificate_expires_at_s: Option<u64>,
     /// The token after `Bearer` in the `Authorization` header.
     pub bearer: Option<&'a str>,
+}
+
+/// What the server's log says about an attempt to authenticate, if it fails.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Attempt<'a> {
+    pub(crate) protocol: Option<&'static str>,
+    pub(crate) client: Option<SocketAddr>,
+    pub(crate) action: Option<Action>,
+    /// The user that the caller claims to be.
+    pub(crate) user: Option<&'a str>,
 }
 
 /// The configuration of a [`Guard`].
@@ -47,6 +60,7 @@ pub struct Guard {
     demands_identity: bool,
     n_unauthenticated: AtomicU64,
     n_denied: AtomicU64,
+    warnings: WarningLimit,
 }
 
 /// The error for a caller that isn't authenticated. The message is for the caller; [`reason`](Self::reason) is for
@@ -75,6 +89,8 @@ enum Reason {
     Login(#[from] LoginError),
     #[error("the certificate isn't that of the user")]
     UserMismatch,
+    #[error("the subject `{ANONYMOUS}` is reserved for clients without a login")]
+    Reserved,
 }
 
 /// The error for an unauthorized caller. The message is for the caller.
@@ -110,6 +126,7 @@ impl Guard {
             demands_identity,
             n_unauthenticated,
             n_denied,
+            warnings: WarningLimit::default(),
         }
     }
 
@@ -138,19 +155,20 @@ impl Guard {
         credentials: &Credentials<'_>,
         action: Action,
     ) -> Result<Subject, Refusal> {
-        let subject = self.require_known_for(credentials, Some(action))?;
+        let attempt = Attempt { action: Some(action), ..Attempt::default() };
+        let subject = self.require_known_for(credentials, attempt)?;
         self.authorize(&subject, action)
             .map_err(|_| self.denied(&subject, &self.log_name, action))?;
         Ok(subject)
     }
 
-    /// Authenticates the caller. The action is for the log of rejections.
+    /// Like [`Guard::require_known`], with details for the log.
     pub(crate) fn require_known_for(
         &self,
         credentials: &Credentials<'_>,
-        action: Option<Action>,
+        attempt: Attempt<'_>,
     ) -> Result<Subject, Refusal> {
-        self.authenticate(credentials).map_err(|error| self.unauthenticated(error, action))
+        self.authenticate(credentials).map_err(|error| self.unauthenticated(error.reason, attempt))
     }
 
     /// Like [`Guard::require_known_for`], for a caller that has tried to log in as a user. A certificate among the
@@ -159,15 +177,16 @@ impl Guard {
         &self,
         credentials: &Credentials<'_>,
         login: &Result<Session, LoginError>,
-        action: Option<Action>,
+        attempt: Attempt<'_>,
     ) -> Result<Subject, Refusal> {
-        identify_user(credentials, login)
-            .map_err(|reason| self.unauthenticated(Unauthenticated { reason }, action))
+        identify_user(credentials, login).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
     /// Counts, logs and returns the rejection of a request in flight whose session was revoked.
-    pub(crate) fn reject_revoked(&self) -> Refusal {
-        self.unauthenticated(Unauthenticated { reason: LoginError::Revoked.into() }, None)
+    pub(crate) fn reject_revoked(&self, subject: &Subject) -> AccessError {
+        let attempt = Attempt { user: subject.name(), ..Attempt::default() };
+        self.unauthenticated(LoginError::Revoked.into(), attempt);
+        AccessError::Unauthenticated(CredentialKind::Outdated)
     }
 
     /// The name of the default log in the ACL.
@@ -182,7 +201,7 @@ impl Guard {
     /// The caller isn't authenticated.
     #[doc(hidden)]
     pub fn require_known(&self, credentials: &Credentials<'_>) -> Result<Subject, Refusal> {
-        self.require_known_for(credentials, None)
+        self.require_known_for(credentials, Attempt::default())
     }
 
     /// Checks again, during a stream, that the subject's credentials are valid and the action is authorized.
@@ -202,8 +221,9 @@ impl Guard {
         subject: &Subject,
         log: &str,
         action: Action,
-    ) -> Result<(), Refusal> {
-        self.require_unexpired(subject, action)?;
+    ) -> Result<(), AccessError> {
+        self.require_unexpired(subject, action)
+            .map_err(|_| AccessError::Unauthenticated(CredentialKind::Outdated))?;
         self.require_allowed(subject, log, action)
     }
 
@@ -211,8 +231,8 @@ impl Guard {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
         {
-            let expired = Unauthenticated { reason: TokenError::Expired.into() };
-            return Err(self.unauthenticated(expired, Some(action)));
+            let attempt = Attempt { action: Some(action), ..Attempt::default() };
+            return Err(self.unauthenticated(TokenError::Expired.into(), attempt));
         }
         Ok(())
     }
@@ -240,6 +260,9 @@ impl Guard {
         };
         let verifier = self.verifier.as_ref().ok_or(Reason::TokensNotAccepted)?;
         let claims = verifier.verify(token, now_s)?;
+        if claims.subject == ANONYMOUS {
+            return Err(Reason::Reserved);
+        }
         if credentials.certificate.is_some_and(|name| name != claims.subject) {
             return Err(Reason::SubjectMismatch);
         }
@@ -275,25 +298,43 @@ impl Guard {
         subject: &Subject,
         log: &str,
         action: Action,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), AccessError> {
         if self.allows(subject, log, action) {
-            Ok(())
-        } else {
-            Err(self.denied(subject, log, action))
+            return Ok(());
         }
+        self.denied(subject, log, action);
+        Err(AccessError::denied(action, log))
     }
 
+    /// Counts and logs a denial.
     fn denied(&self, subject: &Subject, log: &str, action: Action) -> Refusal {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
-        tracing::warn!(%subject, %action, log = (log != self.log_name).then_some(log), "permission denied");
+        // Anyone can be anonymous, and must not be able to flood the log.
+        if subject.name() != Some(ANONYMOUS) || self.warnings.admit(ANONYMOUS).is_some() {
+            tracing::warn!(%subject, %action, log = (log != self.log_name).then_some(log), "permission denied");
+        }
         Denied.into()
     }
 
-    fn unauthenticated(&self, error: Unauthenticated, action: Option<Action>) -> Refusal {
+    /// Counts and logs a failed attempt. Each protocol, reason and user has a rate limit of its own, so that a flood
+    /// doesn't hide the one service that has an old password.
+    fn unauthenticated(&self, reason: Reason, attempt: Attempt<'_>) -> Refusal {
         self.n_unauthenticated.fetch_add(1, Ordering::Relaxed);
-        let action = action.map(tracing::field::display);
-        tracing::warn!(reason = %error.reason, action, "not authenticated");
-        error.into()
+        let Attempt { protocol, client, action, user } = attempt;
+        let user = user.filter(|name| self.users.as_ref().is_some_and(|users| users.has(name)));
+        if let Some(n_suppressed) = self.warnings.admit(&format!("{protocol:?} {reason} {user:?}"))
+        {
+            tracing::warn!(
+                %reason,
+                protocol = protocol.map(tracing::field::display),
+                client = client.map(tracing::field::display),
+                user,
+                action = action.map(tracing::field::display),
+                suppressed = (n_suppressed > 0).then_some(n_suppressed),
+                "not authenticated"
+            );
+        }
+        Unauthenticated { reason }.into()
     }
 
     /// Returns the number of authentication failures.
@@ -331,6 +372,9 @@ impl Guard {
 
 fn check_certificate(credentials: &Credentials<'_>, now_s: u64) -> Result<(), Reason> {
     credentials.certificate.map(check_subject).transpose()?;
+    if credentials.certificate == Some(ANONYMOUS) {
+        return Err(Reason::Reserved);
+    }
     if credentials.certificate_expires_at_s.is_some_and(|expires_at_s| now_s > expires_at_s) {
         return Err(Reason::CertificateExpired);
     }

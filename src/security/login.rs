@@ -8,7 +8,23 @@ use super::users::{LoginError, MAX_PASSWORD_BYTES, Session, Users};
 pub(crate) enum Login {
     /// The password is a token, which isn't verified yet. The name is ignored, because the token has its own.
     Token(String),
-    User(Result<Session, LoginError>),
+    User {
+        /// The name that the caller has sent. It may be a password in the wrong field, so it is logged only if there
+        /// is such a user.
+        name: String,
+        result: Result<Session, LoginError>,
+    },
+}
+
+impl Login {
+    pub(crate) fn of_user(name: &str, result: Result<Session, LoginError>) -> Login {
+        Login::User { name: name.to_owned(), result }
+    }
+
+    /// A login that has failed before it has named a user.
+    pub(crate) fn failed(error: LoginError) -> Login {
+        Login::of_user("", Err(error))
+    }
 }
 
 /// The kinds of passwords that a server accepts.
@@ -27,17 +43,20 @@ impl Passwords<'_> {
             return Some(Login::Token(token.to_owned()));
         };
         if password.len() > MAX_PASSWORD_BYTES {
-            return Some(Login::User(Err(LoginError::Malformed("the password is too long"))));
+            return Some(Login::of_user(
+                name,
+                Err(LoginError::Malformed("the password is too long")),
+            ));
         }
-        users.recall(name, password).map(|session| Login::User(Ok(session)))
+        users.recall(name, password).map(|session| Login::of_user(name, Ok(session)))
     }
 
     /// Checks a password, which may have to wait for its turn to be hashed.
     pub(crate) async fn check(self, name: &str, password: &str) -> Login {
         match (self.check_at_once(name, password), self.users) {
             (Some(login), _) => login,
-            (None, Some(users)) => Login::User(users.verify(name, password).await),
-            (None, None) => Login::User(Err(LoginError::NoUsers)),
+            (None, Some(users)) => Login::of_user(name, users.verify(name, password).await),
+            (None, None) => Login::failed(LoginError::NoUsers),
         }
     }
 }

@@ -16,8 +16,9 @@
 //! - Whatever isn't understood is rejected: unknown keys, claims of the wrong type, invalid rules in an ACL. With an
 //!   ACL, everything that no rule allows is denied.
 //! - A failed reload changes nothing: the previous configuration stays in use.
-//! - Callers are told that they were rejected, never why. The log says why, but holds no token, password or key.
+//! - Callers are never told why their credentials were rejected. The log says why, but holds no token, password or key.
 
+mod access_error;
 mod acl;
 mod exposure;
 mod file;
@@ -33,16 +34,20 @@ mod text;
 pub mod tls;
 mod token;
 mod users;
+mod warning_limit;
 
+pub(crate) use access_error::{AccessError, CredentialKind};
 pub(crate) use acl::object_of;
 pub use acl::{AccessList, AccessListConfig, AccessListError};
 pub use file::FileError;
 pub(crate) use file::MAX_BYTES as MAX_FILE_BYTES;
+pub(crate) use guard::Attempt;
 pub use guard::{Guard, GuardConfig};
 pub(crate) use login::Login;
 pub use reload::Reload;
 pub(crate) use reload::reload_every;
 pub(crate) use secret::read_shared_secret;
+pub(crate) use subject::{ANONYMOUS, check_not_anonymous};
 pub(crate) use text::clean_pem;
 pub use token::{DEFAULT_LEEWAY, KeyError, MAX_LEEWAY, TokenConfig, Verifier};
 pub(crate) use users::{
@@ -50,6 +55,7 @@ pub(crate) use users::{
     random, read_users_file,
 };
 pub use users::{PasswordError, Users, UsersError};
+pub(crate) use warning_limit::WarningLimit;
 
 // Internals of the program, which were released as public.
 #[doc(hidden)]

@@ -7,6 +7,10 @@ use thiserror::Error;
 /// The longest name of a subject.
 const MAX_SUBJECT_BYTES: usize = 256;
 
+/// The subject of clients on a Kafka listener without logins. No user's name has a colon, and the guard rejects a token
+/// or a certificate with this name.
+pub(crate) const ANONYMOUS: &str = "system:anonymous";
+
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
@@ -65,6 +69,16 @@ pub fn check_subject(name: &str) -> Result<(), BadSubject> {
         _ if name.contains(char::is_control) => Err(BadSubject::ControlCharacter),
         _ => Ok(()),
     }
+}
+
+/// Checks that a new token or certificate isn't for [`ANONYMOUS`].
+pub(crate) fn check_not_anonymous(name: &str) -> Result<(), String> {
+    if name == ANONYMOUS {
+        return Err(format!(
+            "`{ANONYMOUS}` is reserved for clients without a login: choose another name"
+        ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! The guard decides by the request's credentials. A request that lasts gets a [`Lease`], which ends it when its
 //! permission is revoked.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -13,8 +14,8 @@ use hyper::header::{AUTHORIZATION, HeaderMap};
 use super::lease::{Lease, LeasedBody, RejectionTrailers};
 use crate::log::{CatalogError, LogError, LogName};
 use crate::security::{
-    Credentials, Guard, Login, LoginError, Refusal, Session, Subject, Users, bearer_token,
-    object_of,
+    ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Login, LoginError,
+    Session, Subject, Users, bearer_token, object_of,
 };
 use crate::service::{GroupAccess, ServiceError};
 
@@ -50,18 +51,32 @@ pub(super) struct Certificate {
     pub(super) expires_at_s: u64,
 }
 
+/// What a connection tells about its client.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Remote<'a> {
+    pub(super) protocol: &'static str,
+    pub(super) address: Option<SocketAddr>,
+    pub(super) certificate: Option<&'a Certificate>,
+}
+
+impl Remote<'_> {
+    const fn attempt(self, action: Option<Action>) -> Attempt<'static> {
+        Attempt { protocol: Some(self.protocol), client: self.address, action, user: None }
+    }
+}
+
 /// Why a request isn't admitted.
 #[derive(Debug)]
 pub(super) enum Denial {
-    Refused(Refusal),
+    Refused(AccessError),
     /// The log that it names can't exist.
     BadName(ServiceError),
     /// The request's password wasn't checked, because the queue for hashing passwords is full.
     Busy,
 }
 
-impl From<Refusal> for Denial {
-    fn from(refusal: Refusal) -> Denial {
+impl From<AccessError> for Denial {
+    fn from(refusal: AccessError) -> Denial {
         Denial::Refused(refusal)
     }
 }
@@ -102,15 +117,15 @@ impl Admission {
         &self,
         access: Access,
         log: Option<&str>,
-        certificate: Option<&Certificate>,
+        remote: Remote<'_>,
         request: &Request<B>,
     ) -> Result<Caller, Denial> {
         let action = if let Access::Needs(action) = access { Some(action) } else { None };
         let mut caller = Caller::default();
         if self.is_guarded() && access != Access::Open {
             caller = match request.extensions().get() {
-                Some(login) => self.log_in(certificate, login, action)?,
-                None => self.authenticate(certificate, bearer(request.headers()), action)?,
+                Some(login) => self.log_in(remote, login, action)?,
+                None => self.authenticate(remote, bearer(request.headers()), action)?,
             };
         }
         if let Some(log) = log {
@@ -126,34 +141,50 @@ impl Admission {
     /// Checks credentials. The action is for the log of rejections.
     pub(super) fn authenticate(
         &self,
-        certificate: Option<&Certificate>,
+        remote: Remote<'_>,
         bearer: Option<&str>,
         action: Option<Action>,
-    ) -> Result<Caller, Refusal> {
+    ) -> Result<Caller, AccessError> {
         let Some(guard) = self.active_guard() else { return Ok(Caller::default()) };
-        let credentials = credentials(certificate, bearer);
-        let identity = Some((Arc::clone(guard), guard.require_known_for(&credentials, action)?));
-        Ok(Caller { identity, ..Caller::default() })
+        let sent = match (bearer, remote.certificate) {
+            (Some(_), _) => CredentialKind::Token,
+            (None, Some(_)) => CredentialKind::Certificate,
+            (None, None) => CredentialKind::Missing,
+        };
+        let subject = guard
+            .require_known_for(&credentials(remote.certificate, bearer), remote.attempt(action))
+            .map_err(|_| AccessError::Unauthenticated(sent))?;
+        Ok(Caller { identity: Some((Arc::clone(guard), subject)), ..Caller::default() })
+    }
+
+    /// The caller on a Kafka listener without logins. The ACL applies to it as to any other.
+    pub(super) fn anonymous(&self) -> Caller {
+        let subject = Subject::Named { name: ANONYMOUS.to_owned(), expires_at_s: None };
+        let identity = self.active_guard().map(|guard| (Arc::clone(guard), subject));
+        Caller { identity, ..Caller::default() }
     }
 
     /// Like [`Admission::authenticate`], for a caller that has sent a password.
     pub(super) fn log_in(
         &self,
-        certificate: Option<&Certificate>,
+        remote: Remote<'_>,
         login: &Login,
         action: Option<Action>,
     ) -> Result<Caller, Denial> {
         let Some(guard) = self.active_guard() else { return Ok(Caller::default()) };
+        let rejected = Denial::Refused(AccessError::Unauthenticated(CredentialKind::Password));
         match login {
-            Login::Token(token) => Ok(self.authenticate(certificate, Some(token), action)?),
-            Login::User(login) => {
+            Login::Token(token) => self.authenticate(remote, Some(token), action).or(Err(rejected)),
+            Login::User { name, result } => {
+                let attempt = Attempt { user: Some(name), ..remote.attempt(action) };
                 // A password that wasn't checked is counted and logged, too, so that a flood shows in full.
-                let subject = guard.require_user(&credentials(certificate, None), login, action);
-                if matches!(login, Err(LoginError::Busy)) {
+                let subject =
+                    guard.require_user(&credentials(remote.certificate, None), result, attempt);
+                if matches!(result, Err(LoginError::Busy)) {
                     return Err(Denial::Busy);
                 }
-                let identity = Some((Arc::clone(guard), subject?));
-                Ok(Caller { identity, session: login.clone().ok(), ..Caller::default() })
+                let identity = Some((Arc::clone(guard), subject.or(Err(rejected))?));
+                Ok(Caller { identity, session: result.clone().ok(), ..Caller::default() })
             }
         }
     }
@@ -228,13 +259,22 @@ impl Caller {
         self.identity.is_none() && self.log.is_default()
     }
 
-    /// The name that the ids of its producers belong to; empty without credentials.
+    /// The caller's subject; empty on a server without authentication.
     pub(super) fn name(&self) -> &str {
         self.identity.as_ref().and_then(|(_, subject)| subject.name()).unwrap_or_default()
     }
 
+    /// The name that the ids of its producers belong to. An anonymous producer has the same one as on a server without
+    /// authentication, so that its retries are still recognized after a restart that adds logins to other ports.
+    pub(super) fn producer_owner(&self) -> &str {
+        match self.name() {
+            ANONYMOUS => "",
+            name => name,
+        }
+    }
+
     /// Checks a permission on any log.
-    pub(super) fn require(&self, log: &LogName, action: Action) -> Result<(), Refusal> {
+    pub(super) fn require(&self, log: &LogName, action: Action) -> Result<(), AccessError> {
         let Some((guard, subject)) = &self.identity else { return Ok(()) };
         guard.require_allowed(subject, object(guard, log), action)
     }
@@ -246,15 +286,27 @@ impl Caller {
     }
 
     /// Checks a permission on `*`, for requests that concern all logs.
-    pub(super) fn require_for_all(&self, action: Action) -> Result<(), Refusal> {
+    pub(super) fn require_for_all(&self, action: Action) -> Result<(), AccessError> {
         let Some((guard, subject)) = &self.identity else { return Ok(()) };
         guard.require_allowed(subject, "*", action)
     }
 
     /// Checks the permission to use a consumer group.
-    pub(super) fn require_group(&self, group: &str) -> Result<(), Refusal> {
+    pub(super) fn require_group(&self, group: &str) -> Result<(), AccessError> {
         let Some((guard, subject)) = &self.identity else { return Ok(()) };
         guard.require_allowed(subject, &format!("group:{group}"), Action::Consume)
+    }
+
+    /// Checks the permission to consume a log in which a group has an offset. The request hasn't named that log, so the
+    /// error does so only if the caller may know of it.
+    pub(super) fn require_log_of_group(&self, log: &LogName) -> Result<(), AccessError> {
+        let action = Action::Consume;
+        match self.require(log, action) {
+            Err(_) if !self.may_see(log) => {
+                Err(AccessError::Denied { action, object: "all topics of the group".to_owned() })
+            }
+            checked => checked,
+        }
     }
 
     /// Like [`Caller::require_group`], for a list.
@@ -264,7 +316,7 @@ impl Caller {
     }
 
     /// Checks a permission on a transactional id: `produce` to use the id, and `admin` to abort its transaction.
-    pub(super) fn require_transaction(&self, id: &str, action: Action) -> Result<(), Refusal> {
+    pub(super) fn require_transaction(&self, id: &str, action: Action) -> Result<(), AccessError> {
         let Some((guard, subject)) = &self.identity else { return Ok(()) };
         guard.require_allowed(subject, &format!("transaction:{id}"), action)
     }
@@ -296,7 +348,7 @@ impl Caller {
     }
 
     /// Like [`Caller::may_see`], but a denial is counted and logged.
-    pub(super) fn require_any(&self, log: &LogName) -> Result<(), Refusal> {
+    pub(super) fn require_any(&self, log: &LogName) -> Result<(), AccessError> {
         if self.may_see(log) { Ok(()) } else { self.require(log, Action::Consume) }
     }
 

@@ -33,7 +33,7 @@ pub(super) fn check_password<B>(
     let guard = admission.active_guard()?;
     let Some((name, password)) = name_and_password(basic_credentials(request.headers())?) else {
         let reason = "the header for Basic authentication isn't NAME:PASSWORD in UTF-8 and base64";
-        request.extensions_mut().insert(Login::User(Err(LoginError::Malformed(reason))));
+        request.extensions_mut().insert(Login::failed(LoginError::Malformed(reason)));
         return None;
     };
     if let Some(login) = guard.passwords().check_at_once(&name, &password) {

@@ -16,7 +16,7 @@ use hyper::HeaderMap;
 use hyper::body::{Frame, SizeHint};
 
 use crate::log::LogName;
-use crate::security::{Action, Guard, Refusal, Session, Subject, object_of};
+use crate::security::{AccessError, Action, Guard, Session, Subject, object_of};
 
 /// How often the permission for a stream is checked again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,9 +44,9 @@ impl Lease {
     }
 
     /// Checks the session. Also checks the permission, unless its last check was within [`RECHECK_INTERVAL`].
-    pub(super) fn renew(&mut self) -> Result<(), Refusal> {
+    pub(super) fn renew(&mut self) -> Result<(), AccessError> {
         if self.session.as_ref().is_some_and(Session::is_revoked) {
-            return Err(self.guard.reject_revoked());
+            return Err(self.guard.reject_revoked(&self.subject));
         }
         let Some((log, action)) = &self.permission else { return Ok(()) };
         if self.checked.elapsed() < RECHECK_INTERVAL {
@@ -58,7 +58,7 @@ impl Lease {
     }
 
     /// Is ready once the session is revoked. A stream calls this while it has nothing else to do.
-    pub(super) fn poll_revoked(&mut self, context: &mut Context<'_>) -> Poll<Refusal> {
+    pub(super) fn poll_revoked(&mut self, context: &mut Context<'_>) -> Poll<AccessError> {
         let Some(session) = &self.session else { return Poll::Pending };
         let revocation = self.revocation.get_or_insert_with(|| {
             let session = session.clone();
@@ -67,7 +67,7 @@ impl Lease {
         ready!(revocation.poll_unpin(context));
         // A future that has completed must not be polled again.
         self.revocation = None;
-        Poll::Ready(self.guard.reject_revoked())
+        Poll::Ready(self.guard.reject_revoked(&self.subject))
     }
 }
 
@@ -78,7 +78,7 @@ impl fmt::Debug for Lease {
 }
 
 /// Makes the trailers that end a body after a rejection; without trailers, the body ends with an error.
-pub(super) type RejectionTrailers = fn(&Refusal) -> Option<HeaderMap>;
+pub(super) type RejectionTrailers = fn(&AccessError) -> Option<HeaderMap>;
 
 /// A body that ends when its caller loses the permission to read it.
 pub(super) struct LeasedBody {

@@ -1,17 +1,9 @@
 //! Warns in the server's log of appends that are rejected, and of any of Kafka's requests. Log shippers drop such a
 //! batch, and their own logs are on other machines. Most of Kafka's responses have no room for a reason.
 
-use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use tokio::time::Instant;
-
-use crate::locks::Mutex;
-
-/// The rate limit: warnings per code and interval. A flood of one kind hides no other kind.
-const MAX_WARNINGS: u32 = 10;
-const INTERVAL: Duration = Duration::from_secs(60);
+use crate::security::WarningLimit;
 
 /// A reason may quote the request, which may be megabytes long.
 const MAX_REASON_CHARS: usize = 300;
@@ -50,21 +42,12 @@ pub(super) struct RejectedRequest<'a> {
 #[derive(Debug)]
 pub(super) struct RejectionLog {
     protocol: &'static str,
-    /// One window per error code. Clients can't make codes up, so there are few.
-    windows: Mutex<HashMap<String, Window>>,
-}
-
-#[derive(Debug)]
-struct Window {
-    start: Instant,
-    n_written: u32,
-    /// The number of rejections that weren't logged since the last warning.
-    n_suppressed: u64,
+    limit: WarningLimit,
 }
 
 impl RejectionLog {
     pub(super) fn new(protocol: &'static str) -> RejectionLog {
-        RejectionLog { protocol, windows: Mutex::default() }
+        RejectionLog { protocol, limit: WarningLimit::default() }
     }
 
     /// Warns of a rejected append, unless there were too many of its kind.
@@ -124,38 +107,10 @@ impl RejectionLog {
 
     /// If a warning may be written, returns how many were suppressed since the last one.
     fn admit(&self, code: &str) -> Option<u64> {
-        let now = Instant::now();
-        let mut windows = self.windows.lock();
-        let first = Window { start: now, n_written: 0, n_suppressed: 0 };
-        let window = windows.entry(code.to_owned()).or_insert(first);
-        if now - window.start >= INTERVAL {
-            window.start = now;
-            window.n_written = 0;
-        }
-        if window.n_written == MAX_WARNINGS {
-            window.n_suppressed += 1;
-            return None;
-        }
-        window.n_written += 1;
-        Some(std::mem::take(&mut window.n_suppressed))
+        self.limit.admit(code)
     }
 }
 
 fn shortened(text: &str) -> String {
     text.chars().take(MAX_REASON_CHARS).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn each_code_has_its_own_limit_and_what_is_suppressed_is_counted() {
-        let log = RejectionLog::new("http");
-        let admitted = (0..MAX_WARNINGS + 3).filter_map(|_| log.admit("busy"));
-        assert_eq!(admitted.collect::<Vec<_>>(), [0; MAX_WARNINGS as usize]);
-        assert_eq!(log.admit("malformed_body"), Some(0));
-        tokio::time::advance(INTERVAL).await;
-        assert_eq!([log.admit("busy"), log.admit("busy")], [Some(3), Some(0)]);
-    }
 }

@@ -34,11 +34,11 @@ use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
 use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
 use super::http::{Client, Router};
-use super::kafka::{self, Broker, Endpoint};
+use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
 use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
-use crate::security::tls::{self, Alpn};
+use crate::security::tls::{self, Alpn, TlsAcceptor};
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
 use crate::wire::preface_deadline::PrefaceDeadline;
 use crate::wire::read_deadline::ReadDeadline;
@@ -65,13 +65,14 @@ pub(super) async fn serve_http(
     shutdown: Shutdown,
 ) {
     let address = stream.peer_addr().ok().map(ClientAddress);
-    if config.protection.tls.is_none() {
+    let Some(tls) = &config.protection.tls else {
         let stream = PeerStream::new(stream);
         let peer = Some(stream.peer());
         let client = Client { address, certificate: None, peer };
         return http(stream, client, router, slots, config, shutdown).await;
-    }
-    let Some((stream, certificate)) = handshake(stream, Alpn::Http1, &config).await else { return };
+    };
+    let acceptor = tls.acceptor(Alpn::Http1);
+    let Some((stream, certificate)) = handshake(stream, acceptor, &config).await else { return };
     http(stream, Client { address, certificate, peer: None }, router, slots, config, shutdown)
         .await;
 }
@@ -153,16 +154,17 @@ fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
 /// closed.
 async fn handshake(
     stream: TcpStream,
-    alpn: Alpn,
+    acceptor: TlsAcceptor,
     config: &ServerConfig,
 ) -> Option<(TlsStream<TcpStream>, Option<Certificate>)> {
-    let acceptor = config.protection.tls.as_ref()?.acceptor(alpn);
+    let client = stream.peer_addr().ok()?;
     let accepted = acceptor.accept(stream, config.tls_handshake_timeout).await;
-    let stream =
-        accepted.inspect_err(|error| tracing::debug!(%error, "a TLS handshake failed")).ok()?;
+    let stream = accepted
+        .inspect_err(|error| tracing::debug!(%client, %error, "a TLS handshake failed"))
+        .ok()?;
     let subject = tls::peer_subject(&stream);
     let subject = subject
-        .inspect_err(|error| tracing::warn!(%error, "a client certificate is rejected"))
+        .inspect_err(|error| tracing::warn!(%client, %error, "a client certificate is rejected"))
         .ok()?;
     let certificate = subject.map(|subject| Certificate {
         subject: subject.as_str().into(),
@@ -181,10 +183,11 @@ pub(super) async fn serve_grpc(
     shutdown: Shutdown,
 ) {
     let address = stream.peer_addr().ok().map(ClientAddress);
-    if config.protection.tls.is_none() {
+    let Some(tls) = &config.protection.tls else {
         return grpc(stream, address, None, calls, slots, config, shutdown).await;
-    }
-    let Some((stream, certificate)) = handshake(stream, Alpn::Http2, &config).await else { return };
+    };
+    let acceptor = tls.acceptor(Alpn::Http2);
+    let Some((stream, certificate)) = handshake(stream, acceptor, &config).await else { return };
     grpc(stream, address, certificate, calls, slots, config, shutdown).await;
 }
 
@@ -263,15 +266,28 @@ pub(super) async fn serve_kafka(
 ) {
     let (config, Ok(address)) = (&broker.config, stream.peer_addr()) else { return };
     let mut client = kafka::Client { address, endpoint, certificate: None };
-    if config.protection.tls.is_none() {
+    let Some(acceptor) = kafka_acceptor(config, client.endpoint.security) else {
         let stream = with_write_timeout(stream, config.write_stall_timeout);
         return kafka::serve(stream, &broker, &client, &slots, shutdown).await;
-    }
-    // Kafka's clients offer no application protocol, so any will do.
-    let Some((stream, certificate)) = handshake(stream, Alpn::Http1, config).await else { return };
+    };
+    let Some((stream, certificate)) = handshake(stream, acceptor, config).await else { return };
     client.certificate = certificate;
     let stream = with_write_timeout(stream, config.write_stall_timeout);
     kafka::serve(stream, &broker, &client, &slots, shutdown).await;
+}
+
+/// The TLS of a Kafka listener; `None` if it has none.
+fn kafka_acceptor(
+    config: &ServerConfig,
+    security: Option<SecurityProtocol>,
+) -> Option<TlsAcceptor> {
+    // Kafka's clients offer no application protocol, so any will do.
+    let acceptor = config.protection.tls.as_ref()?.acceptor(Alpn::Http1);
+    match security {
+        None | Some(SecurityProtocol::Ssl) => Some(acceptor),
+        Some(SecurityProtocol::SaslSsl) => Some(acceptor.without_client_auth()),
+        Some(SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext) => None,
+    }
 }
 
 /// Drives a connection until it ends. When `idle` completes or the server stops, asks the client to close it; when

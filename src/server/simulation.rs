@@ -28,8 +28,11 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
     let broker = Arc::new(Broker::new(Arc::new(logs), config, topics, None, &Metrics::default()));
     let coordinator = Arc::clone(&broker);
     tokio::spawn(async move { coordinator.coordinate().await });
-    let endpoint =
-        Endpoint { address: listener.local_addr()?.to_string().into(), is_external: false };
+    let endpoint = Endpoint {
+        address: listener.local_addr()?.to_string().into(),
+        is_external: false,
+        security: None,
+    };
     let (_trigger, shutdown) = shutdown();
     loop {
         let (stream, address) = listener.accept().await?;

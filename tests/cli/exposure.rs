@@ -61,3 +61,43 @@ fn health_and_metrics_may_be_seen_by_others_with_a_warning() {
     assert!(said.contains("health and metrics without authentication, but no records"), "{said}");
     assert!(!said.contains("INSECURE"), "{said}");
 }
+
+#[test]
+fn each_kafka_listener_needs_its_own_protection_or_consent() {
+    let place = Place::new();
+    for words in ["certs init", "certs server --name localhost"] {
+        place.run(words).success();
+    }
+    place.write("users", "", 0o600);
+    let check = |flags: &str| {
+        place.run(&format!(
+            "serve --check-config --kafka-addr 0.0.0.0:1 --advertise-kafka a:1 \
+             --external-kafka-addr 0.0.0.0:2 --advertise-external-kafka a:2 {flags}"
+        ))
+    };
+    let protected = format!("{ENCRYPTED} --users-file users --http-addr 0.0.0.0:0");
+    for listener in ["--kafka", "--external-kafka"] {
+        for strong in ["SASL_SSL", "ssl --tls-client-ca certs/ca.pem"] {
+            check(&format!("{protected} {listener}-security {strong}")).success();
+        }
+        for weak in ["plaintext", "ssl", "sasl_plaintext"] {
+            let flags = format!("{protected} {listener}-security {weak}");
+            let rejected = check(&flags);
+            assert!(rejected.exit == Some(2) && rejected.stderr.contains("--insecure"), "{flags}");
+            let warned = check(&format!("{flags} --insecure"));
+            assert_eq!((warned.exit, warned.stderr.matches("INSECURE").count()), (Some(0), 1));
+            assert!(warned.stderr.contains(&format!("INSECURE: {listener}-addr")), "{flags}");
+        }
+    }
+    place.write("lone.toml", "[serve]\nkafka-security = 'plaintext'\n", 0o600);
+    let said = place.run("--config lone.toml serve --check-config").stderr;
+    assert!(said.contains("--kafka-security needs --kafka-addr"), "{said}");
+    for (flags, words) in [
+        ("sasl_ssl --users-file users", "sasl_ssl needs --tls-cert"),
+        ("sasl_plaintext", "sasl_plaintext needs --users-file or --token-key"),
+        ("tls", "use plaintext, ssl, sasl_plaintext or sasl_ssl"),
+    ] {
+        let rejected = check(&format!("--insecure --kafka-security {flags}"));
+        assert!(rejected.exit == Some(2) && rejected.stderr.contains(words), "{}", rejected.stderr);
+    }
+}

@@ -125,7 +125,12 @@ fn commands_log_in_with_a_password_from_a_file_or_the_environment() {
     assert_eq!((&*said.stdout, &*said.stderr), ("one\n", ""));
 
     for (flags, exit, words) in [
-        (format!("{ann} --password-file wrong"), 1, "not authenticated"),
+        (
+            format!("{ann} --password-file wrong"),
+            1,
+            "not authenticated\nhint: check the user's name",
+        ),
+        (format!("--server {}", server.grpc), 1, "hint: use a password with --user"),
         (ann.clone(), 2, "--user needs a password"),
         (format!("{ann} --token-file password"), 2, "both say who is calling"),
         (format!("--server {} --password-file password", server.grpc), 2, "needs --user"),

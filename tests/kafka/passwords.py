@@ -18,7 +18,7 @@ from programs import HTTP, KAFKA, run
 MECHANISMS = ["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"]
 # SCRAM escapes `=` and `,` in a name. SASLprep would change the ligature in the password, but Kafka doesn't use it.
 ODD_NAME, PASSWORD = "CN=zoë,OU=shop", "pä: ß,=ﬁ "
-WRONG = "the user's name, the password or the token is wrong"
+WRONG = "the user's name or the password is wrong"
 
 
 def add_user(name: str, password: str = PASSWORD) -> None:

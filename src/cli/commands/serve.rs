@@ -10,6 +10,7 @@ mod disk_args;
 mod http_origin;
 mod interface;
 mod kafka_args;
+mod kafka_security;
 mod known_node;
 mod limit_args;
 mod listen_args;
@@ -35,7 +36,7 @@ use self::bound_addresses::BoundAddresses;
 use self::bucket_args::BucketArgs;
 use self::cluster_args::{ClusterArgs, ClusterNode};
 use self::disk_args::DiskArgs;
-use self::interface::{Exposure, Interface};
+use self::interface::Interface;
 use self::kafka_args::KafkaArgs;
 use self::limit_args::LimitArgs;
 use self::listen_args::{ListenArgs, Ports};
@@ -152,17 +153,12 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let exposure = match (args.security.is_protected(), args.insecure) {
-        (true, _) => Exposure::Protected,
-        (false, true) => Exposure::Insecure,
-        (false, false) => Exposure::Private,
-    };
-    let interfaces = args.listen.look_up(exposure)?;
-    let kafka = args.kafka.look_up(exposure)?;
+    let interfaces = args.listen.look_up(args.security.exposure(args.insecure))?;
+    let kafka = args.kafka.look_up(&args.security, args.insecure)?;
     let n_interfaces = interfaces.n_for_clients() + kafka.count();
     let mut config = args.limits.to_config(args.log.max_record_bytes, n_interfaces)?;
     config.grace = args.grace;
-    config.protection = args.security.load()?;
+    config.protection = args.security.load(args.kafka.has_listener_without_sasl())?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
     config.http_host = args.listen.http_host();
 

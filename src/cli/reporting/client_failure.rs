@@ -5,13 +5,16 @@ use super::exit::Exit;
 use super::failure::Failure;
 use super::log_failure::{exit_by_code, hint_by_code};
 use crate::client::{ClientError, Refusal};
+use crate::security::CredentialKind;
 
-/// The error code for an unauthenticated client.
-pub(crate) const UNAUTHENTICATED: &str = "unauthenticated";
-
-/// The hint for an unauthenticated client.
-pub(crate) const AUTH_HINT: &str =
-    "use a password with --user, a token with --token-file, or a certificate with --client-cert";
+/// A server's hint, for the command line. A caller without credentials needs flags, where the server names headers.
+pub(crate) fn hint_with_flags(hint: &str) -> &str {
+    // Older servers write the header's name in lower case.
+    if hint.eq_ignore_ascii_case(CredentialKind::Missing.hint()) {
+        return "use a password with --user, a token with --token-file, or a certificate with --client-cert";
+    }
+    hint
+}
 
 impl From<&ClientError> for Failure {
     fn from(error: &ClientError) -> Failure {
@@ -35,9 +38,8 @@ fn from_refusal(refusal: &Refusal) -> Failure {
     let Refusal { code, message, numbers, .. } = refusal;
     let mut failure = Failure::new(exit_by_code(code), code.clone(), message.clone());
     failure.fields.extend(numbers.iter().map(|(name, number)| (name.clone(), (*number).into())));
-    let own_hint = Some(refusal.hint.clone()).filter(|hint| !hint.is_empty());
-    let auth = (code == UNAUTHENTICATED).then(|| AUTH_HINT.to_owned());
-    failure.hint = hint_by_code(code, &failure.fields).or(auth).or(own_hint);
+    let own_hint = Some(hint_with_flags(&refusal.hint).to_owned()).filter(|hint| !hint.is_empty());
+    failure.hint = hint_by_code(code, &failure.fields).or(own_hint);
     failure
 }
 

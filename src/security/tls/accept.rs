@@ -36,6 +36,7 @@ impl Alpn {
 pub struct TlsAcceptor {
     tls: Arc<ServerTls>,
     alpn: Alpn,
+    skips_client_auth: bool,
 }
 
 impl ServerTls {
@@ -43,11 +44,16 @@ impl ServerTls {
     #[must_use]
     #[doc(hidden)]
     pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
-        TlsAcceptor { tls: Arc::clone(self), alpn }
+        TlsAcceptor { tls: Arc::clone(self), alpn, skips_client_auth: false }
     }
 }
 
 impl TlsAcceptor {
+    /// Asks clients for no certificate, even if the server has CAs for them.
+    pub(crate) fn without_client_auth(self) -> TlsAcceptor {
+        TlsAcceptor { skips_client_auth: true, ..self }
+    }
+
     /// Performs the handshake on a new connection, and verifies the client's certificate if one is required.
     ///
     /// # Errors
@@ -58,7 +64,11 @@ impl TlsAcceptor {
         within: Duration,
     ) -> Result<TlsStream<S>, AcceptError> {
         // The copy is cheap, since nearly all of the configuration is shared.
-        let mut config = self.tls.setup().config.clone();
+        let mut config = if self.skips_client_auth {
+            self.tls.setup().without_client_auth.clone()
+        } else {
+            self.tls.setup().config.clone()
+        };
         config.alpn_protocols = vec![self.alpn.as_bytes().to_vec()];
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
         let accepted = timeout(within, acceptor.accept(stream)).await;

@@ -32,6 +32,8 @@ pub struct ServerTls {
 /// The configuration of new connections.
 pub(in crate::security) struct ServerSetup {
     pub(super) config: ServerConfig,
+    /// For a listener that asks for no client certificate, even if the server has CAs for them.
+    pub(super) without_client_auth: ServerConfig,
     not_after: i64,
 }
 
@@ -97,6 +99,11 @@ impl FileSource for TlsFiles {
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&VERSIONS)
             .map_err(setup_error)?;
+        let without_client_auth = builder
+            .clone()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .map_err(|error| self.identity.map_error(&error))?;
         let client_ca = self.client_ca.as_deref().zip(contents.client_ca.as_deref());
         let builder = match client_ca {
             Some((path, bytes)) => {
@@ -106,14 +113,12 @@ impl FileSource for TlsFiles {
             }
             None => builder.with_no_client_auth(),
         };
-        let mut config = builder
-            .with_single_cert(chain, key)
-            .map_err(|error| self.identity.map_error(&error))?;
+        let mut config = builder.with_cert_resolver(Arc::clone(&without_client_auth.cert_resolver));
         if client_ca.is_some() {
             disable_resumption(&mut config);
         }
         validity.warn_unless_now(&self.identity.cert);
-        Ok(ServerSetup { config, not_after: validity.not_after })
+        Ok(ServerSetup { config, without_client_auth, not_after: validity.not_after })
     }
 
     fn name(&self) -> &'static str {

@@ -119,6 +119,10 @@ impl Accounts {
         Accounts { by_name, decoy_key: *file.decoy_key().unwrap_or(&self.decoy_key) }
     }
 
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.by_name.contains_key(name)
+    }
+
     /// Looks a user up. The decoy is computed for known users, too, so that both cases take the same time.
     pub(super) fn claim(&self, name: &str, hash: ScramHash) -> Claim {
         let mut salt = [0; SALT_BYTES];

@@ -11,6 +11,8 @@ use crate::security::syntax::scram::{ClientFinal, ClientFirst};
 
 /// An exchange that waits for the client's final message.
 pub(crate) struct ScramExchange {
+    /// The name that the client has sent.
+    pub(crate) name: String,
     claim: Claim,
     header: String,
     /// The client's nonce, followed by the server's.
@@ -33,7 +35,8 @@ impl ScramExchange {
         let salt = STANDARD.encode(claim.credential.salt);
         let challenge = format!("r={nonce},s={salt},i={ITERATIONS}");
         let transcript = format!("{},{challenge}", first.bare);
-        Ok((ScramExchange { claim, header: first.header.to_owned(), nonce, transcript }, challenge))
+        let header = first.header.to_owned();
+        Ok((ScramExchange { name: first.name, claim, header, nonce, transcript }, challenge))
     }
 
     /// Takes the client's final message, and returns the server's, which proves that the server has the credential.

@@ -63,6 +63,10 @@ impl Users {
         self.accounts.reload_if_changed().into()
     }
 
+    pub(in crate::security) fn has(&self, name: &str) -> bool {
+        self.accounts.get().has(name)
+    }
+
     /// Returns a session if this password was verified before. Otherwise it takes [`Users::verify`] to find out.
     pub(in crate::security) fn recall(&self, name: &str, password: &str) -> Option<Session> {
         self.accounts.get().recall(name, &self.keyed_hash(password))

@@ -6,7 +6,7 @@ use hyper::header::HeaderValue;
 use tonic::{Code, Status};
 
 use super::status::with_code;
-use crate::security::Refusal;
+use crate::security::AccessError;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
@@ -72,23 +72,16 @@ pub(super) fn access(path: &str) -> Option<Access> {
 }
 
 /// The status of a rejected call.
-pub(super) fn status(refusal: &Refusal) -> Status {
-    let message = refusal.to_string();
-    match refusal {
-        Refusal::Unauthenticated(_) => {
-            let hint = "send a password, as `authorization: Basic …`, or a token, as `authorization: Bearer …`, \
-                        or use a client certificate";
-            with_code(Code::Unauthenticated, "unauthenticated", &message, hint)
-        }
-        Refusal::Denied(_) => {
-            let hint = "ask the administrator of the server for this permission";
-            with_code(Code::PermissionDenied, "permission_denied", &message, hint)
-        }
-    }
+pub(super) fn status(refusal: &AccessError) -> Status {
+    let (code, name) = match refusal {
+        AccessError::Unauthenticated(_) => (Code::Unauthenticated, "unauthenticated"),
+        AccessError::Denied { .. } => (Code::PermissionDenied, "permission_denied"),
+    };
+    with_code(code, name, &refusal.to_string(), refusal.hint())
 }
 
 /// The trailers of a stream whose caller has lost the permission to read it.
-pub(super) fn trailers(refusal: &Refusal) -> Option<HeaderMap<HeaderValue>> {
+pub(super) fn trailers(refusal: &AccessError) -> Option<HeaderMap<HeaderValue>> {
     let mut trailers = HeaderMap::new();
     status(refusal).add_header(&mut trailers).ok()?;
     Some(trailers)

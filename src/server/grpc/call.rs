@@ -30,11 +30,12 @@ use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
 use super::status::{status, too_many_logins};
 use crate::server::admission::{
-    Access, Action, Admission, Caller, Certificate, Denial, subject_of,
+    Access, Action, Admission, Caller, Certificate, Denial, Remote, subject_of,
 };
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
 use crate::service::LogRegistry;
+use crate::telemetry::Protocol;
 use crate::wire::LOG_NAME;
 use crate::wire::extended::log_server::LogServer;
 use crate::wire::extended::logs_server::LogsServer;
@@ -196,8 +197,12 @@ impl Calls {
         let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
         // Only callers with valid credentials learn which methods don't exist.
         let needed = access.unwrap_or(Access::Known);
-        let certificate = client.certificate.as_ref();
-        let caller = self.admission.admit(needed, name.as_deref(), certificate, request);
+        let remote = Remote {
+            protocol: Protocol::Grpc.as_str(),
+            address: client.address.map(|address| address.0),
+            certificate: client.certificate.as_ref(),
+        };
+        let caller = self.admission.admit(needed, name.as_deref(), remote, request);
         let caller = caller.map_err(|denial| match denial {
             Denial::Refused(refusal) => reject(access::status(&refusal)),
             Denial::BadName(error) => reject(status(&error)),

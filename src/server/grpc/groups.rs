@@ -79,7 +79,7 @@ pub(super) async fn delete(
     let logs = set(logs)?;
     let found = logs.logs_of_group(&group).await.map_err(|error| status(&error))?;
     for (log, _) in &found {
-        caller.require(log, Action::Consume).map_err(|refusal| access::status(&refusal))?;
+        caller.require_log_of_group(log).map_err(|refusal| access::status(&refusal))?;
     }
     logs.delete_group(group, found, force).await.map_err(|error| status(&error))?;
     Ok(v1::DeleteGroupResponse {})

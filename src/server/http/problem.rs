@@ -13,7 +13,7 @@ use utoipa::ToSchema;
 
 use super::request_error::RequestError;
 use crate::log::{CatalogError, LogError};
-use crate::security::Refusal;
+use crate::security::AccessError;
 use crate::server::admission::Denial;
 use crate::server::limits::record_check::InvalidRecord;
 use crate::server::rejection_log::Rejection;
@@ -192,7 +192,7 @@ impl From<RequestError> for Problem {
             RequestError::MethodNotAllowed { allow, .. } => {
                 HeaderValue::try_from(allow).ok().map(|allow| (ALLOW, allow))
             }
-            RequestError::Unauthenticated => {
+            RequestError::Access(AccessError::Unauthenticated(_)) => {
                 Some((WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")))
             }
             RequestError::Busy | RequestError::TooManyLogins => {
@@ -208,12 +208,9 @@ impl From<RequestError> for Problem {
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        Problem::from(match refusal {
-            Refusal::Unauthenticated(_) => RequestError::Unauthenticated,
-            Refusal::Denied(_) => RequestError::PermissionDenied,
-        })
+impl From<AccessError> for Problem {
+    fn from(error: AccessError) -> Problem {
+        RequestError::Access(error).into()
     }
 }
 

@@ -2,6 +2,8 @@
 
 use hyper::StatusCode;
 
+use crate::security::AccessError;
+
 /// Why a request fails before the log is used.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum RequestError {
@@ -62,12 +64,9 @@ pub(super) enum RequestError {
     /// The request names another host. A foreign page that uses DNS rebinding would do so.
     #[error("{host} is not the name of this server")]
     ForeignHost { host: String },
-    /// The request has no valid credentials.
-    #[error("not authenticated")]
-    Unauthenticated,
-    /// The caller has no permission for this.
-    #[error("permission denied")]
-    PermissionDenied,
+    /// The request has no valid credentials, or its caller lacks a permission.
+    #[error(transparent)]
+    Access(AccessError),
     /// The record before the requested offset isn't the one that the client has.
     #[error(
         "record {offset} is not the one that was read before: the log was restored, replaced, or lost its newest records"
@@ -99,8 +98,8 @@ impl RequestError {
             }
             RequestError::ForeignOrigin { .. } => "foreign_origin",
             RequestError::ForeignHost { .. } => "foreign_host",
-            RequestError::Unauthenticated => "unauthenticated",
-            RequestError::PermissionDenied => "permission_denied",
+            RequestError::Access(AccessError::Unauthenticated(_)) => "unauthenticated",
+            RequestError::Access(AccessError::Denied { .. }) => "permission_denied",
             RequestError::LogReplaced { .. } => "log_replaced",
             RequestError::Panicked => "internal",
         }
@@ -126,10 +125,10 @@ impl RequestError {
             RequestError::NoSuchPath { .. } | RequestError::NotForProbes { .. } => {
                 StatusCode::NOT_FOUND
             }
-            RequestError::Unauthenticated => StatusCode::UNAUTHORIZED,
+            RequestError::Access(AccessError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
             RequestError::ForeignOrigin { .. }
             | RequestError::ForeignHost { .. }
-            | RequestError::PermissionDenied => StatusCode::FORBIDDEN,
+            | RequestError::Access(AccessError::Denied { .. }) => StatusCode::FORBIDDEN,
             RequestError::Panicked => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
@@ -163,11 +162,7 @@ impl RequestError {
             RequestError::ForeignHost { .. } => {
                 "use the server's address or localhost, or start the server with --http-name for this name".into()
             }
-            RequestError::Unauthenticated => {
-                "send a password, as `Authorization: Basic …`, or a token, as `Authorization: Bearer …`, \
-                 or use a client certificate".into()
-            }
-            RequestError::PermissionDenied => "ask the administrator of the server for this permission".into(),
+            RequestError::Access(error) => error.hint().into(),
             RequestError::TooManyRecords { .. } | RequestError::TooManyHeaders { .. } => "append the records in several batches".into(),
             RequestError::LogReplaced { .. } => "check what the log holds now, then read again from the offset that you need".into(),
             RequestError::Panicked => "see the server's log, and please report it".into(),

@@ -23,8 +23,8 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{cors, path, response_memory, welcome};
-use crate::security::Session;
-use crate::server::admission::{Access, Action, Caller, Certificate, subject_of};
+use crate::security::{AccessError, CredentialKind, Session};
+use crate::server::admission::{Access, Action, Caller, Certificate, Remote, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::Offset;
@@ -147,9 +147,10 @@ impl Router {
 
 /// Waits for a response, but rejects the request as soon as its user is removed or has another password.
 async fn unless_revoked(responding: BoxFuture<'static, Response>, session: Session) -> Response {
+    let outdated = AccessError::Unauthenticated(CredentialKind::Outdated);
     tokio::select! {
         biased;
-        () = session.revoked() => Problem::from(RequestError::Unauthenticated).into_response(),
+        () = session.revoked() => Problem::from(outdated).into_response(),
         response = responding => response,
     }
 }
@@ -171,7 +172,12 @@ fn admit(
     // The welcome page has no data, and leads to the console's login.
     let access = if app.has_console && welcome::is_visit(request) { Access::Open } else { access };
     let name = context::log_name(request).filter(|_| access.uses_log());
-    let caller = app.admission.admit(access, name.as_deref(), client.certificate.as_ref(), request);
+    let remote = Remote {
+        protocol: Protocol::Http.as_str(),
+        address: client.address.map(|address| address.0),
+        certificate: client.certificate.as_ref(),
+    };
+    let caller = app.admission.admit(access, name.as_deref(), remote, request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;
     if access.uses_log()

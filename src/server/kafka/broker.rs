@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::batch_cache::BatchCache;
 use super::groups::coordinator::Coordinator;
 use super::producer_codecs::ProducerCodecs;
+use super::security::SecurityProtocol;
 use crate::log::LogSettings;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
@@ -48,6 +49,8 @@ pub(crate) struct Endpoint {
     pub(crate) address: Arc<str>,
     /// Whether its clients are told the external addresses of the other nodes.
     pub(crate) is_external: bool,
+    /// `None` if the listener is secured like the server's other ports.
+    pub(crate) security: Option<SecurityProtocol>,
 }
 
 #[derive(Clone, Copy, Debug)]

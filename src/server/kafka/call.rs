@@ -63,8 +63,7 @@ impl Call<'_> {
         let name = self.topic_name(topic)?;
         match self.caller.require(&name, action) {
             Ok(()) => Ok(name),
-            Err(_) => Err(code::TOPIC_AUTHORIZATION_FAILED
-                .because(format!("this request needs the permission `{action}` on the topic"))),
+            Err(denied) => Err(code::TOPIC_AUTHORIZATION_FAILED.because(denied.to_string())),
         }
     }
 
@@ -140,17 +139,15 @@ impl Call<'_> {
     pub(super) fn check_group(&self, group: &str) -> Result<(), Failure> {
         GroupChange::check_name(group)
             .map_err(|error| code::INVALID_GROUP_ID.because(error.to_string()))?;
-        self.caller.require_group(group).map_err(|_| code::GROUP_AUTHORIZATION_FAILED.into())
+        self.caller
+            .require_group(group)
+            .map_err(|denied| code::GROUP_AUTHORIZATION_FAILED.because(denied.to_string()))
     }
 
     /// Checks that the caller may use a transactional id.
     pub(super) fn check_transactional_id(&self, id: &str) -> Result<(), Failure> {
-        self.caller.require_transaction(id, Action::Produce).map_err(|_| {
-            // A response may repeat the message for each partition, so an invalid id is cut short.
-            let id = &id[..id.floor_char_boundary(u8::MAX.into())];
-            code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.because(format!(
-                "this request needs the permission `produce` on `transaction:{id}`"
-            ))
+        self.caller.require_transaction(id, Action::Produce).map_err(|denied| {
+            code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.because(denied.to_string())
         })
     }
 }

@@ -137,11 +137,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         in_flight: VecDeque::new(),
         unacknowledged: Arc::default(),
         watched: Watched::default(),
-        login: Login::new(
-            &broker.admission,
-            client.certificate.as_ref(),
-            broker.config.header_read_timeout,
-        ),
+        login: Login::new(&broker.admission, client, broker.config.header_read_timeout),
         header: Header::default(),
         is_ending: false,
         offered_protocol: None,
@@ -457,10 +453,7 @@ fn call<'a>(
 }
 
 fn no_login() -> End {
-    End::Violation(
-        "the client hasn't logged in: it needs SASL with a password or a token, or a certificate"
-            .into(),
-    )
+    End::Violation("the client hasn't logged in: it needs SASL with a password or a token".into())
 }
 
 /// Counts a request that the server can't serve at present. Its connection is closed without a response.

@@ -97,7 +97,7 @@ impl<'a> FrameReader<'a> {
     fn too_long(&self, max_bytes: usize) -> String {
         match self.buffer[..] {
             [0x16, 0x03, ..] => {
-                "the client speaks TLS, but the server has no --tls-cert".to_owned()
+                "the client speaks TLS, but this listener doesn't: see --tls-cert and --kafka-security".to_owned()
             }
             _ => format!(
                 "a request has more than {max_bytes} bytes, \

@@ -1,13 +1,17 @@
-//! Authenticates the client of a connection: by its TLS certificate, or with SASL by a password or a token.
+//! Authenticates the client of a connection: by its TLS certificate, or with SASL by a password or a token. On a
+//! listener that has neither, the client is anonymous.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
+use super::broker::PROTOCOL;
+use super::call::Client;
+use super::security::SecurityProtocol;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
 use crate::security::{self, LoginError, ScramExchange, Session, bearer_token};
-use crate::server::admission::{Admission, Caller, Certificate, Denial};
+use crate::server::admission::{Admission, Caller, Denial, Remote};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::writer::Writer;
 
@@ -52,7 +56,8 @@ pub(super) struct Busy;
 
 pub(super) struct Login<'a> {
     admission: &'a Admission,
-    certificate: Option<&'a Certificate>,
+    remote: Remote<'a>,
+    offers_sasl: bool,
     /// `None` until the client is authenticated.
     pub(super) caller: Option<Caller>,
     /// When the connection ends: before a login, at the timeout for logging in, and afterwards, when the credentials
@@ -68,22 +73,26 @@ pub(super) struct Login<'a> {
 impl<'a> Login<'a> {
     pub(super) fn new(
         admission: &'a Admission,
-        certificate: Option<&'a Certificate>,
+        client: &'a Client,
         timeout: Duration,
     ) -> Login<'a> {
         let deadline = Instant::now() + timeout.min(FOREVER);
+        let certificate = client.certificate.as_ref();
         let mut login = Login {
             admission,
-            certificate,
+            remote: Remote { protocol: PROTOCOL, address: Some(client.address), certificate },
+            offers_sasl: client.endpoint.security.is_none_or(SecurityProtocol::has_sasl),
             caller: None,
             deadline,
             expected: None,
             is_bare: false,
         };
-        if (certificate.is_some() || !admission.is_guarded())
-            && let Ok(caller) = admission.authenticate(certificate, None, None)
-        {
-            login.accept(caller);
+        if certificate.is_some() {
+            if let Ok(caller) = admission.authenticate(login.remote, None, None) {
+                login.accept(caller);
+            }
+        } else if !login.offers_sasl || !admission.is_guarded() {
+            login.accept(admission.anonymous());
         }
         login
     }
@@ -122,6 +131,12 @@ impl<'a> Login<'a> {
     }
 
     pub(super) fn handshake(&mut self, name: &str, out: &mut Writer) {
+        if !self.offers_sasl {
+            let reason = "this listener has no SASL: set the client's security.protocol to that of the listener";
+            let rejected: Result<(), Failure> = Err(code::ILLEGAL_SASL_STATE.because(reason));
+            out.outcome(format_args!("mechanism {name}"), &rejected).count(0);
+            return;
+        }
         let has_users = self.admission.users().is_some();
         let (offered, hint) = match has_users {
             true => (&MECHANISMS[..], "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER"),
@@ -141,6 +156,7 @@ impl<'a> Login<'a> {
         message: &[u8],
     ) -> Result<Result<Reply, Failure>, Busy> {
         let mut reply = Reply::default();
+        let is_oauth = matches!(self.expected, Some(Expected::First(Mechanism::OAuthBearer)));
         let login = match self.expected.take() {
             None => {
                 let reason = "send SaslHandshake before SaslAuthenticate";
@@ -152,31 +168,34 @@ impl<'a> Login<'a> {
             }
             Some(Expected::First(Mechanism::Scram(hash))) => match self.challenge(hash, message) {
                 Ok(message) => return Ok(Ok(Reply { message, ..reply })),
-                Err(error) => security::Login::User(Err(error)),
+                Err(error) => security::Login::failed(error),
             },
             Some(Expected::ScramFinal(exchange)) => {
-                security::Login::User(exchange.finish(message).map(|(session, signature)| {
+                let name = exchange.name.clone();
+                let result = exchange.finish(message).map(|(session, signature)| {
                     reply.message = signature;
                     session
-                }))
+                });
+                security::Login::User { name, result }
             }
         };
-        Ok(self.conclude(&login)?.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
+        Ok(self.conclude(&login, is_oauth)?.map(|lifetime_ms| Reply { lifetime_ms, ..reply }))
     }
 
     /// Checks a message of RFC 4616, which has the identity to act as, the user's name and the password.
     async fn plain(&self, message: &[u8]) -> security::Login {
-        let malformed = |reason| security::Login::User(Err(LoginError::Malformed(reason)));
         let parts = Vec::from_iter(str::from_utf8(message).unwrap_or_default().splitn(3, '\0'));
         let [identity, name, password] = parts[..] else {
-            return malformed("a PLAIN message is malformed");
+            return security::Login::failed(LoginError::Malformed("a PLAIN message is malformed"));
         };
         let Some(guard) = self.admission.active_guard() else {
-            return security::Login::User(Err(LoginError::NoUsers));
+            return security::Login::failed(LoginError::NoUsers);
         };
         match guard.passwords().check(name, password).await {
-            security::Login::User(Ok(_)) if !identity.is_empty() && identity != name => {
-                malformed(OTHER_IDENTITY)
+            security::Login::User { result: Ok(_), .. }
+                if !identity.is_empty() && identity != name =>
+            {
+                security::Login::of_user(name, Err(LoginError::Malformed(OTHER_IDENTITY)))
             }
             login => login,
         }
@@ -190,8 +209,12 @@ impl<'a> Login<'a> {
     }
 
     /// Lets the guard decide about a login. Returns the lifetime to announce.
-    fn conclude(&mut self, login: &security::Login) -> Result<Result<i64, Failure>, Busy> {
-        let caller = match self.admission.log_in(self.certificate, login, None) {
+    fn conclude(
+        &mut self,
+        login: &security::Login,
+        is_oauth: bool,
+    ) -> Result<Result<i64, Failure>, Busy> {
+        let caller = match self.admission.log_in(self.remote, login, None) {
             Err(Denial::Busy) => return Err(Busy),
             caller => caller.ok(),
         };
@@ -200,9 +223,10 @@ impl<'a> Login<'a> {
         if let Some(caller) = caller.filter(is_same) {
             return Ok(Ok(self.accept(caller)));
         }
-        let mistake = match self.admission.users() {
-            Some(_) => "the user's name, the password or the token is wrong",
-            None => "the password has to be a valid token",
+        let mistake = match login {
+            security::Login::User { .. } => "the user's name or the password is wrong",
+            security::Login::Token(_) if is_oauth => "the token isn't valid",
+            security::Login::Token(_) => "the password has to be a valid token",
         };
         let message = format!("not authenticated: {mistake}; the server's log has the reason");
         Ok(Err(code::SASL_AUTHENTICATION_FAILED.because(message)))

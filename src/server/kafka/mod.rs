@@ -4,6 +4,7 @@
 //! Each module imports only those above it in this list:
 //!
 //! ```text
+//! security        says whether a listener has TLS and logins
 //! failure         maps the errors of a log to Kafka's error codes
 //! groups          the state machine of a consumer group, and the coordinator that runs it
 //! producer_codecs learns which codec the producers of each topic use
@@ -49,6 +50,7 @@ mod groups;
 mod login;
 mod partition_read;
 mod producer_codecs;
+mod security;
 mod unacknowledged;
 mod watched;
 
@@ -57,3 +59,4 @@ pub(super) use broker::{Broker, PROTOCOL};
 pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;
 pub(super) use connection::serve;
+pub(crate) use security::SecurityProtocol;

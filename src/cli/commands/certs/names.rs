@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use rustls::pki_types::DnsName;
 
+use crate::security::check_not_anonymous;
+
 /// The longest common name that X.520 allows.
 const MAX_COMMON_NAME_CHARS: usize = 64;
 
@@ -33,6 +35,7 @@ pub(super) fn parse_common_name(text: &str) -> Result<String, String> {
 /// Parses a client's common name. The client's files are named after it, so it must not clash with other file names.
 pub(super) fn parse_client_name(text: &str) -> Result<String, String> {
     let name = parse_common_name(text)?;
+    check_not_anonymous(&name)?;
     if name.contains('/') || name.starts_with('.') {
         return Err(format!(
             "`{name}` can't be the name of a file: use no slash, and no dot at the start"

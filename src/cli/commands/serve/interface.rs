@@ -41,14 +41,28 @@ impl<'a> Interface<'a> {
         name: &'a ListenAddress,
         exposure: Exposure,
     ) -> Result<Interface<'a>, Failure> {
+        let interface = Interface::look_up(flag, name)?;
+        if interface.is_public() {
+            allow_public(flag, name, exposure)?;
+        }
+        Ok(interface)
+    }
+
+    /// Like [`Interface::new`], for a caller that decides itself whether the address may be public.
+    pub(super) fn look_up(
+        flag: &'static str,
+        name: &'a ListenAddress,
+    ) -> Result<Interface<'a>, Failure> {
         let addresses = name.resolve().map_err(|error| {
             Failure::new(Exit::Failed, "io", format!("can't look up {name}: {error}"))
                 .hint(format!("name an address of this machine with {flag}, such as 127.0.0.1:0"))
         })?;
-        if !addresses.iter().all(is_private) {
-            allow_public(name, exposure)?;
-        }
         Ok(Interface { flag, name, addresses })
+    }
+
+    /// Whether other machines can reach it.
+    pub(super) fn is_public(&self) -> bool {
+        !self.addresses.iter().all(is_private)
     }
 
     /// Whether it listens on all addresses of the machine.
@@ -90,11 +104,11 @@ fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Rejects a name that other machines can reach, unless the server is protected or `--insecure` is given.
-fn allow_public(name: &ListenAddress, exposure: Exposure) -> Result<(), Failure> {
+fn allow_public(flag: &str, name: &ListenAddress, exposure: Exposure) -> Result<(), Failure> {
     match exposure {
         Exposure::Protected => {}
         Exposure::Insecure => tracing::warn!(
-            "INSECURE: {name} can be reached from other machines; without encryption and authentication \
+            "INSECURE: {flag} {name} can be reached from other machines; without encryption and authentication \
              anyone there can read and append"
         ),
         Exposure::OnlyHealth => tracing::warn!(

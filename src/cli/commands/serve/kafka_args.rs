@@ -7,10 +7,13 @@ use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
 use super::advertised_address::parse_advertised;
-use super::interface::{Exposure, Interface};
+use super::interface::Interface;
+use super::kafka_security::ListenerSecurity;
+use super::security_args::SecurityArgs;
+use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{LogSettings, MAX_PARTITIONS};
-use crate::server::kafka::{Endpoint, KafkaConfig, TopicDefaults};
+use crate::server::kafka::{Endpoint, KafkaConfig, SecurityProtocol, TopicDefaults};
 use crate::service::KafkaAddresses;
 use crate::text::settings::parse_retain_age;
 use crate::text::time::parse_duration;
@@ -41,6 +44,20 @@ pub(super) struct KafkaArgs {
     #[arg(value_parser = parse_advertised, requires = "external_kafka_addr")]
     advertise_external_kafka: Option<String>,
 
+    /// How clients connect to --kafka-addr: plaintext, ssl, sasl_plaintext or sasl_ssl [default: like the other ports]
+    ///
+    /// With SASL, clients log in with a password or a token, and need no certificate. With ssl and --tls-client-ca,
+    /// their certificate names them. All other clients have the subject system:anonymous, and may do everything
+    /// unless the server has an ACL.
+    #[arg(long, env = "PROGLOG_KAFKA_SECURITY", value_name = "PROTOCOL")]
+    #[arg(value_parser = SecurityProtocol::parse)]
+    kafka_security: Option<SecurityProtocol>,
+
+    /// Like --kafka-security, for --external-kafka-addr [default: like the other ports]
+    #[arg(long, env = "PROGLOG_EXTERNAL_KAFKA_SECURITY", value_name = "PROTOCOL")]
+    #[arg(value_parser = SecurityProtocol::parse)]
+    external_kafka_security: Option<SecurityProtocol>,
+
     /// The partitions of a new topic, unless its creator names a number
     #[arg(long, env = "PROGLOG_KAFKA_PARTITIONS", value_name = "N", default_value = "1")]
     #[arg(value_parser = value_parser!(i32).range(1..=i64::from(MAX_PARTITIONS)))]
@@ -70,19 +87,80 @@ fn parse_group_retention(text: &str) -> Result<Duration, String> {
     parse_retain_age(text)
 }
 
-/// The addresses that were looked up and may be listened on, with those to advertise.
-pub(super) struct KafkaInterfaces<'a>(Vec<(Interface<'a>, Option<&'a String>)>);
+/// The flags of one listener.
+struct ListenerArgs<'a> {
+    address_flag: &'static str,
+    address: Option<&'a ListenAddress>,
+    advertised: Option<&'a String>,
+    security_flag: &'static str,
+    security: Option<SecurityProtocol>,
+    is_external: bool,
+}
+
+impl<'a> ListenerArgs<'a> {
+    fn look_up(
+        &self,
+        address: &'a ListenAddress,
+        server: &SecurityArgs,
+        is_insecure: bool,
+    ) -> Result<Interface<'a>, Failure> {
+        let Some(protocol) = self.security else {
+            return Interface::new(self.address_flag, address, server.exposure(is_insecure));
+        };
+        let security = ListenerSecurity { flag: self.security_flag, protocol, server };
+        security.check_offered()?;
+        let interface = Interface::look_up(self.address_flag, address)?;
+        if interface.is_public() {
+            security.allow_public(self.address_flag, address, is_insecure)?;
+        }
+        Ok(interface)
+    }
+}
+
+/// The addresses that were looked up and may be listened on, with their flags.
+pub(super) struct KafkaInterfaces<'a>(Vec<(Interface<'a>, ListenerArgs<'a>)>);
 
 impl KafkaArgs {
-    pub(super) fn look_up(&self, exposure: Exposure) -> Result<KafkaInterfaces<'_>, Failure> {
+    fn listeners(&self) -> [ListenerArgs<'_>; 2] {
+        let internal = ListenerArgs {
+            address_flag: "--kafka-addr",
+            address: self.kafka_addr.as_ref(),
+            advertised: self.advertise_kafka.as_ref(),
+            security_flag: "--kafka-security",
+            security: self.kafka_security,
+            is_external: false,
+        };
+        let external = ListenerArgs {
+            address_flag: "--external-kafka-addr",
+            address: self.external_kafka_addr.as_ref(),
+            advertised: self.advertise_external_kafka.as_ref(),
+            security_flag: "--external-kafka-security",
+            security: self.external_kafka_security,
+            is_external: true,
+        };
+        [internal, external]
+    }
+
+    pub(super) fn has_listener_without_sasl(&self) -> bool {
+        self.listeners().iter().filter_map(|args| args.security).any(|it| !it.has_sasl())
+    }
+
+    pub(super) fn look_up(
+        &self,
+        server: &SecurityArgs,
+        is_insecure: bool,
+    ) -> Result<KafkaInterfaces<'_>, Failure> {
         let mut interfaces = Vec::new();
-        for (flag, address, advertised) in [
-            ("--kafka-addr", &self.kafka_addr, &self.advertise_kafka),
-            ("--external-kafka-addr", &self.external_kafka_addr, &self.advertise_external_kafka),
-        ] {
-            let Some(address) = address else { continue };
-            let interface = Interface::new(flag, address, exposure)?;
-            if interface.is_wildcard() && advertised.is_none() {
+        for args in self.listeners() {
+            flag_requirements::check(&[(
+                args.security_flag,
+                args.security.is_some(),
+                args.address_flag,
+                args.address.is_some(),
+            )])?;
+            let Some(address) = args.address else { continue };
+            let interface = args.look_up(address, server, is_insecure)?;
+            if interface.is_wildcard() && args.advertised.is_none() {
                 let message = format!(
                     "Kafka's clients would be told to connect to {address}, which is their own machine"
                 );
@@ -90,7 +168,7 @@ impl KafkaArgs {
                     "add --advertise-kafka HOST:PORT, with the name at which they reach this one",
                 ));
             }
-            interfaces.push((interface, advertised.as_ref()));
+            interfaces.push((interface, args));
         }
         Ok(KafkaInterfaces(interfaces))
     }
@@ -125,15 +203,17 @@ impl KafkaInterfaces<'_> {
 
     /// The internal listener comes first.
     pub(super) fn bind(&self) -> Result<Vec<(TcpListener, Endpoint)>, Failure> {
-        let bind =
-            |(number, (interface, advertised)): (usize, &(Interface<'_>, Option<&String>))| {
-                let listener = interface.bind()?;
-                let bound =
-                    || listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
-                let address = advertised.cloned().unwrap_or_else(bound).into();
-                Ok((listener, Endpoint { address, is_external: number > 0 }))
-            };
-        self.0.iter().enumerate().map(bind).collect()
+        let mut listeners = Vec::new();
+        for (interface, args) in &self.0 {
+            let listener = interface.bind()?;
+            let bound =
+                || listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
+            let address = args.advertised.cloned().unwrap_or_else(bound).into();
+            let endpoint =
+                Endpoint { address, is_external: args.is_external, security: args.security };
+            listeners.push((listener, endpoint));
+        }
+        Ok(listeners)
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 
 use super::http_origin::parse_origin;
+use super::interface::Exposure;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -73,13 +74,35 @@ pub(super) struct SecurityArgs {
 }
 
 impl SecurityArgs {
+    /// Which addresses a port with these settings may listen on.
+    pub(super) fn exposure(&self, is_insecure: bool) -> Exposure {
+        match (self.is_protected(), is_insecure) {
+            (true, _) => Exposure::Protected,
+            (false, true) => Exposure::Insecure,
+            (false, false) => Exposure::Private,
+        }
+    }
+
     /// Whether connections are encrypted and clients have to authenticate, so that other machines may reach the server.
-    pub(super) fn is_protected(&self) -> bool {
-        self.tls_cert.is_some() && self.tls_key.is_some() && self.knows_callers()
+    fn is_protected(&self) -> bool {
+        self.has_tls() && self.knows_callers()
     }
 
     fn knows_callers(&self) -> bool {
-        self.tls_client_ca.is_some() || self.users_file.is_some() || !self.token_key.is_empty()
+        self.has_client_ca() || self.has_logins()
+    }
+
+    pub(super) const fn has_tls(&self) -> bool {
+        self.tls_cert.is_some() && self.tls_key.is_some()
+    }
+
+    pub(super) const fn has_client_ca(&self) -> bool {
+        self.tls_client_ca.is_some()
+    }
+
+    /// Whether clients can log in with a password or a token.
+    pub(super) const fn has_logins(&self) -> bool {
+        self.users_file.is_some() || !self.token_key.is_empty()
     }
 
     fn check_pairs(&self) -> Result<(), Failure> {
@@ -98,10 +121,11 @@ impl SecurityArgs {
         ])
     }
 
-    /// Loads the files of certificates, keys, users and policies.
-    pub(super) fn load(&self) -> Result<Protection, Failure> {
+    /// Loads the files of certificates, keys, users and policies. An ACL needs callers that can authenticate, or a
+    /// Kafka listener for anonymous ones.
+    pub(super) fn load(&self, admits_anonymous: bool) -> Result<Protection, Failure> {
         self.check_pairs()?;
-        if self.acl_policy_file.is_some() && !self.knows_callers() {
+        if self.acl_policy_file.is_some() && !self.knows_callers() && !admits_anonymous {
             let message =
                 "--acl-policy-file alone lets nobody in, because no client can authenticate";
             return Err(
@@ -197,7 +221,7 @@ mod tests {
         ] {
             let security = parse(words);
             assert!(!security.is_protected(), "{words}");
-            let failure = security.load().expect_err(words);
+            let failure = security.load(false).expect_err(words);
             assert!(failure.message.ends_with(&format!(" needs {missing}")), "{failure}");
         }
         assert!(parse("--tls-cert a --tls-key b --token-key k").is_protected());

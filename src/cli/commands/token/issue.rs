@@ -12,7 +12,7 @@ use super::key_error::bad_key;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::print_result;
-use crate::security::{NewToken, SigningKey, check_subject, issue};
+use crate::security::{NewToken, SigningKey, check_not_anonymous, check_subject, issue};
 use crate::text::time::{display_time, now_us, parse_duration};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -91,6 +91,7 @@ pub(super) fn run(
 }
 
 fn subject(name: &str) -> Result<String, String> {
+    check_not_anonymous(name)?;
     check_subject(name).map(|()| name.to_owned()).map_err(|error| error.to_string())
 }
 

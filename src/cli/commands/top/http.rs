@@ -21,7 +21,7 @@ use tonic::codegen::http::uri::Authority;
 
 use super::sample::{STARTING, Sample};
 use super::scrape::MetricValues;
-use crate::cli::reporting::client_failure::{AUTH_HINT, UNAUTHENTICATED};
+use crate::cli::reporting::client_failure::hint_with_flags;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
@@ -257,11 +257,10 @@ impl Server {
     fn rejected(&self, response: &HttpResponse) -> Failure {
         let Some(problem) = response.problem() else { return self.is_another() };
         let hint = match problem.code.as_str() {
-            UNAUTHENTICATED => AUTH_HINT.to_owned(),
             "permission_denied" => {
                 "ask the operator of the server for permission for the action `metrics`".to_owned()
             }
-            _ => problem.hint,
+            _ => hint_with_flags(&problem.hint).to_owned(),
         };
         let detail = format!("{} shows no metrics: {}", self.authority, problem.detail);
         Problem { detail, hint, ..problem }.into_failure()

@@ -159,7 +159,7 @@ pub(super) async fn delete_group(
     }
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
-    found.iter().try_for_each(|(log, _)| context.caller.require(log, Action::Consume))?;
+    found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(log))?;
     logs.delete_group(name, found, force).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -320,6 +320,6 @@ fn producer_of(
     // A negative number becomes a huge one, which `Producer::new` rejects.
     let epoch = i64::from(epoch).cast_unsigned();
     let sequence = i64::from(sequence).cast_unsigned();
-    Ok(Producer::new(call.caller.name(), &id.to_be_bytes(), epoch, sequence)
+    Ok(Producer::new(call.caller.producer_owner(), &id.to_be_bytes(), epoch, sequence)
         .map_err(LogError::from)?)
 }

@@ -60,7 +60,8 @@ impl Server {
         let broker = Arc::clone(&self.broker);
         let shutdown = self.shutdown.clone();
         let served = tokio::spawn(async move {
-            let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
+            let endpoint =
+                Endpoint { address: "localhost:1".into(), is_external: false, security: None };
             let client =
                 Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
             serve(other_end, &broker, &client, &slots, shutdown).await;
@@ -221,9 +222,9 @@ async fn a_connection_keeps_one_entry_for_each_partition_within_a_budget() {
 async fn a_partition_is_looked_up_once_for_all_fetches() {
     let server = Server::start().await;
     let broker = &*server.broker;
-    let login = Login::new(&broker.admission, None, PATIENCE);
-    let endpoint = Endpoint { address: "localhost:1".into(), is_external: false };
+    let endpoint = Endpoint { address: "localhost:1".into(), is_external: false, security: None };
     let client = Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+    let login = Login::new(&broker.admission, &client, PATIENCE);
     let header = Header::default();
     let call = call(broker, (&client, Opened::default()), &login, &header)
         .unwrap_or_else(|_| panic!("no login is needed"));

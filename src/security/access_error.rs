@@ -1,0 +1,69 @@
+//! What a rejected caller is told, in every protocol.
+
+use thiserror::Error;
+
+use super::acl::Action;
+
+/// Any valid object is shorter. An invalid one may be very long, and a response may repeat it for each partition.
+const MAX_OBJECT_BYTES: usize = 300;
+
+/// The kind of credentials that a caller has sent. The hint depends only on this, so it reveals no reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CredentialKind {
+    Missing,
+    Password,
+    Token,
+    Certificate,
+    /// Credentials that were valid when a stream began.
+    Outdated,
+}
+
+/// The rejection of a request.
+#[derive(Clone, Debug, Error)]
+pub(crate) enum AccessError {
+    #[error("not authenticated")]
+    Unauthenticated(CredentialKind),
+    #[error("permission denied: this request needs the permission `{action}` on {object}")]
+    Denied {
+        action: Action,
+        /// The object's name in backticks, or a description if the caller may not learn the name.
+        object: String,
+    },
+}
+
+impl AccessError {
+    pub(super) fn denied(action: Action, object: &str) -> AccessError {
+        let object = &object[..object.floor_char_boundary(MAX_OBJECT_BYTES)];
+        AccessError::Denied { action, object: format!("`{object}`") }
+    }
+
+    pub(crate) const fn hint(&self) -> &'static str {
+        match self {
+            AccessError::Unauthenticated(sent) => sent.hint(),
+            AccessError::Denied { .. } => "ask the administrator of the server for this permission",
+        }
+    }
+}
+
+impl CredentialKind {
+    pub(crate) const fn hint(self) -> &'static str {
+        match self {
+            CredentialKind::Missing => {
+                "send a password, as `Authorization: Basic …`, or a token, as `Authorization: Bearer …`, \
+                 or use a client certificate"
+            }
+            CredentialKind::Password => {
+                "check the user's name and the password; the server's log has the reason"
+            }
+            CredentialKind::Token => {
+                "check that the token is for this server and hasn't expired; the server's log has the reason"
+            }
+            CredentialKind::Certificate => {
+                "check the name and the expiry of the client certificate; the server's log has the reason"
+            }
+            CredentialKind::Outdated => {
+                "the credentials have expired or were revoked: try again with current ones"
+            }
+        }
+    }
+}
