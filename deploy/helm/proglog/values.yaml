@@ -75,6 +75,10 @@ service:
 # Kafka's protocol, on port 9092.
 kafka:
   enabled: false
+  # How clients inside and outside Kubernetes connect: plaintext, ssl, sasl_plaintext or sasl_ssl (docs/kafka.md,
+  # "Security for each listener"). Empty: with all that `tls` and `auth` turn on, like the other ports.
+  security: ""
+  externalSecurity: ""
   # With external.enabled: like external.port and external.firstNodePort, from which they must differ.
   externalPort: 9092
   firstNodePort: 30920

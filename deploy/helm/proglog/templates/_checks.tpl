@@ -26,6 +26,14 @@
 {{- if and .Values.auth.policyModel (not .Values.auth.policySecret) -}}
 {{- fail "auth.policyModel needs auth.policySecret" -}}
 {{- end -}}
+{{- range $name, $protocol := include "proglog.kafkaSecurity" . | fromYaml -}}
+{{- if and (hasSuffix "ssl" $protocol) (not (include "proglog.tlsSecret" $)) -}}
+{{- fail (printf "%s: %s needs tls.secret or tls.issuer" $name $protocol) -}}
+{{- end -}}
+{{- if and (hasPrefix "sasl" $protocol) (not (or $.Values.auth.usersSecret $.Values.auth.tokenSecret)) -}}
+{{- fail (printf "%s: %s needs auth.usersSecret or auth.tokenSecret" $name $protocol) -}}
+{{- end -}}
+{{- end -}}
 {{- range $name, $credentials := dict "backup" .Values.backup "test" .Values.test -}}
 {{- if ne (empty $credentials.user) (empty $credentials.passwordSecret) -}}
 {{- fail (printf "%s.user and %s.passwordSecret need each other" $name $name) -}}

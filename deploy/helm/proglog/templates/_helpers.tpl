@@ -72,11 +72,28 @@ domain is left out, since it varies. */}}
 {{- if or .Values.tls.clientCertificates .Values.auth.usersSecret .Values.auth.tokenSecret }}yes{{ end -}}
 {{- end }}
 
+{{/* The security protocols that are set for Kafka's enabled listeners, by the names of their values, as YAML. */}}
+{{- define "proglog.kafkaSecurity" -}}
+{{- if (.Values.kafka).enabled }}
+{{- with .Values.kafka.security }}
+kafka.security: {{ . }}
+{{- end }}
+{{- if and .Values.external.enabled .Values.kafka.externalSecurity }}
+kafka.externalSecurity: {{ .Values.kafka.externalSecurity }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* What protection is missing, in words; empty if nothing is. */}}
 {{- define "proglog.unprotected" -}}
 {{- $missing := list -}}
 {{- if not (include "proglog.tlsSecret" .) -}}{{- $missing = append $missing "TLS for clients" -}}{{- end -}}
 {{- if not (include "proglog.authenticates" .) -}}{{- $missing = append $missing "authentication" -}}{{- end -}}
 {{- if and (gt (int .Values.replicas) 1) (not (include "proglog.peerTlsSecret" .)) -}}{{- $missing = append $missing "TLS between the nodes" -}}{{- end -}}
+{{- range $name, $protocol := include "proglog.kafkaSecurity" . | fromYaml -}}
+{{- $lacks := get (dict "plaintext" "TLS and authentication" "sasl_plaintext" "TLS") $protocol -}}
+{{- if and (eq $protocol "ssl") (not $.Values.tls.clientCertificates) -}}{{- $lacks = "authentication" -}}{{- end -}}
+{{- with $lacks -}}{{- $missing = append $missing (printf "%s on the listener of %s" . $name) -}}{{- end -}}
+{{- end -}}
 {{- join ", " $missing -}}
 {{- end }}

@@ -111,8 +111,14 @@ spec:
             {{- if (.Values.kafka).enabled }}
             - --kafka-addr=0.0.0.0:9092
             - --advertise-kafka=$(POD_NAME).{{ $domain }}:9092
+            {{- with .Values.kafka.security }}
+            - --kafka-security={{ . }}
+            {{- end }}
             {{- if .Values.external.enabled }}
             - --external-kafka-addr=0.0.0.0:9094
+            {{- with .Values.kafka.externalSecurity }}
+            - --external-kafka-security={{ . }}
+            {{- end }}
             {{- if eq .Values.external.type "NodePort" }}
             - --advertise-external-kafka={{ .Values.external.domain }}:{{ div .Values.kafka.firstNodePort 10 }}$(POD_NUMBER)
             {{- else }}
