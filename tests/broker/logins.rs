@@ -133,3 +133,32 @@ fn a_removed_user_loses_idle_and_waiting_connections_and_others_keep_theirs() {
     assert!(idle.try_receive().is_none() && fetching.try_receive().is_none());
     assert_eq!(other.topics(), [TOPIC]);
 }
+
+#[test]
+fn each_interface_logs_whose_login_has_failed_even_during_a_flood() {
+    let server = WithUsers::start();
+    let by_http = |name: &str| {
+        let header = format!("Authorization: Basic {}\r\n", STANDARD.encode(format!("{name}:old")));
+        let response = block_on(server.servers.call(0, "GET /v1/topics", &header, ""));
+        assert_eq!(response.expect("a response").0, 401);
+    };
+    (0..12).for_each(|number| by_http(&format!("unknown-{number}")));
+    (0..12).for_each(|_| by_http("bob"));
+    by_http("ann");
+    let by_grpc = format!("topics list --user ann --password-file {}", server.key);
+    block_on(server.servers.run(0, &by_grpc)).expect_err("rejected");
+    let mut connection = server.connect();
+    handshake(&mut connection, 0, "SCRAM-SHA-256");
+    let challenge = exchange_bare(&mut connection, "n,,n=ann,r=abc").expect("a challenge");
+    let proof = final_message("n=ann,r=abc", &challenge, "old");
+    assert_eq!(exchange_bare(&mut connection, &proof), None);
+
+    let said = server.servers.said(0);
+    for protocol in ["http", "grpc", "kafka"] {
+        let client = format!("protocol={protocol} client=127.");
+        let names_both = |line: &str| line.contains(&client) && line.contains(r#"user="ann""#);
+        assert!(said.lines().any(names_both), "{protocol}: {said}");
+    }
+    let counts = ["no such user", r#"user="bob""#, "unknown-"].map(|it| said.matches(it).count());
+    assert_eq!(counts, [10, 10, 0], "{said}");
+}

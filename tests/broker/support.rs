@@ -85,11 +85,16 @@ pub(crate) fn write_private(dir: &TempDir, name: &str, text: &str) -> String {
 
 impl Guarded {
     pub(crate) fn start(policy: &str) -> Guarded {
+        Guarded::start_by(policy, |flags| block_on(Servers::standalone(flags)))
+    }
+
+    /// Lets `start` start any servers with the flags for tokens and the ACL.
+    pub(crate) fn start_by(policy: &str, start: impl FnOnce(&[&str]) -> Servers) -> Guarded {
         let files = tempfile::tempdir().expect("a directory");
         let key = write_private(&files, "key", "0f4e9a1c7b3d58e2a6c0f91d4b7e3a85c2d6f0b9e8a14c73");
         let policy = write_private(&files, "policy", policy);
         let flags = ["--token-key", &key, "--acl-policy-file", &policy];
-        Guarded { servers: block_on(Servers::standalone(&flags)), files }
+        Guarded { servers: start(&flags), files }
     }
 
     /// Issues a token that lasts for an hour.
@@ -106,7 +111,11 @@ impl Guarded {
     }
 
     pub(crate) fn login(&self, who: &str) -> Connection {
-        let mut connection = Connection::to(&self.servers.kafka[0]);
+        self.login_at(&self.servers.kafka[0], who)
+    }
+
+    pub(crate) fn login_at(&self, address: &str, who: &str) -> Connection {
+        let mut connection = Connection::to(address);
         connection.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
         let plain = Fields::default().bytes(format!("\0\0{}", self.token(who)).as_bytes());
         assert_eq!(connection.call(api::SASL_AUTHENTICATE, 0, &plain).outcome(), Ok(()));

@@ -7,12 +7,22 @@ use prost::Message;
 use prost_types::FileDescriptorSet;
 use tonic::Code;
 
+use crate::broker::support::{Guarded, block_on};
 use crate::callers::Callers;
+use crate::kafka::{
+    Batch, Commit, Connection, Fields, LATEST, LONG_TIMEOUT_MS, Member, Record, Transactional, api,
+    code,
+};
 use crate::security::server::{Caller, Mode, Server, basic};
+use crate::servers::{Servers, own_address};
 
+const ANONYMOUS: &str = "system:anonymous";
+
+/// The rules for the anonymous subject must open nothing over HTTP and gRPC.
 const POLICY: &str = "p, root, *, produce\np, root, *, consume\np, root, log, admin\n\
                       p, root, log, metrics\np, reader, log, consume\np, gone, *, consume\n\
-                      p, root, transaction:, admin\np, root, *, admin\n";
+                      p, root, transaction:, admin\np, root, *, admin\n\
+                      p, system:anonymous, *, consume\np, system:anonymous, *, admin\n";
 
 /// The permission that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,6 +216,7 @@ fn with_tokens(callers: &Callers, certificate: Option<&IdentityFiles>) -> Vec<Ki
         kind("right", bearer(callers.token("root")), Identity::Root),
         kind("of a reader", bearer(callers.token("reader")), other(Identity::Reader)),
         kind("without permission", bearer(callers.token("stranger")), other(Identity::Stranger)),
+        kind("of the anonymous subject", bearer(callers.token(ANONYMOUS)), Identity::Unknown),
         kind("as a password", Some(basic("any", &callers.token("root"))), Identity::Root),
         kind("a password that is none", Some(basic("root", "root")), Identity::Unknown),
     ];
@@ -226,6 +237,7 @@ fn with_certificates(callers: &Callers) -> Vec<Kind> {
         kind("of a server", Some(callers.server("posing")), Identity::NoConnection),
         kind("without permission", Some(callers.client("stranger")), Identity::Stranger),
         kind("of a reader", Some(callers.client("reader")), Identity::Reader),
+        kind("of the anonymous subject", Some(callers.client(ANONYMOUS)), Identity::Unknown),
         kind("in another case", Some(callers.client("Root")), Identity::Stranger),
         kind("right", Some(callers.client("root")), Identity::Root),
     ]
@@ -247,7 +259,15 @@ fn of_code(code: Code) -> Outcome {
     }
 }
 
-/// Makes all requests as one kind of caller, and collects the messages of rejections in `said`.
+/// The words with which a denial names the action, and begins to name the object.
+fn lacking(needs: Permission) -> String {
+    match needs {
+        Permission::Group => "`consume` on `group:".to_owned(),
+        action => format!("`{action:?}` on `").to_lowercase(),
+    }
+}
+
+/// Makes all requests as one kind of caller, and collects the messages of failed logins in `said`.
 async fn try_all(
     server: &Server,
     callers: &Callers,
@@ -256,6 +276,16 @@ async fn try_all(
 ) {
     let (name, certificate, authorization, is) = kind;
     let caller = Caller::new(server, callers, certificate.clone(), authorization.as_deref());
+    let scheme = authorization.as_deref().and_then(|header| header.split(' ').next());
+    let mut check_message = |protocol: &str, outcome, needs, message: String| match outcome {
+        // The message depends only on the kind of credentials, so it reveals no reason.
+        Outcome::Unauthenticated => {
+            let first = said.entry(format!("{protocol} {scheme:?}")).or_insert(message.clone());
+            assert_eq!(*first, message, "{name}");
+        }
+        Outcome::Denied => assert!(message.contains(&lacking(needs)), "{name}: {message}"),
+        Outcome::NoConnection | Outcome::Allowed => {}
+    };
     for (method, path, needs) in ROUTES.into_iter().chain(ELSEWHERE) {
         let path =
             path.replace("{offset}", "0").replace("{log}", "@default").replace("{cursor}", "c");
@@ -264,20 +294,18 @@ async fn try_all(
         let outcome =
             response.as_ref().map_or(Outcome::NoConnection, |(status, _)| of_status(*status));
         assert_eq!(outcome, expected(*is, needs), "{name}: {method} {path}");
-        let rejected = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
-        if let Some((status, body)) = response.filter(|_| rejected && method != "HEAD") {
-            let before = said.entry(format!("HTTP {status}")).or_insert_with(|| body.clone());
-            assert_eq!(*before, body, "{name}: {method} {path}");
+        if let Some((_, body)) = response
+            && method != "HEAD"
+        {
+            check_message("HTTP", outcome, needs, body);
         }
     }
     for (path, needs) in METHODS {
         let response = caller.grpc(path).await;
         let outcome = response.as_ref().map_or(Outcome::NoConnection, |(code, _)| of_code(*code));
         assert_eq!(outcome, expected(*is, needs), "{name}: {path}: {response:?}");
-        let rejected = matches!(outcome, Outcome::Unauthenticated | Outcome::Denied);
-        if let Some((code, message)) = response.ok().filter(|_| rejected) {
-            let before = said.entry(format!("{code:?}")).or_insert_with(|| message.clone());
-            assert_eq!(*before, message, "{name}: {path}");
+        if let Ok((_, message)) = response {
+            check_message("gRPC", outcome, needs, message);
         }
     }
 }
@@ -293,9 +321,60 @@ async fn try_kinds(server: &Server, callers: &Callers, kinds: Vec<Kind>) {
     for kind in kinds {
         try_all(server, callers, &kind, &mut said).await;
     }
-    // The message of a rejection is the same for all callers and requests, so it reveals nothing.
-    let rejections: Vec<_> = said.keys().map(String::as_str).collect();
-    assert_eq!(rejections, ["HTTP 401", "HTTP 403", "PermissionDenied", "Unauthenticated"]);
+    assert!(!said.is_empty(), "no login has failed");
+}
+
+/// Makes Kafka's requests about the topic, the group and the transactional id of this name, and returns their errors.
+fn try_kafka(address: &str, name: &str) -> [Option<i16>; 12] {
+    let mut client = Connection::to(address);
+    [
+        client.create_topic(name, 1, &[]).err(),
+        client.grow_topic(name, 2).err(),
+        client.n_partitions(name).err(),
+        client.own_configs(name).err(),
+        client.produce(name, &Batch::of(&[Record::of(b"v")]).encode()).err(),
+        client.fetch(name, 0).err(),
+        client.offset_at(name, LATEST).err(),
+        client.delete_records(name, 0).err(),
+        client.commit(&Member::outside(name), Commit::new(name, 0, 0)).err(),
+        client.delete_group(name).err(),
+        client.delete_topic(name).err(),
+        Transactional::try_start(client, name, LONG_TIMEOUT_MS).err(),
+    ]
+}
+
+#[test]
+fn the_anonymous_subject_has_only_its_own_rules_and_only_on_its_listener() {
+    let rules = [
+        "own, admin",
+        "own, produce",
+        "own, consume",
+        "group:own, consume",
+        "transaction:own, produce",
+    ];
+    let policy = rules.map(|rule| format!("p, {ANONYMOUS}, {rule}\n")).concat();
+    let open = own_address();
+    let server = Guarded::start_by(&format!("{policy}p, anonymous, *, admin\n"), |flags| {
+        let listener = ["--external-kafka-addr", &open, "--advertise-external-kafka", &open];
+        let security = ["--external-kafka-security", "plaintext"];
+        block_on(Servers::standalone(&[flags, &listener, &security].concat()))
+    });
+    server.login("anonymous").create_topic("other", 1, &[]).expect("an ordinary subject");
+    assert_eq!(try_kafka(&open, "own"), [None; 12]);
+    let mut denied = [Some(code::TOPIC_AUTHORIZATION_FAILED); 12];
+    denied[8..10].fill(Some(code::GROUP_AUTHORIZATION_FAILED));
+    denied[11] = Some(code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    assert_eq!(try_kafka(&open, "other"), denied);
+
+    let mut client = Connection::to(&open);
+    assert!(client.topics().is_empty());
+    let mut handshake = client.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
+    assert_eq!(handshake.outcome(), Err(code::ILLEGAL_SASL_STATE));
+    let mut elsewhere = Connection::to(&server.servers.kafka[0]);
+    assert!(elsewhere.send(api::METADATA, 1, &Fields::default().i32(-1)).try_receive().is_none());
+    assert_eq!(block_on(server.servers.get(0, "/v1/topics")).expect("a response").0, 401);
+    let said = block_on(server.servers.run(0, "topics list")).expect_err("rejected");
+    assert!(said.contains("not authenticated"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -345,6 +424,7 @@ async fn passwords_and_tokens() {
         ("password of a reader", basic("reader", "right"), Identity::Reader),
         ("wrong password", basic("root", "wrong"), Identity::Unknown),
         ("unknown user", basic("Root", "right"), Identity::Unknown),
+        ("anonymous subject", basic(ANONYMOUS, ""), Identity::Unknown),
         ("removed user", basic("gone", "right"), Identity::Unknown),
         ("token as a password", basic("root", &callers.token("reader")), Identity::Reader),
     ];
