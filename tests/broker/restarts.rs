@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 
 use crate::broker::support::{Broker, Consumer, GROUP, TOPIC, block_on, stable_pair, until};
-use crate::kafka::{Batch, Commit, Connection, Member, Record, code};
+use crate::kafka::{Batch, Commit, Connection, Fields, Member, Record, api, code};
 use crate::servers::{NAMES, Servers};
 
 /// Asserts that the members of a stable pair continue at this coordinator without a rebalance.
@@ -27,13 +27,17 @@ pub(crate) fn start_cluster(flags: &[&str]) -> (Servers, usize) {
 pub(crate) fn find_coordinator(servers: &Servers, absent: Option<usize>) -> usize {
     let present = Vec::from_iter((0..NAMES.len()).filter(|number| Some(*number) != absent));
     let connect = |number: usize| Connection::to(&servers.kafka[number]);
+    // A node closes its connections when it becomes the leader, so the other requests wait until one has.
+    let is_leading = |number: &usize| {
+        let body = Fields::default().string(GROUP).i32(0);
+        let response = connect(*number).send(api::OFFSET_FETCH, 2, &body).try_receive();
+        response.is_some_and(|mut response| response.skip(4).outcome().is_ok())
+    };
     until("a coordinator", || {
-        let is_named_by_all = |candidate: &usize| {
-            let address = Ok(servers.kafka[*candidate].clone());
-            present.iter().all(|asked| connect(*asked).find_coordinator(GROUP) == address)
-        };
-        let coordinator = present.iter().copied().find(is_named_by_all)?;
-        connect(coordinator).all_committed(GROUP).ok().map(|_| coordinator)
+        let leader = present.iter().copied().find(is_leading)?;
+        let address = Ok(servers.kafka[leader].clone());
+        let names_it = |asked: &usize| connect(*asked).find_coordinator(GROUP) == address;
+        present.iter().all(names_it).then_some(leader)
     })
 }
 

@@ -11,7 +11,7 @@ use crate::broker::conformance::settings::Change::Set;
 use crate::broker::conformance::settings::{self, TOPIC_RESOURCE, assert_own, codes};
 use crate::broker::definitions::{alter, create, replicas};
 use crate::broker::producer_codecs::{LZ4, batch, learned, shown};
-use crate::broker::restarts::start_cluster;
+use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{TOPIC, block_on, until};
 use crate::broker::wire::Wire;
 use crate::cluster::compressed_rounds::{events, has_plain_events};
@@ -54,6 +54,7 @@ fn restart_without_one(servers: &mut Servers, change: impl Fn(&mut Value)) {
     for number in 0..DOWN {
         block_on(servers.wait_for_status(number, "/readyz", 200));
     }
+    find_coordinator(servers, Some(DOWN));
 }
 
 #[test]
@@ -158,11 +159,8 @@ fn a_transactional_producer_is_told_to_retry_until_the_last_node_has_transaction
     assert_eq!(response.skip_throttle_time().outcome(), Err(code::NOT_COORDINATOR));
 
     servers.start_one(DOWN);
-    until("a coordinator", || find().ok());
-    let address = &servers.kafka[block_on(servers.leader())];
+    assert!(early.try_receive().is_none(), "the client has to connect again to learn of EndTxn");
+    let address = &servers.kafka[find_coordinator(&servers, Some(DOWN))];
     let mut producer = Transactional::start(address, "other");
     producer.send(TOPIC, 0, &["a"]).and_then(|_| producer.commit()).expect("committed");
-    // This client has to connect again, because it doesn't know of EndTxn. A node that has ceased to lead says so.
-    let response = early.send(api::INIT_PRODUCER_ID, 1, &init).try_receive();
-    assert_ne!(response.map(|mut it| it.skip_throttle_time().outcome()), Some(Ok(())));
 }

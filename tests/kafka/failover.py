@@ -1,11 +1,11 @@
-"""An idempotent producer and a group of two, while the leader is killed every 5 seconds."""
+"""Stock clients while the leader is killed every 5 seconds, or hands over."""
 
 import os
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import confluent_kafka as ck
-from broker import NODE_FLAGS, WAIT, admin_client, consumer, kill_leader, result, settings
+from broker import NODE_FLAGS, ROOT, WAIT, WITH_NODE_MODULES, admin_client, consumer, kill_leader, result, settings
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, cluster, wait_until
 from programs import run
@@ -76,3 +76,10 @@ def check_failover() -> None:
             stored = run(f"proglog --log {log} read --server {nodes.all('grpc')}")
             assert list(map(int, stored.split())) == numbers, "NOT STORED ONCE"
     print(f"{N_KILLS} leaders killed, {sum(map(len, expected))} records: 0 lost, 0 wrong")
+
+
+def check_kafkajs_commits_after_a_handover() -> None:
+    with cluster("proglog", "--kafka-addr={kafka}", "--election-timeout=4s") as nodes:
+        servers = nodes.all("grpc")
+        run(f"{WITH_NODE_MODULES} node {ROOT}/tests/kafka/kafkajs_handover.cjs {nodes.all('kafka')} {servers}")
+        assert run(f"proglog --log orders read --server {servers}").split() == list("abcabc")

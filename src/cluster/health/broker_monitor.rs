@@ -25,10 +25,18 @@ pub(crate) async fn run(
     published: watch::Sender<BrokerState>,
 ) {
     let mut changes = member.consensus.changes();
+    let mut applied = member.consensus.visible();
     loop {
-        let _ = timeout(CHECK_INTERVAL, changes.next()).await;
         let now = current(&node, &member);
         published.send_if_modified(|before| std::mem::replace(before, now) != now);
+        // A new leader begins to serve when it has applied its first entry, which changes nothing in Raft's status.
+        let is_about_to_lead =
+            now.leading_term.is_none() && member.consensus.leader() == Some(member.id());
+        tokio::select! {
+            biased;
+            _ = timeout(CHECK_INTERVAL, changes.next()) => {}
+            Ok(()) = applied.changed(), if is_about_to_lead => {}
+        }
     }
 }
 

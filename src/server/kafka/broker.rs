@@ -168,12 +168,26 @@ impl Broker {
         ApiKey::EndTxn.versions_in(self.offered_protocol()).is_some()
     }
 
+    /// The term in which this server coordinates transactions, if it does.
+    fn coordinating_term(&self) -> Option<u64> {
+        if !self.offers_transactions() {
+            return None;
+        }
+        self.logs.set().ok()?.backend.leading_term()
+    }
+
     /// Notes that a client has connected.
     pub(super) fn open_connection(&self) -> Opened {
-        let term = self.logs.set().ok().and_then(|set| set.backend.leading_term());
-        Opened {
-            number: self.n_connections.fetch_add(1, Ordering::Relaxed),
-            term: term.filter(|_| self.offers_transactions()),
+        let term = self.coordinating_term();
+        Opened { number: self.n_connections.fetch_add(1, Ordering::Relaxed), term }
+    }
+
+    /// Returns once this server coordinates transactions in a term that began after a connection was opened.
+    pub(super) async fn newer_term(&self, connection: Opened) {
+        self.logs.opened().await;
+        let mut node = self.logs.set().map(|set| set.backend.watch_state()).unwrap_or_default();
+        while self.coordinating_term().is_none_or(|term| Some(term) == connection.term) {
+            node.changed().await;
         }
     }
 

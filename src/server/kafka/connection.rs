@@ -122,8 +122,8 @@ struct Connection<'a, S> {
     codecs: ClientCodecs,
 }
 
-/// Serves until the client closes the connection, a timeout expires, or the server stops. Appends in flight are
-/// acknowledged first.
+/// Serves until the client closes the connection, a timeout expires, the server stops, or it becomes the leader (see
+/// `fencing`). Appends in flight are acknowledged first.
 pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     broker: &Broker,
@@ -160,6 +160,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     async fn run(&mut self) -> End {
         let slots = self.slots;
+        let newer_term = self.broker.newer_term(self.opened);
         let mut shutdown = self.shutdown.clone();
         let idle_timeout = self.broker.config.idle_timeout.saturating_mul(IDLE_FACTOR);
         let mut expired = pin!(sleep_until(self.login.deadline));
@@ -169,6 +170,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 () = shutdown.requested() => {}
                 () = slots.requests.idle_for(idle_timeout) => {}
                 () = slots.http_end() => {}
+                () = newer_term => {}
             }
         }]);
         while !self.is_ending {

@@ -87,10 +87,12 @@ fn a_new_leader_continues_a_transaction_but_closes_connections_from_before_its_t
     producer.send_offset(&Member::outside(GROUP), &Commit::new(TOPIC, 0, 5)).expect("pending");
     let mut early = producer.reconnected(address);
     assert_eq!(early.abort(), Err(code::NOT_COORDINATOR));
+    let mut idle = greeted(address);
 
     block_on(servers.run(old, &format!("cluster lead {}", NAMES[new]))).expect("a new leader");
     assert_eq!(find_coordinator(&servers, None), new);
     assert_eq!(early.try_end(false), None, "the connection of an earlier term is served");
+    assert!(idle.try_receive().is_none(), "an idle connection is closed without a request");
     assert_eq!(producer.abort(), Err(code::NOT_COORDINATOR));
     let mut client = Connection::to(address);
     assert_eq!(client.stable_offset_of(GROUP, TOPIC, 0), Err(code::UNSTABLE_OFFSET_COMMIT));
