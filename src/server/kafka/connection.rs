@@ -48,7 +48,7 @@ use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::{Header, Other, Request};
+use crate::wire::kafka::request::{Header, Other, Request, Software};
 use crate::wire::kafka::writer::Writer;
 
 /// The most produce requests of a connection that wait for their sync.
@@ -309,7 +309,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
         let mut is_last = false;
         match request {
-            Request::ApiVersions { software } => self.offer_versions(&software, &mut out),
+            Request::ApiVersions(software) => self.offer_versions(&software, &mut out),
             Request::SaslHandshake { mechanism } => self.login.handshake(&mechanism, &mut out),
             Request::SaslAuthenticate(message) => {
                 let reply = self.authenticate(&message).await?;
@@ -339,12 +339,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 
     /// Responds to ApiVersions, and notes which codecs the client has.
-    fn offer_versions(&mut self, software: &str, out: &mut Writer) {
+    fn offer_versions(&mut self, software: &Software, out: &mut Writer) {
         if self.broker.topics.compresses_fetches {
-            self.codecs = ClientCodecs::of(software);
+            self.codecs = ClientCodecs::of(&software.name);
         }
         let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
-        api::versions(self.header.version, protocol, self.broker.admission.has_acl(), out);
+        api::versions(
+            self.header.version,
+            software,
+            protocol,
+            self.broker.admission.has_acl(),
+            out,
+        );
     }
 
     /// Decodes a request, and reserves memory for its elements. If the request has to wait for that memory, the decoded

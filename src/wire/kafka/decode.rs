@@ -6,7 +6,8 @@ use super::api_key::ApiKey;
 use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
     Commit, ConfigChange, ConfigResource, Fetch, FetchPartition, GroupFilter, Header, Join,
-    ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce, Request, TopicRef,
+    ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce, Request, Software,
+    TopicRef,
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
@@ -111,8 +112,11 @@ impl Request {
 
 /// The server can respond without the body, so a body that it can't read counts as one without a name.
 fn api_versions(r: &mut Reader) -> Request {
-    let software = r.since(3, |r| r.begin_body(true).and_then(|()| r.string()));
-    Request::ApiVersions { software: software.unwrap_or_default() }
+    let software = r.since(3, |r| {
+        r.begin_body(true)?;
+        Ok(Software { name: r.string()?, version: r.string().unwrap_or_default() })
+    });
+    Request::ApiVersions(software.unwrap_or_default())
 }
 
 fn strings(r: &mut Reader) -> Decoded<Vec<String>> {

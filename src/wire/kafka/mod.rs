@@ -18,5 +18,5 @@ pub(crate) mod reader;
 pub(crate) mod request;
 pub(crate) mod resendable;
 pub(crate) mod transactions;
-mod unsupported;
+pub(crate) mod unsupported;
 pub(crate) mod writer;

@@ -21,10 +21,7 @@ pub(crate) struct Header {
 /// huge response by repeating one name.
 #[derive(Debug)]
 pub(crate) enum Request {
-    ApiVersions {
-        /// The name of the client's library. It is empty before version 3.
-        software: String,
-    },
+    ApiVersions(Software),
     SaslHandshake {
         mechanism: String,
     },
@@ -33,6 +30,13 @@ pub(crate) enum Request {
     Other(Other),
     /// A request for an API that isn't offered. It holds the finished response, which rejects the request.
     Unsupported(Writer),
+}
+
+/// The client's library, as ApiVersions names it. Both fields are empty before version 3.
+#[derive(Debug, Default)]
+pub(crate) struct Software {
+    pub(crate) name: String,
+    pub(crate) version: String,
 }
 
 /// The requests that are served one at a time, after a login.

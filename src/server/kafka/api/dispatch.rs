@@ -1,4 +1,4 @@
-//! Which APIs are offered, and which handler serves each.
+//! Passes each request to its handler.
 
 use super::{
     acls, cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets,
@@ -7,27 +7,8 @@ use super::{
 use crate::server::kafka::call::Call;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::wire::kafka::api_key::ApiKey;
-use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::wire::kafka::request::Other;
 use crate::wire::kafka::writer::Writer;
-
-/// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
-/// cluster protocol `protocol` serve.
-pub(in crate::server::kafka) fn versions(
-    version: i16,
-    protocol: u32,
-    has_acl: bool,
-    out: &mut Writer,
-) {
-    out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
-    let apis = ApiKey::ALL.iter().filter(|api| !has_acl || !acls::APIS.contains(api));
-    let offered = apis.filter_map(|api| Some((api, api.versions_in(protocol)?)));
-    out.array(Vec::from_iter(offered), |out, (api, versions)| {
-        out.i16(api.number()).i16(*versions.start()).i16(*versions.end())
-    });
-    out.throttle(1);
-}
 
 /// Writes the response, and returns the memory that is reserved for it. Returns `None` if this node can't serve the
 /// request, in which case the connection is closed so that the client asks another node.

@@ -23,8 +23,10 @@ mod topic_settings;
 mod topics;
 mod transaction_admin;
 mod transactions;
+mod versions;
 
-pub(super) use dispatch::{respond, versions};
+pub(super) use dispatch::respond;
+pub(super) use versions::versions;
 
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,37 @@
+//! ApiVersions: which APIs a client is offered.
+
+use super::acls;
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
+use crate::wire::kafka::request::Software;
+use crate::wire::kafka::unsupported::CONSUMER_GROUP_HEARTBEAT;
+use crate::wire::kafka::writer::Writer;
+
+/// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
+/// cluster protocol `protocol` serve.
+pub(in crate::server::kafka) fn versions(
+    version: i16,
+    software: &Software,
+    protocol: u32,
+    has_acl: bool,
+    out: &mut Writer,
+) {
+    out.error(if version == out.version { NONE } else { UNSUPPORTED_VERSION });
+    let apis = ApiKey::ALL.iter().filter(|api| !has_acl || !acls::APIS.contains(api));
+    let mut offered =
+        Vec::from_iter(apis.filter_map(|api| Some((api.number(), api.versions_in(protocol)?))));
+    // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its
+    // request is rejected. No other client may see the API: franz-go can choose its group protocol by this list.
+    if is_librdkafka(software) {
+        offered.push((CONSUMER_GROUP_HEARTBEAT, 0..=1));
+    }
+    out.array(offered, |out, (key, versions)| {
+        out.i16(key).i16(*versions.start()).i16(*versions.end())
+    });
+    out.throttle(1);
+}
+
+/// A binding may give itself another name. By convention, its version then includes that of librdkafka.
+fn is_librdkafka(Software { name, version }: &Software) -> bool {
+    name.contains("rdkafka") || name.starts_with("confluent-kafka-") || version.contains("rdkafka")
+}
