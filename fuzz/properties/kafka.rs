@@ -16,17 +16,17 @@ pub(super) mod protocol;
 use protocol::batch::RecordBatch;
 use protocol::compressor::compress_batches;
 use protocol::fetched::{BatchOptions, BatchWriter};
+use protocol::oversized::OversizedRequest;
 use protocol::reader::Reader;
-use protocol::request::{Header, Request};
+use protocol::request::{Header, Produce, Request};
 
 /// Takes `bytes` as a request in either encoding, and as a batch whose length and checksum are set right.
 ///
 /// # Panics
 /// A property doesn't hold.
 pub fn kafka(bytes: &[u8]) {
-    let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
-    let request = Header::decode(&mut reader).and_then(|it| Request::decode(&it, &mut reader));
-    if let Ok(Request::Produce(produce)) = request {
+    check_shortening(bytes);
+    if let Some(produce) = decode_produce(bytes) {
         produce.topics.iter().flat_map(|topic| &topic.1).for_each(|(_, batch)| check_batch(batch));
     }
     if bytes.len() > 21 {
@@ -35,6 +35,44 @@ pub fn kafka(bytes: &[u8]) {
         batch[17..21].copy_from_slice(&extend_checksum(0, &bytes[21..]).to_be_bytes());
         check_batch(&batch.into());
     }
+}
+
+fn decode_produce(bytes: &[u8]) -> Option<Produce> {
+    let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
+    match Header::decode(&mut reader).and_then(|it| Request::decode(&it, &mut reader)) {
+        Ok(Request::Produce(produce)) => Some(produce),
+        _ => None,
+    }
+}
+
+/// Shortens a request that arrives in pieces. Only batches in its first half are kept.
+fn shorten(bytes: &[u8], piece_bytes: usize) -> Option<Vec<u8>> {
+    let mut request = OversizedRequest::new(bytes.len(), bytes.len());
+    let mut buffer = Vec::new();
+    for piece in bytes.chunks(piece_bytes) {
+        buffer.extend_from_slice(piece);
+        let n_used = request.feed(&buffer).ok()?;
+        buffer.drain(..n_used);
+    }
+    assert!(request.is_complete() && buffer.is_empty());
+    Some(request.kept)
+}
+
+/// A shortened request has the same partitions, however it arrives. Each batch is unchanged, or too large.
+fn check_shortening(bytes: &[u8]) {
+    let short = shorten(bytes, 1);
+    assert_eq!(short, shorten(bytes, usize::MAX));
+    let Some(whole) = decode_produce(bytes) else { return };
+    let mut short = short.and_then(|it| decode_produce(&it)).expect("a valid request stays so");
+    let originals = whole.topics.iter().flat_map(|topic| &topic.1);
+    let batches = short.topics.iter_mut().flat_map(|topic| &mut topic.1);
+    for ((_, batch), (_, original)) in batches.zip(originals) {
+        assert_eq!(RecordBatch::producer_in(batch), RecordBatch::producer_in(original));
+        if RecordBatch::check(batch).is_err_and(|it| it.code.name == "MESSAGE_TOO_LARGE") {
+            batch.clone_from(original);
+        }
+    }
+    assert_eq!(short.topics, whole.topics);
 }
 
 fn decompress(bytes: &Bytes) -> Option<RecordBatch> {

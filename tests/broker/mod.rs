@@ -23,6 +23,7 @@
 //! - `fetches`: what a connection keeps between its fetches is never stale
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `cached_fetches`: the cache of compressed batches serves only what the log would
+//! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
 //!
 //! `layouts` has requests in the notation of `schema`, `wire` the connection for the crate, `fetcher` a consumer that
@@ -50,6 +51,7 @@ mod requests;
 mod restarts;
 mod schema;
 mod settings;
+mod sizes;
 pub(crate) mod support;
 mod times;
 mod transaction_kills;

@@ -173,11 +173,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 () = newer_term => {}
             }
         }]);
+        let max_bytes = self.broker.config.max_body_bytes as usize;
         while !self.is_ending {
-            let max_bytes = match self.login.caller {
-                Some(_) => self.broker.config.max_body_bytes as usize,
-                None => BUFFER_BYTES - 4,
-            };
+            let is_logged_in = self.login.caller.is_some();
             if expired.deadline() != self.login.deadline {
                 expired.as_mut().reset(self.login.deadline);
             }
@@ -185,7 +183,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             let step = tokio::select! {
                 biased;
                 response = first_response(&mut self.in_flight) => self.acknowledge(response).await,
-                frame = self.frames.next(&mut self.stream, max_bytes), if has_room => match frame {
+                frame = self.frames.next(&mut self.stream, max_bytes, is_logged_in), if has_room => match frame {
                     Ok(Some(frame)) => self.serve(frame).await,
                     Ok(None) => Err(End::Quiet),
                     Err(error) => Err(error.into()),

@@ -8,6 +8,8 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::{Instant, timeout_at};
 
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
+use crate::wire::kafka::oversized::{MAX_OVERSIZED_BYTES, OversizedRequest};
+use crate::wire::kafka::reader::Malformed;
 
 /// The size of the read buffer. A request up to this size needs no reservation, so heartbeats never wait for memory.
 pub(super) const BUFFER_BYTES: usize = 16 << 10;
@@ -23,43 +25,87 @@ pub(super) struct FrameReader<'a> {
     /// When the request that is arriving has to be complete.
     deadline: Option<Instant>,
     reservation: Option<Reservation>,
+    /// The request that is arriving, if it is too long to be kept whole.
+    oversized: Option<OversizedRequest>,
 }
 
 impl<'a> FrameReader<'a> {
     pub(super) fn new(budget: &'a ByteBudget, timeout: Duration) -> FrameReader<'a> {
         // The limit is over a century, but small enough that adding it to an `Instant` can't overflow.
         let timeout = timeout.min(Duration::from_secs(u32::MAX.into()));
-        FrameReader { buffer: BytesMut::new(), budget, timeout, deadline: None, reservation: None }
+        FrameReader {
+            buffer: BytesMut::new(),
+            budget,
+            timeout,
+            deadline: None,
+            reservation: None,
+            oversized: None,
+        }
     }
 
-    /// The next request; `None` if the client has closed the connection.
+    /// The next request; `None` if the client has closed the connection. A produce request of more than `max_bytes` is
+    /// shortened. A client that hasn't logged in may send only what fits the buffer.
     pub(super) async fn next(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
         max_bytes: usize,
+        is_logged_in: bool,
     ) -> io::Result<Option<Frame>> {
-        loop {
+        let limit =
+            if is_logged_in { max_bytes.max(MAX_OVERSIZED_BYTES) } else { BUFFER_BYTES - 4 };
+        while self.oversized.is_none() {
             let length =
-                self.buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize);
-            let end = length.map_or(4, |length| 4 + length);
-            if end > 4 + max_bytes {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, self.too_long(max_bytes)));
+                self.buffer.first_chunk().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+            let end = 4 + length;
+            if length > limit {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, self.too_long(limit)));
             }
-            if length.is_some() && self.buffer.len() >= end {
+            if is_logged_in && length > max_bytes {
+                self.buffer.advance(4);
+                self.oversized = Some(OversizedRequest::new(length, max_bytes));
+                break;
+            }
+            if self.buffer.len() >= end {
                 return Ok(Some(self.take(end)));
             }
             let n_read = match self.buffer.is_empty() {
                 true => self.read(stream, end).await?,
-                false => {
-                    let deadline =
-                        *self.deadline.get_or_insert_with(|| Instant::now() + self.timeout);
-                    timeout_at(deadline, self.read(stream, end)).await??
-                }
+                false => timeout_at(self.deadline(), self.read(stream, end)).await??,
             };
             if n_read == 0 {
                 return Ok(None);
             }
         }
+        timeout_at(self.deadline(), self.read_oversized(stream, max_bytes)).await?
+    }
+
+    fn deadline(&mut self) -> Instant {
+        *self.deadline.get_or_insert_with(|| Instant::now() + self.timeout)
+    }
+
+    /// Reads the rest of the request that is being shortened, one buffer at a time.
+    async fn read_oversized(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
+        max_bytes: usize,
+    ) -> io::Result<Option<Frame>> {
+        while let Some(request) = &mut self.oversized {
+            let n_used = request.feed(&self.buffer).map_err(|Malformed(reason)| {
+                let message = format!("a request has more than {max_bytes} bytes, and {reason}");
+                io::Error::new(io::ErrorKind::InvalidData, message)
+            })?;
+            self.buffer.advance(n_used);
+            if request.kept.len() > BUFFER_BYTES && self.reservation.is_none() {
+                self.reservation = Some(self.budget.reserve(max_bytes).await);
+            }
+            if request.is_complete() {
+                break;
+            }
+            if self.read(stream, 0).await? == 0 {
+                return Ok(None);
+            }
+        }
+        Ok(self.oversized.take().map(|request| self.finish(request.kept.into())))
     }
 
     /// Reads more of a request that ends at `end`.
@@ -90,6 +136,10 @@ impl<'a> FrameReader<'a> {
         if self.buffer.capacity() == 0 {
             self.buffer = BytesMut::new();
         }
+        self.finish(request)
+    }
+
+    fn finish(&mut self, request: Bytes) -> Frame {
         self.deadline = None;
         (request, self.reservation.take().unwrap_or_default())
     }

@@ -7,6 +7,7 @@ use super::compression::{decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
+use super::oversized::is_stub;
 use super::resendable::Resendable;
 use crate::log::{BatchCodec, Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
@@ -62,6 +63,12 @@ impl RecordBatch {
     }
 
     pub(crate) fn check(bytes: &Bytes) -> Result<RecordBatch, Failure> {
+        if is_stub(bytes) {
+            return Err(MESSAGE_TOO_LARGE.because(
+                "the batch makes its request longer than the server accepts: send less at once, \
+                 or raise the server's --max-record-bytes",
+            ));
+        }
         if matches!(bytes.get(MAGIC_AT), Some(0 | 1)) {
             let message =
                 "records of format 0 and 1 aren't supported: set the client to Kafka 0.11 or later";

@@ -9,7 +9,7 @@ use crate::log::extend_checksum;
 pub(super) const HEADER_BYTES: usize = 61;
 
 /// The field with the number of bytes that follow it.
-const LENGTH: Range<usize> = 8..12;
+pub(super) const LENGTH: Range<usize> = 8..12;
 
 /// The position of the magic byte, which is the same in every format, and of the first byte that the checksum covers.
 pub(super) const MAGIC_AT: usize = 16;

@@ -13,6 +13,7 @@ mod decode;
 pub(crate) mod error_code;
 pub(crate) mod fetched;
 mod framing;
+pub(crate) mod oversized;
 pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;

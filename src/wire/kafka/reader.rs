@@ -37,8 +37,20 @@ pub(crate) fn merged(topics: Topics<i32>) -> BTreeMap<String, BTreeSet<i32>> {
     merged
 }
 
-const TRUNCATED: Malformed = Malformed("it ends in the middle of a field");
+pub(super) const TRUNCATED: Malformed = Malformed("it ends in the middle of a field");
 const LONG_VARINT: Malformed = Malformed("a varint has more than 32 bits");
+
+pub(super) fn varint(rest: &mut impl Buf) -> Decoded<u32> {
+    let mut number = 0;
+    for shift in [0, 7, 14, 21, 28] {
+        let byte = rest.try_get_i8().map_err(|_| TRUNCATED)?;
+        number |= u64::from(byte.cast_unsigned() & 0x7f) << shift;
+        if byte >= 0 {
+            return u32::try_from(number).map_err(|_| LONG_VARINT);
+        }
+    }
+    Err(LONG_VARINT)
+}
 
 /// Reads a request field by field. A null in a field that must not be null is read as an empty value.
 #[derive(Debug)]
@@ -80,15 +92,7 @@ impl Reader {
     }
 
     fn varint(&mut self) -> Decoded<u32> {
-        let mut number = 0;
-        for shift in [0, 7, 14, 21, 28] {
-            let byte = self.i8()?;
-            number |= u64::from(byte.cast_unsigned() & 0x7f) << shift;
-            if byte >= 0 {
-                return u32::try_from(number).map_err(|_| LONG_VARINT);
-            }
-        }
-        Err(LONG_VARINT)
+        varint(&mut self.rest)
     }
 
     /// The number of elements in all arrays that were read so far.
