@@ -120,6 +120,7 @@ impl LocalLog {
         &self,
         mut batch: Batch,
         producer: Option<Producer>,
+        record_limit: Option<u64>,
     ) -> Result<PendingAppend, ServiceError> {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
@@ -136,6 +137,7 @@ impl LocalLog {
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
         let records = job.batch.records.iter().map(NewRecord::borrowed);
         job.producer = producer.map(|producer| (producer.claim, Content::of(records)));
+        job.record_limit = record_limit;
         self.storage.pool.push(&self.slot, job)?;
         Ok(pending)
     }
@@ -166,6 +168,15 @@ impl LocalLog {
 }
 
 impl LocalCopy for LocalLog {
+    async fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> Result<PendingAppend, ServiceError> {
+        self.push(batch, producer, record_limit).await
+    }
+
     fn meter(&self) -> &Meter {
         &self.slot.meter
     }
@@ -192,7 +203,7 @@ impl LocalCopy for LocalLog {
 
 impl CommitLog for LocalLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, None).await
+        self.push(batch, None, None).await
     }
 
     async fn submit_as(
@@ -200,7 +211,7 @@ impl CommitLog for LocalLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, Some(producer)).await
+        self.push(batch, Some(producer), None).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

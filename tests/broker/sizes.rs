@@ -3,9 +3,13 @@
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
-use crate::broker::support::{Broker, TOPIC};
+use crate::broker::batches::{CODECS, Codec};
+use crate::broker::restarts::start_cluster;
+use crate::broker::support::{Broker, TOPIC, block_on};
 use crate::broker::wire::{Wire, message, text};
-use crate::kafka::{Batch, Fields, Record, api, code};
+use crate::kafka::{Batch, Connection, Fields, Record, api, code};
+use crate::nodes::noise;
+use crate::servers::{Servers, proglog};
 
 const SMALL_LIMITS: [&str; 2] = ["--max-record-bytes=30000", "--max-requests-bytes=100000"];
 
@@ -66,4 +70,45 @@ fn a_request_of_almost_100_mib_gets_its_response_in_little_memory() {
     let produced = broker.connect().produce(TOPIC, &vec![0; (100 << 20) - 100]);
     assert_eq!(produced, Err(code::MESSAGE_TOO_LARGE));
     assert!(peak_kib() < before + (16 << 10), "from {before} to {} KiB", peak_kib());
+}
+
+/// The server `reader` has to return the records that `leader` has accepted, and so does a restored backup of it.
+fn check_limit_of_topic(servers: &Servers, leader: usize, reader: usize) {
+    let mut client = Connection::to(&servers.kafka[leader]);
+    client.create_topic("docs", 1, &[("max.message.bytes", "2000".to_owned())]).expect("created");
+    let mut produce = |(attributes, compress): Codec, values: &[&str]| {
+        let plain = Batch::of(&Vec::from_iter(values.iter().map(|it| Record::of(it.as_bytes()))));
+        let batch = Batch { attributes, records: compress(&plain.records), ..plain };
+        client.produce("docs", &batch.encode()).map(drop)
+    };
+    let too_large = Err(code::MESSAGE_TOO_LARGE);
+    let document = "x".repeat(5000);
+    let noise = noise(4500);
+    let [plain, codecs @ ..] = CODECS;
+    for codec in codecs {
+        assert_eq!(produce(codec, &[&document]), Ok(()));
+        assert_eq!(produce(plain, &[&document]), too_large);
+        assert_eq!(produce(codec, &[&noise]), too_large);
+        assert_eq!(produce(codec, &[&"x".repeat(30_001)]), too_large, "the server's limit");
+        let small_records = [&noise[..1500], &noise[1500..3000], &noise[3000..]];
+        assert_eq!(produce(codec, &small_records), Ok(()));
+    }
+    assert_eq!(client.fetch("docs", 0).expect("records")[0].1, Record::of(document.as_bytes()));
+    let over_http = block_on(servers.call(reader, "POST /v1/logs/docs/records", "", &document));
+    assert_eq!(over_http.expect("a response").0, 413);
+
+    let dir = tempfile::tempdir().expect("a directory");
+    let [backup, restored] =
+        ["backup", "restored"].map(|it| dir.path().join(it).display().to_string());
+    block_on(servers.run(reader, &format!("backup {backup}"))).expect("a backup");
+    block_on(proglog(&["-d", &restored, "restore", &backup])).expect("restored");
+    let read = block_on(proglog(&["-d", &restored, "--log", "docs", "read"])).expect("records");
+    assert_eq!(read.lines().filter(|line| *line == document).count(), codecs.len());
+}
+
+#[test]
+fn a_record_may_exceed_the_limit_of_its_topic_if_its_compressed_batch_does_not() {
+    check_limit_of_topic(&Broker::start_with(&SMALL_LIMITS).0, 0, 0);
+    let (servers, leader) = start_cluster(&[SMALL_LIMITS[0], "--election-timeout=4s"]);
+    check_limit_of_topic(&servers, leader, (leader + 1) % 3);
 }

@@ -120,6 +120,7 @@ impl ClusterLog {
         &self,
         batch: Batch,
         producer: Option<Producer>,
+        record_limit: Option<u64>,
     ) -> Result<PendingAppend, ServiceError> {
         match &self.frontend.health.borrow().rejection {
             // A leader may be elected before the batch's deadline.
@@ -131,7 +132,7 @@ impl ClusterLog {
         let (mut job, pending) = queue.admit(batch, self.meter.start()).await?;
         let log = (self.log.name.clone(), self.log.id);
         let batch = std::mem::take(&mut job.batch);
-        let request = Arc::new(Request::Append { log, batch, producer });
+        let request = Arc::new(Request::Append { log, batch, producer, record_limit });
         queue.send(Submission {
             request,
             deadline,
@@ -149,6 +150,15 @@ impl Drop for ClusterLog {
 
 impl LocalCopy for ClusterLog {
     const HAS_PEERS: bool = true;
+
+    async fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> Result<PendingAppend, ServiceError> {
+        self.submit_by(batch, producer, record_limit).await
+    }
 
     fn meter(&self) -> &Meter {
         &self.meter
@@ -230,7 +240,7 @@ impl LocalCopy for ClusterLog {
 
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, None).await
+        self.submit_by(batch, None, None).await
     }
 
     async fn submit_as(
@@ -238,7 +248,7 @@ impl CommitLog for ClusterLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, Some(producer)).await
+        self.submit_by(batch, Some(producer), None).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

@@ -108,7 +108,9 @@ impl Decider {
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
         let decided = match request {
             _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
-            Request::Append { log, batch, producer } => self.append(log, batch, *producer).await,
+            Request::Append { log, batch, producer, record_limit } => {
+                self.append(log, batch, *producer, *record_limit).await
+            }
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
@@ -142,11 +144,12 @@ impl Decider {
         (name, id): &LogRef,
         batch: &Batch,
         producer: Option<Producer>,
+        record_limit: Option<u64>,
     ) -> Result<Outcome, LogError> {
         let entry = self.catalog.find(name, Some(*id))?;
         let joined_at = transactions::joined_at(entry, producer.as_ref().map(|it| &it.claim))?;
         let settings = entry.settings;
-        let own_limit = settings.max_record_bytes;
+        let own_limit = record_limit.or(settings.max_record_bytes);
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
         let records = batch.records.iter().map(NewRecord::borrowed);

@@ -21,6 +21,8 @@ pub(crate) enum Request {
         log: LogRef,
         batch: Batch,
         producer: Option<Producer>,
+        /// Replaces the log's `max_record_bytes`. The leader's limit applies in any case.
+        record_limit: Option<u64>,
     },
     Change(Change),
     Topic(TopicChange),
@@ -101,7 +103,8 @@ impl Request {
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
         match self {
-            Request::Append { log, batch, producer } => peers::Proposal {
+            Request::Append { log, batch, producer, record_limit } => peers::Proposal {
+                record_limit: *record_limit,
                 records: batch.records.iter().cloned().map(v1::Record::from).collect(),
                 expected_offset: batch.expected_offset.map(|offset| offset.0),
                 log: from_log(&log.0, log.1),
@@ -156,7 +159,8 @@ impl Request {
             records: message.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: message.expected_offset.map(Offset),
         };
-        Some(Request::Append { log: to_log(message.log)?, batch, producer })
+        let record_limit = message.record_limit;
+        Some(Request::Append { log: to_log(message.log)?, batch, producer, record_limit })
     }
 }
 

@@ -396,7 +396,12 @@ mod tests {
         let sequencer = Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
         let batch = Batch::of(NewRecord::new("paid"));
         let producer = Producer::key("", b"7").ok();
-        let request = Arc::new(Request::Append { log: Default::default(), batch, producer });
+        let request = Arc::new(Request::Append {
+            log: Default::default(),
+            batch,
+            producer,
+            record_limit: None,
+        });
         let _first = sequencer.submit(Arc::clone(&request));
         let mut retry = Box::pin(sequencer.submit(request));
         let early = timeout(Duration::from_millis(500), &mut retry).await;
@@ -422,7 +427,8 @@ mod tests {
             is_busy: Arc::default(),
         };
         let batch = Batch::of(NewRecord::new("a record"));
-        let request = Request::Append { log: Default::default(), batch, producer: None };
+        let request =
+            Request::Append { log: Default::default(), batch, producer: None, record_limit: None };
         let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");
         running.abort();

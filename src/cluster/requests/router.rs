@@ -281,8 +281,12 @@ mod tests {
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
             let (job, pending) = queue.admit(batch.clone(), None).await.expect("capacity");
-            let request =
-                Arc::new(Request::Append { log: Default::default(), batch, producer: None });
+            let request = Arc::new(Request::Append {
+                log: Default::default(),
+                batch,
+                producer: None,
+                record_limit: None,
+            });
             let deadline = Submission::deadline();
             let reply = Reply::Append(job, Meter::default());
             queue.send(Submission { request, deadline, reply }).expect("an open queue");

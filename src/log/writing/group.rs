@@ -27,6 +27,8 @@ pub(in crate::log) fn append_alone(
 /// Stages batches for one write, and collects their results.
 pub(crate) struct WriteGroup<'w> {
     writer: &'w mut Writer,
+    /// Replaces the log's `max_record_bytes` for the batches that are added while it is set.
+    pub(crate) record_limit: Option<u64>,
     results: Vec<Result<Appended, LogError>>,
     /// The number of results that are final. The others depend on the next write.
     n_settled: usize,
@@ -37,7 +39,7 @@ pub(crate) struct WriteGroup<'w> {
 
 impl<'w> WriteGroup<'w> {
     pub(in crate::log) fn new(writer: &'w mut Writer) -> Self {
-        WriteGroup { writer, results: Vec::new(), n_settled: 0, failure: None }
+        WriteGroup { writer, record_limit: None, results: Vec::new(), n_settled: 0, failure: None }
     }
 
     /// Adds a batch to the group. If it doesn't fit into the active segment, the batches before it are written first.
@@ -72,7 +74,8 @@ impl<'w> WriteGroup<'w> {
         term: u64,
         origin: Origin,
     ) -> Result<Appended, LogError> {
-        let size = self.writer.check(records.clone(), expected_offset)?;
+        let size =
+            self.writer.check_with_limit(records.clone(), expected_offset, self.record_limit)?;
         self.writer.check_open(origin.transaction)?;
         if self.writer.is_full_for(size) {
             self.write_staged()?;

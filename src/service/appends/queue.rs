@@ -47,6 +47,8 @@ pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
     pub(in crate::service) producer: Option<(Claim, Content)>,
+    /// Replaces the log's `max_record_bytes` for this batch.
+    pub(in crate::service) record_limit: Option<u64>,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
@@ -97,7 +99,17 @@ impl QueueBudget {
             }
         };
         let (answer, pending) = PendingAppend::new();
-        Ok((Job { batch, size, producer: None, answer, started, span, _permit: permit }, pending))
+        let job = Job {
+            batch,
+            size,
+            producer: None,
+            record_limit: None,
+            answer,
+            started,
+            span,
+            _permit: permit,
+        };
+        Ok((job, pending))
     }
 
     /// Rejects further batches, including those that wait for capacity.

@@ -146,6 +146,7 @@ fn decide_and_write(
                     records.extend(job.batch.records.iter().map(NewRecord::borrowed));
                     let stamp = job.producer.map(|(claim, _)| claim.stamp);
                     let expected = job.batch.expected_offset;
+                    group.record_limit = job.record_limit;
                     let added = group.add(records.iter(), expected, 0, stamp, transaction_of(job));
                     if let (Some(added), Some((claim, content))) = (added, job.producer) {
                         producers.table.note(claim.stamp, content, added.first_offset);

@@ -110,6 +110,19 @@ impl LogHandle {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 
+    /// See [`LocalCopy::submit_with_limit`]. A log without a copy is the default one, which has the server's limit.
+    pub(crate) fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
+        match &self.copy {
+            Some(copy) => copy.submit_with_limit(batch, producer, record_limit),
+            None => self.submit_by(batch, producer),
+        }
+    }
+
     /// Submits a batch, which is idempotent if it has a producer.
     pub(crate) fn submit_by(
         &self,
@@ -139,8 +152,15 @@ impl fmt::Debug for LogHandle {
 
 type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
 
-/// [`LocalCopy`] as a trait object, for callers that encode records straight from their frames.
+/// [`LocalCopy`] as a trait object, for what Kafka's handlers need beyond [`CommitLog`].
 trait AnyCopy: Send + Sync {
+    fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
+
     fn meter(&self) -> &Meter;
 
     fn revision(&self) -> Option<Revision>;
@@ -160,6 +180,15 @@ trait AnyCopy: Send + Sync {
 }
 
 impl<L: LocalCopy + Send> AnyCopy for L {
+    fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
+        Box::pin(LocalCopy::submit_with_limit(self, batch, producer, record_limit))
+    }
+
     fn meter(&self) -> &Meter {
         LocalCopy::meter(self)
     }

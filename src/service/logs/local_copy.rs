@@ -2,12 +2,20 @@
 
 use super::bucket::evicted::Evicted;
 use crate::log::{CommittedLog, LogError, Offset, Revision};
-use crate::service::{Chunk, Meter, ScanLimits, ServiceError};
+use crate::service::{Batch, Chunk, Meter, PendingAppend, Producer, ScanLimits, ServiceError};
 
 /// The copy of a log that a server reads. The defaults are those of a standalone server.
 pub(crate) trait LocalCopy: Sync {
     /// Whether other servers have copies of damaged records.
     const HAS_PEERS: bool = false;
+
+    /// Submits a batch. A `record_limit` replaces the log's own limit, and must not exceed the server's.
+    fn submit_with_limit(
+        &self,
+        batch: Batch,
+        producer: Option<Producer>,
+        record_limit: Option<u64>,
+    ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
 
     fn meter(&self) -> &Meter;
 

@@ -45,14 +45,24 @@ fn end(outcome: TransactionOutcome) -> Request {
 }
 
 fn plain() -> Request {
-    Request::Append { log: log(), batch: Batch::of(NewRecord::new("a")), producer: None }
+    Request::Append {
+        log: log(),
+        batch: Batch::of(NewRecord::new("a")),
+        producer: None,
+        record_limit: None,
+    }
 }
 
 fn produce(transaction: u64, sequence: u32) -> Request {
     let stamp = ProducerStamp { id: [1; 16], epoch: 0, sequence };
     let claim = Claim { stamp, not_before: None, may_start_anywhere: true, transaction };
     let producer = Some(Producer { claim });
-    Request::Append { log: log(), batch: Batch::of(NewRecord::new("a")), producer }
+    Request::Append {
+        log: log(),
+        batch: Batch::of(NewRecord::new("a")),
+        producer,
+        record_limit: None,
+    }
 }
 
 /// A decider that has created the log, started the producer, and then accepted these requests, all in one round.

@@ -65,8 +65,12 @@ fn every_request_comes_through_whole() {
     let producer =
         Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();
     let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
-    let append =
-        Request::Append { log: (name, id), batch, producer: Some(producer.in_transaction(9)) };
+    let append = Request::Append {
+        log: (name, id),
+        batch,
+        producer: Some(producer.in_transaction(9)),
+        record_limit: None,
+    };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
     let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];
     assert!(others.iter().all(|request| request.protocol() == TRANSACTIONS_PROTOCOL));

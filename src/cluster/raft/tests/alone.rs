@@ -115,7 +115,12 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let id = LogId(1);
     let first = start();
     let append = |producer| {
-        Arc::new(Request::Append { log: (name.clone(), id), batch: batch("x", 1, None), producer })
+        Arc::new(Request::Append {
+            log: (name.clone(), id),
+            batch: batch("x", 1, None),
+            producer,
+            record_limit: None,
+        })
     };
     let create =
         Change::Create { name: name.clone(), id, settings: Default::default(), max_logs: 1 };

@@ -17,10 +17,21 @@ impl Writer {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
         expected: Option<Offset>,
     ) -> Result<BatchSize, LogError> {
+        self.check_with_limit(records, expected, None)
+    }
+
+    /// Like [`Writer::check`]. A `record_limit` replaces the log's `max_record_bytes`.
+    pub(in crate::log) fn check_with_limit<'a>(
+        &self,
+        records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>>,
+        expected: Option<Offset>,
+        record_limit: Option<u64>,
+    ) -> Result<BatchSize, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
-        let size = check_batch(records, expected, self.next, self.config.max_record_bytes)?;
+        let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
+        let size = check_batch(records, expected, self.next, max_record_bytes)?;
         let most = size.max_store_bytes();
         if most > MAX_BATCH_BYTES && size.n_records > 1 {
             return Err(LogError::BatchTooLarge { bytes: most, max: MAX_BATCH_BYTES });

@@ -220,8 +220,12 @@ async fn submit_batch(
         }
     });
     let budget = &call.broker.decoding_budget;
-    let info = log.info();
-    let max_bytes = MAX_BATCH_BYTES.max(info.max_record_bytes + (1 << 20)) as usize;
+    let own_limit = log.info().max_record_bytes;
+    // Kafka compares a topic's limit with the compressed batch. If that fits, only the server limits its records.
+    let fits_compressed = RecordBatch::is_compressed_in(bytes) && bytes.len() as u64 <= own_limit;
+    let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
+    let max_record_bytes = record_limit.unwrap_or(own_limit);
+    let max_bytes = MAX_BATCH_BYTES.max(max_record_bytes + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
     // This reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
     let mut memory = match batch.memory_bytes(max_bytes) {
@@ -245,12 +249,12 @@ async fn submit_batch(
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
-    check_records(&mut batch.records, info.max_record_bytes, timestamps).map_err(of_record)?;
+    check_records(&mut batch.records, max_record_bytes, timestamps).map_err(of_record)?;
     if is_compacted(call, name) {
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let submit = log.submit_by(batch, producer);
+    let submit = log.submit_with_limit(batch, producer, record_limit);
     let pending = call.broker.batch_cache.keep(log, resendable, transaction, submit).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
