@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::bootstrap::auto_promote;
-use super::health::gossip::run_gossip;
+use super::health::gossip::{announce_stop, run_gossip};
 use super::health::{damage_monitor, disk_monitor, lag_monitor};
 use super::logs::cluster_log::ClusterLog;
 use super::logs::cluster_log_set::ClusterLogSet;
@@ -23,6 +23,7 @@ use super::runtime::thread::TaskThread;
 use crate::log::{LogError, LogId, LogName};
 use crate::service::{KafkaAddresses, ServedBucket};
 use crate::telemetry::Metrics;
+use crate::wire::peers::LeaderCause;
 
 /// How often certificate files are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
@@ -116,7 +117,10 @@ impl Node {
         let Frontend { state, member, .. } = &*self.logs.0;
         let was_leader = self.log.is_leader();
         state.is_stopping.send_replace(true);
-        member.transfer_leadership().await;
+        tokio::join!(
+            announce_stop(state, member),
+            member.transfer_leadership(LeaderCause::Stopping)
+        );
         was_leader && member.consensus.leader().is_some_and(|leader| leader != member.id())
     }
 

@@ -59,6 +59,8 @@ impl PeersService {
     async fn receive(&self, request: &peers::AppendEntriesRequest) -> Result<&Member, Status> {
         let member = self.member(request.route)?;
         let route = request.route.unwrap_or_default();
+        let term = request.vote.unwrap_or_default().term;
+        self.state.peer_table.leader_causes.note(term, route.from, request.cause());
         member.check_committed(route.from, committed_in(request))?;
         // While the disk is stalled, the leader's retries would only fill the memory.
         if !request.entries.is_empty()

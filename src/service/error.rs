@@ -143,6 +143,12 @@ pub enum ServiceError {
 }
 
 impl ServiceError {
+    /// Whether a stop or a change of the leader explains this error. It needs no warning then: the work is retried, and
+    /// a node warns by itself if it has no leader for long.
+    pub(crate) fn is_interruption(&self) -> bool {
+        matches!(self.code(), NO_LEADER | ANSWER_LOST | "closed")
+    }
+
     /// The name of this kind of failure, for programs. It never changes. A variant that a [`LogError`] has, too, has
     /// the same [code](LogError::code), which a test checks.
     #[must_use]

@@ -17,6 +17,7 @@
 //! - `processes`: the program itself, killed and stopped under many clients
 //! - `stale_reads`, `streams`: linearizable offsets and streams without holes, through each interface
 //! - `status`: what the status says, and what it advises
+//! - `story`: what the nodes log about starts, stops and changes of the leader
 //! - `snapshots`: catching up while logs come and go
 //! - `topics`: a failover while a topic is created
 //! - `slow_links`: slow transfers, long round trips and short pauses
@@ -44,5 +45,6 @@ mod slow_links;
 mod snapshots;
 mod stale_reads;
 mod status;
+mod story;
 mod streams;
 mod topics;

@@ -53,6 +53,7 @@ use crate::cli::parsing::settings::Settings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::system::{file_limit, log_dir};
 use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
@@ -239,6 +240,7 @@ async fn serve(
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
     let serving = Serving::start(server, ports.clients, has_kafka);
     tokio::spawn(notifier.clone().watchdog());
+    tracing::info!(target: LIFECYCLE, "proglog {} is starting", env!("CARGO_PKG_VERSION"));
     tracing::info!("listening, {addresses}; opening the log");
     let mut open = None;
     let mut uploads = None;
@@ -353,7 +355,7 @@ async fn close(log: Option<&Opened>, uploads: Option<BucketTask>) -> Result<(), 
     }
     let Some(log) = log else { return Ok(()) };
     log.close().await.map_err(|error| not_closed(&error))?;
-    tracing::info!("stopped; the log is closed");
+    tracing::info!(target: LIFECYCLE, "stopped; the log is closed");
     Ok(())
 }
 

@@ -35,6 +35,12 @@ const LIBRARIES: [&str; 2] = ["openraft", "h2"];
 /// an operator, including a recovery.
 pub(crate) const CLUSTER: &str = "proglog::cluster";
 
+/// The target of the messages that a server starts and has stopped.
+pub(crate) const LIFECYCLE: &str = "proglog::lifecycle";
+
+/// The target of the message about the signal that stops a server.
+const SIGNALS: &str = "proglog::server::shutdown";
+
 /// Whether a full-screen view is on the terminal of standard error. Diagnostics would garble it, so they are dropped.
 static HAS_SCREEN: AtomicBool = AtomicBool::new(false);
 
@@ -78,6 +84,7 @@ fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
         filter = filter.with_targets(LIBRARIES.map(|library| (library, LevelFilter::OFF)));
     }
     if level == LevelFilter::WARN {
+        filter = filter.with_targets([LIFECYCLE, SIGNALS].map(|it| (it, LevelFilter::INFO)));
         filter = filter.with_target(CLUSTER, LevelFilter::INFO);
     }
     if notes_recovery && level <= LevelFilter::WARN {

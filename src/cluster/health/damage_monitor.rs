@@ -13,8 +13,7 @@ use tokio::time::sleep;
 use super::voters::is_available;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::wire::peers::NodeInfo;
-use crate::wire::peers::change_request::Change;
+use crate::wire::peers::{LeaderCause, NodeInfo};
 
 /// This check lists all logs, so it runs less often than the others.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
@@ -53,7 +52,11 @@ async fn give_way(member: &Member) {
             continue;
         };
         tracing::warn!("this leader has damaged records, so it transfers its leadership to {name}");
-        if let Err(error) = member.change(Change::Lead(name)).await {
+        let transfer = async {
+            let lock = member.consensus.begin_change().await?;
+            member.transfer_to(&lock, &name, LeaderCause::Damage).await
+        };
+        if let Err(error) = transfer.await {
             tracing::warn!(%error, "the leadership transfer failed");
         }
         sleep(TRANSFER_PAUSE).await;

@@ -22,6 +22,8 @@ const HALF_DONE: &str = "a membership change is half done: until the leader fini
 const STALLED: &str = "the leader commits nothing, since no quorum stores its entries: see the problems of the nodes, and \
                        start those that are missing";
 
+pub(super) const NO_SPARE_VOTER: &str = "if one more fails, nothing can be appended";
+
 const GIVES_WAY: &str = "because of this damage it leaves the leadership to intact voters; ";
 
 const OLD_VERSION: &str = "it runs an older version, which follows no upgraded leader: upgrade it";
@@ -286,7 +288,7 @@ fn availability(voters: Voters, leader: Leader) -> Option<String> {
             since.as_secs()
         ),
         Leader::Working if n_available == quorum && n_available < n_all => {
-            format!("{available}: if one more fails, nothing can be appended")
+            format!("{available}: {NO_SPARE_VOTER}")
         }
         Leader::Working => return None,
     })

@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::runtime::machine::spawn_blocking;
+use crate::wire::peers::LeaderCause;
 
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -20,7 +21,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
             let measured = member.clone();
             interval = spawn_blocking(move || measure(&measured)).await.unwrap_or_default();
             if member.disk.rejection().is_some() {
-                member.transfer_to_eligible().await;
+                member.transfer_to_eligible(LeaderCause::FullDisk).await;
             }
         }
         sleep(interval.unwrap_or(DEFAULT_INTERVAL)).await;

@@ -1,11 +1,16 @@
 //! Logs the cluster's problems for the operator: once when each begins, and once when it is resolved.
+//!
+//! A peer that was stopped on purpose causes no warning, as long as the others have a quorum.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::diagnosis::NO_SPARE_VOTER;
 use super::status;
+use super::voters::is_available;
+use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 
 /// How long a problem has to last before it is logged. An election takes less.
@@ -26,7 +31,11 @@ struct Finding {
 /// The problems of the cluster and of the peers, and all possible subjects. This node's own problems are logged where
 /// they occur. So is the fencing of a peer, unless it happened before this node started.
 fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String>) {
-    let cluster = status::describe(state);
+    let mut cluster = status::describe(state);
+    cluster.servers.retain(|server| !state.peer_table.has_announced_stop(server.id));
+    if state.member().is_some_and(lacks_only_stopped_voters) {
+        cluster.problems.retain(|problem| !problem.ends_with(NO_SPARE_VOTER));
+    }
     let names = cluster.servers.iter().map(|server| server.name.clone());
     let subjects = names.chain([WHOLE.to_owned()]).collect();
     let members = state.member().map(|member| member.consensus.status().members);
@@ -52,6 +61,12 @@ fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String
     (findings, subjects)
 }
 
+fn lacks_only_stopped_voters(member: &Member) -> bool {
+    let mut voters = member.consensus.status().members.into_iter().filter(|other| other.is_voter);
+    voters
+        .all(|it| is_available(member, it.id) || member.links.peer_table.has_announced_stop(it.id))
+}
+
 /// A line for the log.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
@@ -64,6 +79,8 @@ enum Line {
 pub(crate) struct Incidents {
     open: BTreeMap<String, Incident>,
     has_checked: bool,
+    /// The ids of the peers whose stop was logged.
+    stopped: BTreeSet<u64>,
 }
 
 #[derive(Debug)]
@@ -77,6 +94,7 @@ struct Incident {
 impl Incidents {
     /// Logs the problems that have begun or ended since the last check.
     pub(crate) fn check(&mut self, state: &NodeState) {
+        self.log_stops(state);
         let (found, subjects) = find_problems(state, !self.has_checked);
         self.has_checked = true;
         for line in self.update(found, &subjects, Instant::now()) {
@@ -87,8 +105,22 @@ impl Incidents {
         }
     }
 
-    /// Records the current problems, and returns the lines to log. A node that is missing from `subjects` was removed,
-    /// so its problem doesn't count as resolved.
+    /// Logs the peers that have announced their stop, and those that have come back from one.
+    fn log_stops(&mut self, state: &NodeState) {
+        let Some(member) = state.member() else { return };
+        for peer in member.consensus.status().members {
+            if state.peer_table.has_announced_stop(peer.id) {
+                if self.stopped.insert(peer.id) {
+                    tracing::info!("{} was told to stop", peer.name);
+                }
+            } else if self.stopped.remove(&peer.id) {
+                tracing::info!("{} runs again", peer.name);
+            }
+        }
+    }
+
+    /// Records the current problems, and returns the lines to log. A node that is missing from `subjects` was removed
+    /// or stopped, so its problem doesn't count as resolved.
     fn update(&mut self, found: Vec<Finding>, subjects: &[String], now: Instant) -> Vec<Line> {
         let mut lines = Vec::new();
         self.open.retain(|subject, incident| {

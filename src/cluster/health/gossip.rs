@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::disk_monitor;
 use crate::cluster::member::local_member::Member;
@@ -24,7 +24,6 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
     let mut calls_in_flight = JoinSet::new();
     let mut last = BTreeMap::<u64, AbortHandle>::new();
     let mut saving = None;
-    let mut stopping = state.is_stopping.subscribe();
     loop {
         let others = member.consensus.status().members.into_iter();
         for other in others.filter(|other| other.id != member.id()) {
@@ -36,8 +35,7 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
                 );
             }
         }
-        // The leader has to know at once that this node is no successor.
-        let _ = timeout(GOSSIP_INTERVAL, stopping.changed()).await;
+        sleep(GOSSIP_INTERVAL).await;
         while calls_in_flight.try_join_next().is_some() {}
 
         disk_monitor::check_quorum_disks(member);
@@ -53,6 +51,15 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
             }));
         }
     }
+}
+
+/// Tells the peers at once that this node stops, so that they neither make it the leader nor warn of its absence.
+pub(crate) async fn announce_stop(state: &NodeState, member: &Member) {
+    let others = member.consensus.status().members.into_iter().filter(|it| it.id != member.id());
+    let addresses = Vec::from_iter(others.map(|other| member.address_of(other.id)));
+    let calls = join_all(addresses.iter().map(|address| state.gossip_with(address)));
+    // A peer that hangs must not hold up the stop for long.
+    let _ = timeout(GOSSIP_INTERVAL, calls).await;
 }
 
 /// Gossips with a member at the address that Raft uses, and notes the result. If that fails, looks for it elsewhere.

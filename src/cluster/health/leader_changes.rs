@@ -1,5 +1,6 @@
 //! Logs and counts leader changes.
 
+use crate::cluster::peers::leader_causes::explain;
 use crate::cluster::raft::{Consensus, Leadership};
 
 #[derive(Debug, Default)]
@@ -17,7 +18,8 @@ impl LeaderChanges {
         if let Some(now) = consensus.leadership().filter(is_new) {
             self.n_changes += u64::from(self.last.replace(now).is_some());
             let leader = consensus.peer(now.leader).unwrap_or_default().name;
-            tracing::info!(leader, term = now.term, "{leader} leads the cluster");
+            let cause = explain(consensus.peer_table.leader_causes.of(now.term, now.leader));
+            tracing::info!(leader, term = now.term, "{leader} leads the cluster, because {cause}");
         }
         self.n_changes
     }

@@ -19,6 +19,7 @@ use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
 use crate::log::LogError;
 use crate::service::ServiceError;
+use crate::wire::peers::LeaderCause;
 
 /// A leader that loses its quorum gets no notification, so this also polls.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -88,12 +89,19 @@ pub(crate) async fn monitor(
             *now = health;
             has_changed
         });
-        incidents.check(&state);
+        if !is_stopping {
+            incidents.check(&state);
+        }
         let has_bad_disk =
             consensus.disk_stall().is_some() || consensus.replica().failure().is_some();
-        // A node that is stopping may still be elected, or be chosen by an older leader.
-        if clock.check(&member, state.leaderless_for()) || has_bad_disk || is_stopping {
-            member.transfer_to_eligible().await;
+        let has_wrong_clock = clock.check(&member, state.leaderless_for());
+        if is_stopping {
+            // A node that is stopping may still be elected, or be chosen by an older leader.
+            member.transfer_to_eligible(LeaderCause::Stopping).await;
+        } else if has_bad_disk {
+            member.transfer_to_eligible(LeaderCause::BadDisk).await;
+        } else if has_wrong_clock {
+            member.transfer_to_eligible(LeaderCause::Clock).await;
         }
         step_down.check(&member).await;
         tokio::select! {

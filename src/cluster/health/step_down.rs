@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::voters::is_available;
 use crate::cluster::member::local_member::Member;
-use crate::wire::peers::NodeInfo;
+use crate::wire::peers::{LeaderCause, NodeInfo};
 
 /// How long the leader's troubles have lasted.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl StepDownCheck {
             tracing::warn!(
                 "a quorum hasn't reached this leader for {seconds} s: it transfers leadership"
             );
-            member.transfer_to_eligible().await;
+            member.transfer_to_eligible(LeaderCause::Unreachable).await;
         }
     }
 }

@@ -184,7 +184,7 @@ impl Frontend {
             health.rejection = Some(ServiceError::Closed);
             health.unready = Some(ServiceError::Closed);
         });
-        self.member.transfer_leadership().await;
+        self.member.transfer_leadership(peers::LeaderCause::Stopping).await;
         self.member.consensus.close().await.map_err(ServiceError::from)
     }
 }

@@ -15,13 +15,15 @@ use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
-use crate::cluster::raft::{COMMIT_TIMEOUT, ChangeError, Changed, Consensus, Links, RaftStatus};
+use crate::cluster::raft::{
+    COMMIT_TIMEOUT, ChangeError, ChangeLock, Changed, Consensus, Links, RaftStatus,
+};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::Offset;
 use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
-use crate::wire::peers::{self, change_request::Change};
+use crate::wire::peers::{self, LeaderCause, change_request::Change};
 
 impl From<ClusterChange> for Change {
     fn from(change: ClusterChange) -> Change {
@@ -163,25 +165,32 @@ impl Member {
                 let next = self.successor().ok_or("no other voter responds")?;
                 let name = self.consensus.peer(next).unwrap_or_default().name;
                 self.wait_until_caught_up(next, &name).await?;
-                self.consensus.transfer_leadership(next).await
+                self.consensus.transfer_leadership(next, LeaderCause::Requested).await
             }
-            Change::Lead(name) => {
-                let next =
-                    self.find(&name, true).ok_or_else(|| format!("no voter is called {name}"))?;
-                if next == self.id() {
-                    return Ok(());
-                }
-                // The cluster would be leaderless until the next election timeout.
-                if !self.consensus.is_responsive(next) {
-                    return Err(format!("{name} doesn't respond: start it first").into());
-                }
-                if self.any_peer(|info| info.id == next && info.is_stopping) {
-                    return Err(format!("{name} is stopping: choose another node").into());
-                }
-                self.wait_until_caught_up(next, &name).await?;
-                self.consensus.transfer_leadership(next).await
-            }
+            Change::Lead(name) => self.transfer_to(&lock, &name, LeaderCause::Requested).await,
         }
+    }
+
+    /// Starts a leadership transfer to the voter with this name.
+    pub(crate) async fn transfer_to(
+        &self,
+        _: &ChangeLock,
+        name: &str,
+        cause: LeaderCause,
+    ) -> Changed {
+        let next = self.find(name, true).ok_or_else(|| format!("no voter is called {name}"))?;
+        if next == self.id() {
+            return Ok(());
+        }
+        // The cluster would be leaderless until the next election timeout.
+        if !self.consensus.is_responsive(next) {
+            return Err(format!("{name} doesn't respond: start it first").into());
+        }
+        if self.any_peer(|info| info.id == next && info.is_stopping) {
+            return Err(format!("{name} is stopping: choose another node").into());
+        }
+        self.wait_until_caught_up(next, name).await?;
+        self.consensus.transfer_leadership(next, cause).await
     }
 
     /// The ID of the voter, or of the learner, with this name.

@@ -105,7 +105,7 @@ impl Member {
         // Nobody replicates to a leader that has removed itself, so it would never learn what became of its requests.
         // The caller retries at the successor.
         if removed == Some(self.id()) {
-            self.transfer_leadership().await;
+            self.transfer_leadership(peers::LeaderCause::Removed).await;
         }
         // A leader that has lost its quorum meanwhile would append a change that may never finish.
         match self.consensus.leader() {

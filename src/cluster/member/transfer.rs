@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::local_member::Member;
+use crate::wire::peers::LeaderCause;
 
 /// How long the leader waits for an eligible voter to respond, and how often it looks.
 const RESPONSE_WAIT: Duration = Duration::from_millis(500);
@@ -16,13 +17,13 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Member {
     /// Transfers leadership, if this node is the leader and another voter is eligible.
-    pub(crate) async fn transfer_to_eligible(&self) {
-        self.transfer(|| self.successor().filter(|id| self.is_eligible(*id))).await;
+    pub(crate) async fn transfer_to_eligible(&self, cause: LeaderCause) {
+        self.transfer(cause, || self.successor().filter(|id| self.is_eligible(*id))).await;
     }
 
     /// Transfers leadership, if this node is the leader and another voter responds.
-    pub(crate) async fn transfer_leadership(&self) {
-        self.transfer(|| self.successor()).await;
+    pub(crate) async fn transfer_leadership(&self, cause: LeaderCause) {
+        self.transfer(cause, || self.successor()).await;
     }
 
     /// The best successor among the voters that have responded lately.
@@ -33,16 +34,17 @@ impl Member {
     }
 
     /// Returns once another node leads. `fallback` chooses the successor if no eligible voter responds now.
-    async fn transfer(&self, fallback: impl FnOnce() -> Option<u64>) {
+    async fn transfer(&self, cause: LeaderCause, fallback: impl FnOnce() -> Option<u64>) {
         // Two successors would split the vote.
         let _transferring = self.consensus.transferring.lock().await;
         if self.consensus.leader() != Some(self.id()) {
             return;
         }
-        // A voter may only be slow to respond. If calls to it fail, waiting for its election would be in vain.
-        let fallback = || fallback().filter(|id| !self.is_unreachable(*id));
+        // A voter may only be slow to respond. If calls to it fail, or it stops, waiting for its election is in vain.
+        let is_stopping = |id| self.links.peer_table.has_announced_stop(id);
+        let fallback = || fallback().filter(|id| !self.is_unreachable(*id) && !is_stopping(*id));
         let Some(successor) = self.responding_successor().await.or_else(fallback) else { return };
-        if let Err(error) = self.consensus.transfer_leadership(successor).await {
+        if let Err(error) = self.consensus.transfer_leadership(successor, cause).await {
             tracing::warn!(%error, "the leadership transfer failed");
             return;
         }
@@ -52,7 +54,8 @@ impl Member {
                 changes.next().await;
             }
         };
-        if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() {
+        // When the whole cluster is stopped, the successor may get its signal a moment later than this node.
+        if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() && !is_stopping(successor) {
             tracing::warn!(
                 "the leadership transfer timed out; the other nodes will elect a leader"
             );

@@ -6,11 +6,13 @@
 //! - `fencing`: incarnations and fence reasons
 //! - `peer_file`: persists those, and each peer's release
 //! - `local_damage`: local damage, for which peers supply copies
+//! - `leader_causes`: why the latest leaders have become leaders
 
 pub(super) mod channels;
 pub(super) mod fencing;
 pub(super) mod inbound;
 pub(super) mod keepalive;
+pub(super) mod leader_causes;
 pub(super) mod local_damage;
 pub(super) mod peer;
 mod peer_file;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::fencing::{FenceReason, FencingState, Incarnation};
+use super::leader_causes::LeaderCauses;
 use super::peer_file::{self, Release, Remembered};
 use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible, reported_protocol};
 use crate::locks::Mutex;
@@ -36,6 +37,7 @@ const N_ROUND_TRIPS: usize = 5;
 pub(crate) struct PeerTable {
     all: Mutex<BTreeMap<u64, PeerState>>,
     saved: Mutex<Saved>,
+    pub(crate) leader_causes: LeaderCauses,
     /// Whether this node runs with `--compatible-with`.
     stays_compatible: bool,
 }
@@ -257,6 +259,12 @@ impl PeerTable {
     pub(crate) fn has_led(&self, id: u64, within: Duration) -> bool {
         let led = self.all.lock().get(&id).and_then(|peer| peer.led);
         led.is_some_and(|at| at.elapsed() <= within)
+    }
+
+    /// Whether a peer has announced that it stops, and hasn't come back since.
+    pub(crate) fn has_announced_stop(&self, id: u64) -> bool {
+        let all = self.all.lock();
+        all.get(&id).and_then(|peer| peer.gossip.as_ref()).is_some_and(|(info, _)| info.is_stopping)
     }
 
     /// The time since the last contact with a peer; `None` if there was none since this node started.

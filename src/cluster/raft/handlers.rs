@@ -112,6 +112,8 @@ impl Consensus {
         &self,
         request: peers::LeadershipTransferRequest,
     ) -> Result<peers::LeadershipTransferResponse, Status> {
+        let term = request.vote.unwrap_or_default().term;
+        self.peer_table.leader_causes.note_transfer(term, request.successor, request.cause());
         let request = messages::to_transfer(request)?;
         let accepted = self.raft.handle_transfer_leader(request).await.map_err(stopped)?.is_ok();
         Ok(peers::LeadershipTransferResponse { accepted })

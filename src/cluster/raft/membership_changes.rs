@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use super::consensus::{COMMIT_TIMEOUT, Consensus};
 use super::types::Types;
 use crate::cluster::peers::peer::Peer;
+use crate::wire::peers::LeaderCause;
 
 /// The error of a request to a node whose Raft has stopped.
 const UNAVAILABLE: &str = "this node is unavailable: see its log, and ask another node";
@@ -183,7 +184,10 @@ impl Consensus {
     }
 
     /// Starts a leadership transfer.
-    pub(crate) async fn transfer_leadership(&self, to: u64) -> Changed {
+    pub(crate) async fn transfer_leadership(&self, to: u64, cause: LeaderCause) -> Changed {
+        self.peer_table.leader_causes.note_transfer(self.status().term, to, cause);
+        let successor = self.peer(to).unwrap_or_default().name;
+        tracing::info!("this node transfers its leadership to {successor}");
         self.raft.trigger().transfer_leader(to).await.map_err(|_| UNAVAILABLE.into())
     }
 }

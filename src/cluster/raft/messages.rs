@@ -13,6 +13,7 @@ use tonic::Status;
 
 use super::membership_codec;
 use super::types::{Data, Types, entry_id, log_id, log_vote, raft_vote};
+use crate::cluster::peers::leader_causes::LeaderCauses;
 use crate::log::Offset;
 use crate::log::member::{Boundary, EntryId, Vote};
 use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
@@ -99,8 +100,10 @@ pub(crate) fn to_entry(entry: peers::Entry) -> Result<EntryOf<Types>, Status> {
 pub(crate) fn from_append(
     request: AppendEntriesRequest<Types>,
     route: Route,
+    causes: &LeaderCauses,
 ) -> Result<peers::AppendEntriesRequest, Status> {
     Ok(peers::AppendEntriesRequest {
+        cause: causes.of(request.vote.leader_id.term, route.from).into(),
         route: Some(route),
         vote: Some(from_vote(&request.vote)),
         previous: request.prev_log_id.map(from_id),
@@ -218,8 +221,11 @@ pub(crate) fn snapshot(
 pub(crate) fn from_transfer(
     request: &TransferLeaderRequest<Types>,
     route: Route,
+    causes: &LeaderCauses,
 ) -> peers::LeadershipTransferRequest {
+    let next_term = request.from_leader().leader_id.term + 1;
     peers::LeadershipTransferRequest {
+        cause: causes.of(next_term, *request.to_node_id()).into(),
         route: Some(route),
         vote: Some(from_vote(request.from_leader())),
         last: request.last_log_id().copied().map(from_id),

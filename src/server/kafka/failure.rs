@@ -12,6 +12,7 @@ impl From<ServiceError> for Failure {
         // batch could succeed and overtake this one.
         let is_permanent = matches!(error, ServiceError::Damaged(_) | ServiceError::Failed(_));
         failure.is_transient |= failure.code == code::KAFKA_STORAGE_ERROR && !is_permanent;
+        failure.is_interruption = error.is_interruption();
         failure
     }
 }

@@ -135,7 +135,7 @@ impl ProducerCodecs {
                     is_failing = false;
                     continue;
                 };
-                if !mem::replace(&mut is_failing, true) {
+                if !error.is_interruption() && !mem::replace(&mut is_failing, true) {
                     let topic = candidate.topic.name.as_str();
                     tracing::warn!(topic, %error, "storing the codec of the producers failed, and will be retried");
                 }

@@ -105,10 +105,11 @@ impl RetentionEnforcer {
         let base = if matches!(checked, Ok(true)) { active() } else { before };
         self.last_check = Some((Instant::now(), retention, base));
         match checked {
-            // The log is being closed or deleted, or its failure has been reported already.
+            // The log is being closed or deleted, the leader has changed, or the failure has been reported already.
             Ok(_)
             | Err(
                 LogError::Closed
+                | LogError::NoLeader
                 | LogError::Damaged { .. }
                 | LogError::Failed { .. }
                 | LogError::Catalog(CatalogError::NoSuchLog { .. }),

@@ -19,6 +19,8 @@ pub(crate) struct Failure {
     /// True if the cause may go away by itself. A producer's next batch could then succeed while this one is being
     /// retried, and so overtake it.
     pub(crate) is_transient: bool,
+    /// True if a stop or a change of the leader is the cause. Only the client gets the message then.
+    pub(crate) is_interruption: bool,
 }
 
 impl ErrorCode {
@@ -29,7 +31,13 @@ impl ErrorCode {
     pub(crate) fn unlogged(self) -> Failure {
         let is_transient =
             [NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT, NETWORK_EXCEPTION].contains(&self);
-        Failure { code: self, message: None, records: Vec::new(), is_transient }
+        Failure {
+            code: self,
+            message: None,
+            records: Vec::new(),
+            is_transient,
+            is_interruption: false,
+        }
     }
 
     /// The alert `ProglogHighErrorRate` counts these codes.

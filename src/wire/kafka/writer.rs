@@ -131,7 +131,7 @@ impl Writer {
         self.causes_retry |= failure.is_transient;
         let has_room = self.rejections.len() < MAX_REJECTIONS
             || self.rejections.iter().all(|(_, earlier)| earlier.code != failure.code);
-        if failure.message.is_some() && has_room {
+        if failure.message.is_some() && !failure.is_interruption && has_room {
             let rejection = (resource.to_string(), failure.clone());
             if !self.rejections.contains(&rejection) {
                 self.rejections.push(rejection);

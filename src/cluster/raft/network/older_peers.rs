@@ -22,9 +22,10 @@ impl Link {
         &self,
         mut request: AppendEntriesRequest<Types>,
     ) -> Result<peers::AppendEntriesRequest, Status> {
+        let causes = &self.links.peer_table.leader_causes;
         let mut route = self.route();
         if !request.entries.iter().any(is_compressed) {
-            return messages::from_append(request, route);
+            return messages::from_append(request, route, causes);
         }
         if self.links.peer_table.speaks(self.to, COMPRESSION_PROTOCOL) {
             // The peer may have been rolled back a moment ago. It then rejects the message instead of storing it.
@@ -35,7 +36,7 @@ impl Link {
             let damaged = || Status::data_loss("a round can't be decompressed");
             request.entries = plain.unwrap_or(None).ok_or_else(damaged)?;
         }
-        messages::from_append(request, route)
+        messages::from_append(request, route, causes)
     }
 }
 

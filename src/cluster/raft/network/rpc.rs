@@ -52,7 +52,8 @@ impl RaftNetworkV2<Types> for Link {
         }
         let mut client = self.client(Lane::Heartbeat)?;
         let sent = SentRange::of(&request);
-        let request = messages::from_append(request, self.route()).map_err(unreachable)?;
+        let causes = &self.links.peer_table.leader_causes;
+        let request = messages::from_append(request, self.route(), causes).map_err(unreachable)?;
         let responded = with_timeout(option.hard_ttl(), client.append_entries(request)).await;
         Ok(self.appended(responded.map_err(unreachable)?, &sent)?)
     }
@@ -126,7 +127,8 @@ impl RaftNetworkV2<Types> for Link {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let mut client = self.client(Lane::Heartbeat)?;
-        let message = messages::from_transfer(&request, self.route());
+        let causes = &self.links.peer_table.leader_causes;
+        let message = messages::from_transfer(&request, self.route(), causes);
         let response = with_timeout(option.hard_ttl(), client.take_over(message)).await;
         if response.map_err(unreachable)?.accepted {
             return Ok(Ok(()));

@@ -34,6 +34,8 @@ pub(super) fn lines_type(headers: &HeaderMap) -> &'static str {
 
 /// Logs an error that aborts a response after its start, and returns it. The client sees only a connection reset.
 pub(super) fn log_abort(error: ServiceError) -> ServiceError {
-    tracing::warn!(%error, "a response is aborted");
+    if !error.is_interruption() {
+        tracing::warn!(%error, "a response is aborted");
+    }
     error
 }

@@ -126,7 +126,7 @@ impl Deadline {
     async fn enforce(&mut self, logs: &Logs, id: &str, term: u64, now: Instant) {
         let Err(error) = self.abort(logs, id, term).await else { return };
         self.at = now + RETRY_PAUSE;
-        if !std::mem::replace(&mut self.has_failed, true) {
+        if !error.is_interruption() && !std::mem::replace(&mut self.has_failed, true) {
             tracing::warn!(transactional_id = id, %error, "a transaction has timed out, and its abort will be retried");
         }
     }

@@ -49,6 +49,9 @@ impl Coordinator {
         } else {
             return;
         };
+        if failure.is_interruption || failure.code == code::NOT_COORDINATOR {
+            return;
+        }
         tracing::warn!(
             group = name,
             error = failure.code.name,
