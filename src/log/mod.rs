@@ -103,7 +103,7 @@ pub(crate) use {
     catalog::{BucketState, ObjectId},
     catalog::{
         CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition, DefinitionChange,
-        Edit, MAX_PARTITIONS, OffsetUpdate, count_partitions,
+        Edit, MAX_PARTITIONS, OffsetUpdate, count_partitions, max_segment_bytes,
     },
     format::pack::ONLY_GAPS,
     format::producer::ProducerStamp,
@@ -154,6 +154,8 @@ pub use reading::pack_status::PackStatus;
 #[cfg(feature = "program")]
 pub(crate) use reading::revision::Revision;
 pub use reading::scan::Scan;
+#[cfg(feature = "program")]
+pub(crate) use reading::segment_size::SegmentSize;
 pub use reading::view::SegmentInfo;
 #[cfg(feature = "directory")]
 pub(crate) use reading::visibility::ReadStop;

@@ -27,6 +27,8 @@ use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
+#[cfg(feature = "program")]
+use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::system::dir::{LogDir, SegmentFiles};
@@ -164,10 +166,10 @@ impl LogReader {
         crate::log::reading::frames::Frames::read(&self.view, range)
     }
 
-    /// The base offset of the newest segments that together have `frame_bytes` before compression; 0 if all have less.
+    /// What each segment counts towards a size limit.
     #[cfg(feature = "program")]
-    pub(crate) fn start_of_newest(&self, frame_bytes: u64) -> Offset {
-        self.view.segments().start_of_newest(frame_bytes)
+    pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
+        SegmentSize::of_all(&self.view)
     }
 
     /// The saved producer table, for a copy of this log. Empty if there is none.

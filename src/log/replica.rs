@@ -81,6 +81,8 @@ pub(crate) struct Replica {
     ballast: Ballast,
     /// Whether logs without a setting of their own are compressed.
     compresses: AtomicBool,
+    /// The size limit of logs without a setting of their own.
+    size_limit: OnceLock<u64>,
     producer_budget: Arc<ProducerBudget>,
     /// Held during a checkpoint or the installation of a snapshot. It is taken before any other lock.
     checkpointing: Mutex<()>,

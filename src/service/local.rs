@@ -24,13 +24,17 @@ use super::logs::reads::{self, LocalCopy};
 use super::logs::stats::figures;
 use super::meter::Meter;
 use super::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use super::retention::size::SizeRule;
 use super::{
     Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
 use crate::log::open_logs::LogFiles;
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, Frames, Log, LogError, Offset, Revision, TimeRules};
+use crate::log::{
+    CommittedLog, Frames, Log, LogError, Offset, Revision, SegmentSize, TimeRules,
+    max_segment_bytes,
+};
 use crate::service::Evicted;
 use crate::telemetry::Metrics;
 use crate::text::time::now_us;
@@ -100,8 +104,12 @@ impl LocalLog {
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
         let mut enforcer = RetentionEnforcer::default();
         let slot = Arc::clone(&self.slot);
+        slot.if_open(|log| log.lower_segment_bytes(max_segment_bytes(retention.max_bytes)));
+        let rule = retention.max_bytes.map(SizeRule::at_most);
         self.storage.background.start("proglog-retain", TICK, move || {
-            let keep_from = KeepFrom { for_size: Offset(u64::MAX), stable: slot.info().next };
+            let sizes = Vec::from_iter(slot.segments().iter().map(SegmentSize::of_plain));
+            let for_size = rule.map_or(Offset(0), |rule| rule.keep_from(&sizes));
+            let keep_from = KeepFrom { for_size, stable: slot.info().next };
             enforcer.tick(&slot, retention, keep_from);
         })
     }

@@ -29,7 +29,7 @@ use super::{
 };
 use crate::log::{
     CursorStatus, CursorUpdate, Expected, Log, LogError, LogId, LogName, LogSet, LogSettings,
-    LogSummary, SyncPolicy,
+    LogSummary, SyncPolicy, max_segment_bytes,
 };
 use crate::service::ServedBucket;
 use crate::telemetry::Metrics;
@@ -54,6 +54,7 @@ impl LocalLogSet {
         metrics: Option<&Arc<Metrics>>,
     ) -> io::Result<LocalLogSet> {
         let log_config = log.config().clone();
+        log.lower_segment_bytes(max_segment_bytes(config.retention.max_bytes));
         let log = Arc::new(log);
         let logs = LogSet::beside(&log).map_err(io::Error::other)?.with_max_logs(config.max_logs);
         match logs.catalog().settle_backup() {

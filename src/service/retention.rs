@@ -1,17 +1,16 @@
 //! Retention: which old segments are removed from a log. By default it keeps all.
 //!
 //! - By age: a segment is removed when its newest record is older than the limit.
-//! - By size: the newest segments stay that together fit into the limit, and always the newest records.
+//! - By size: see [`size`].
 //! - Only whole segments are removed, the oldest first. So that those of a quiet log expire, too, the active one is
 //!   sealed once its oldest record has a quarter of the age. Limits of size never remove it.
 //! - Records from the stable offset on stay, since an open transaction has kept readers from them.
-//! - The packer seals segments long before they are full. A limit of size must not remove records that would otherwise
-//!   still be in the active segment, so a packed log keeps at least the records of one full segment.
 //!
 //! Nowhere else does the wall clock decide whether records are kept. So [`clock`] checks whether it is plausible.
 
 mod clock;
 pub(super) mod enforcer;
+pub(super) mod size;
 
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use crate::log::{LogSettings, Offset};
 pub struct Retention {
     /// The age at which records may be removed.
     pub max_age: Option<Duration>,
-    /// The most bytes that the segments may take together.
+    /// The most bytes that the segments may take together. No removal leaves less than seven eighths of it.
     pub max_bytes: Option<u64>,
 }
 
@@ -50,10 +49,7 @@ impl Retention {
         let default = if settings.compact { Retention::default() } else { self };
         Retention {
             max_age: settings.retain_age.or(default.max_age).filter(LogSettings::is_limited),
-            max_bytes: settings
-                .retain_bytes
-                .or(default.max_bytes)
-                .filter(|bytes| *bytes != u64::MAX),
+            max_bytes: settings.size_limit(self.max_bytes),
         }
     }
 
@@ -64,7 +60,7 @@ impl Retention {
     }
 
     /// The time between two checks. For a limit of age, a tenth of it will do; a log with a limit of size is checked
-    /// more often, since it may grow fast.
+    /// more often, since a hold or a transaction may release what is too much.
     fn pause(&self) -> Duration {
         const SHORTEST: Duration = Duration::from_secs(1);
         const LONGEST: Duration = Duration::from_secs(60);
@@ -75,27 +71,21 @@ impl Retention {
     }
 
     /// Returns the offset before which to truncate the log; `None` if nothing is to be removed. `segments` are in
-    /// order, and the last one is active. Without a wall-clock time, no segment is too old. A limit of size leaves the
-    /// records from `keep_from` on, and the newest segment that has records.
+    /// order, and the last one is active. Without a wall-clock time, no segment is too old. The limit of size removes the
+    /// segments below `keep_from`.
     fn cut(
         &self,
         segments: &[SegmentFacts],
         now_us: Option<u64>,
         keep_from: Offset,
     ) -> Option<Offset> {
-        let (active, sealed) = segments.split_last()?;
+        let (_active, sealed) = segments.split_last()?;
         let too_old = self.max_age.zip(now_us).and_then(|(age, now_us)| {
             let age_us = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
             n_too_old(sealed, now_us.saturating_sub(age_us))
         });
-        let too_many = self.max_bytes.map(|max| match max.checked_sub(active.bytes) {
-            Some(rest) => n_too_many(sealed, rest),
-            None => sealed.len(),
-        });
-        let newest = segments.iter().rposition(|segment| segment.bytes > 0).unwrap_or(0);
-        let n_spare = sealed.partition_point(|segment| segment.next <= keep_from).min(newest);
-        let too_many = too_many.map(|n_segments| n_segments.min(n_spare));
-        let n_gone = too_old.max(too_many).unwrap_or(0);
+        let n_too_many = sealed.partition_point(|segment| segment.next <= keep_from);
+        let n_gone = too_old.unwrap_or(0).max(n_too_many);
         n_gone.checked_sub(1).map(|last| sealed[last].next)
     }
 }
@@ -106,16 +96,6 @@ fn n_too_old(sealed: &[SegmentFacts], oldest_us: u64) -> Option<usize> {
     let is_too_old =
         |segment: &SegmentFacts| segment.last_timestamp_us.is_some_and(|last| last < oldest_us);
     sealed.iter().rposition(is_too_old).map(|last| last + 1)
-}
-
-/// Counts the oldest segments that have to go so that the others fit into `max_bytes`.
-fn n_too_many(sealed: &[SegmentFacts], max_bytes: u64) -> usize {
-    let mut kept_bytes = 0_u64;
-    let kept = sealed.iter().rev().take_while(|segment| {
-        kept_bytes = kept_bytes.saturating_add(segment.bytes);
-        kept_bytes <= max_bytes
-    });
-    sealed.len() - kept.count()
 }
 
 #[cfg(test)]

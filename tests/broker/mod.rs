@@ -51,6 +51,7 @@ mod requests;
 mod restarts;
 mod schema;
 mod settings;
+mod size_limits;
 mod sizes;
 pub(crate) mod support;
 mod times;

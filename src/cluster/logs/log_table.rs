@@ -16,7 +16,7 @@ use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
     Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, SegmentInfo,
+    PackOptions, PackStatus, Packed, PassControl, SegmentInfo, SegmentSize,
 };
 use crate::service::{
     LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError, timestamps_of_open,
@@ -70,6 +70,10 @@ impl NodeLogs {
 impl LogTable for NodeLogs {
     fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
         Ok(self.replica().catalog())
+    }
+
+    fn whole_catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        Ok(self.replica().whole_catalog())
     }
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
@@ -142,8 +146,8 @@ impl ServedLog for NodeLog<'_> {
         self.table.replica().with_log(&self.log, |log| Ok(log.pack_status()))
     }
 
-    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError> {
-        self.table.replica().with_log(&self.log, |log| Ok(log.start_of_newest(frame_bytes)))
+    fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
+        self.table.replica().with_log(&self.log, |log| Ok(log.segment_sizes()))
     }
 
     fn prepare_pass(

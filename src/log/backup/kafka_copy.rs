@@ -12,7 +12,7 @@ use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::TYPE_LOST;
 use crate::log::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::reading::frames::Frames;
-use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, DEFAULT_SEGMENT_BYTES, LogError, Offset};
+use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
 use crate::log::writing::writer::unix_micros;
 
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
@@ -71,7 +71,7 @@ impl BackupDir {
             encoder: Encoder::new(time_us, unix_micros(), max_record_bytes),
             frames: Frames { next: copy.offsets().end, ..Frames::default() },
             writes_packs: copy.receiver.compresses,
-            segment_bytes: entry.settings.segment_bytes.unwrap_or(DEFAULT_SEGMENT_BYTES),
+            segment_bytes: entry.settings.apply_to(&LogConfig::default()).segment_bytes,
             largest_frame_bytes: 0,
             copy,
         })

@@ -21,7 +21,8 @@ use super::settings::{LogSettings, SettingKey, SettingsChange};
 /// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
 const OVERHEAD_BYTES: u64 = 12;
 
-const RETENTION_LIMITS: [SettingKey; 2] = [SettingKey::RetainAge, SettingKey::RetainBytes];
+pub(super) const RETENTION_LIMITS: [SettingKey; 2] =
+    [SettingKey::RetainAge, SettingKey::RetainBytes];
 
 /// What Kafka's clients have said about a topic. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -166,7 +167,7 @@ impl Definition {
     }
 
     /// The number that the text of a retention limit stands for. -1 means no limit, and an age of 0 is stored as 1 ms.
-    fn retention_limit(&self, key: SettingKey) -> Option<u64> {
+    pub(super) fn retention_limit(&self, key: SettingKey) -> Option<u64> {
         let number: i64 = self.text(key.kafka_name())?.parse().ok()?;
         Some(u64::try_from(number).map_or(u64::MAX, |number| number.max(1)))
     }

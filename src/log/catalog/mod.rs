@@ -2,6 +2,7 @@
 //!
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
 //! - `definition`: what Kafka's clients have said about a topic
+//! - `retention`: what a definition means for the retention of a topic's logs
 //! - `change`, `state`: all of it in memory, and the rules for changes; pure
 //! - `batch_codec`, `compression`: Kafka's codecs, and whether a log is compressed
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
@@ -50,6 +51,8 @@ mod hold;
 )]
 pub(in crate::log) mod members;
 mod outcome_watch;
+#[cfg(feature = "directory")]
+mod retention;
 #[cfg(feature = "directory")]
 mod rollback;
 mod settings;
@@ -106,6 +109,8 @@ pub use settings::LogSettings;
 #[cfg(feature = "directory")]
 pub(crate) use settings::SettingKey;
 pub(crate) use settings::SettingsChange;
+#[cfg(feature = "program")]
+pub(crate) use settings::max_segment_bytes;
 pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
 pub use status::{CursorStatus, LogSummary};

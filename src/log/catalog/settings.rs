@@ -5,13 +5,22 @@ use std::time::Duration;
 
 use crate::log::types::{CatalogError, ConfigError, LogConfig};
 
+/// The largest segment that suits a size limit. A log can stay between seven eighths of its limit and the limit only if
+/// each segment takes at most an eighth. Half of that is left for the index and for a batch that overshoots.
+pub(crate) fn max_segment_bytes(size_limit: Option<u64>) -> u64 {
+    // Each roll costs several syncs.
+    const MIN_BYTES: u64 = 1 << 20;
+    size_limit.map_or(u64::MAX, |limit| (limit / 16).max(MIN_BYTES))
+}
+
 /// The settings of a named log. Where one is `None`, the writer's own configuration applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogSettings {
     /// The age at which a server removes records, in whole milliseconds. [`Duration::MAX`] keeps all.
     pub retain_age: Option<Duration>,
-    /// The size beyond which a server removes the oldest segments. [`u64::MAX`] keeps all.
+    /// The size beyond which a server removes the oldest segments. [`u64::MAX`] keeps all. A log with a limit starts a
+    /// new segment at the latest after a sixteenth of it, or after 1 MiB if that is more.
     pub retain_bytes: Option<u64>,
     /// Overrides [`LogConfig::segment_bytes`].
     pub segment_bytes: Option<u64>,
@@ -160,10 +169,22 @@ impl LogSettings {
         LogSettings::age_to_ms(*time) < LogSettings::DELETE_WITHOUT_LIMIT_MS
     }
 
+    /// The size limit that applies. That of the server doesn't apply to a compacted log.
+    pub(crate) fn size_limit(&self, of_server: Option<u64>) -> Option<u64> {
+        let default = if self.compact { None } else { of_server };
+        self.retain_bytes.or(default).filter(|bytes| *bytes != u64::MAX)
+    }
+
     /// The configuration of a log with these settings.
     pub(crate) fn apply_to(&self, config: &LogConfig) -> LogConfig {
+        self.apply_with_limit(config, None)
+    }
+
+    /// Like [`LogSettings::apply_to`], on a server that may have a size limit of its own.
+    pub(crate) fn apply_with_limit(&self, config: &LogConfig, of_server: Option<u64>) -> LogConfig {
+        let configured = self.segment_bytes.unwrap_or(config.segment_bytes);
         LogConfig {
-            segment_bytes: self.segment_bytes.unwrap_or(config.segment_bytes),
+            segment_bytes: configured.min(max_segment_bytes(self.size_limit(of_server))),
             max_record_bytes: self.max_record_bytes.unwrap_or(config.max_record_bytes),
             ..config.clone()
         }

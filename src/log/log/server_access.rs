@@ -4,7 +4,8 @@ use std::mem;
 use std::sync::Arc;
 
 use crate::log::log::{CommittedLog, Log};
-use crate::log::types::{LogError, Offset};
+use crate::log::reading::segment_size::SegmentSize;
+use crate::log::types::LogError;
 use crate::log::writing::group::WriteGroup;
 use crate::log::writing::writer::{Appended, WriteBuffer};
 
@@ -14,9 +15,15 @@ impl Log {
         CommittedLog::new(Arc::clone(&self.view), Arc::clone(&self.tailing_readers))
     }
 
-    /// The base offset of the newest segments that together have `frame_bytes` before compression; 0 if all have less.
-    pub(crate) fn start_of_newest(&self, frame_bytes: u64) -> Offset {
-        self.view.segments().start_of_newest(frame_bytes)
+    /// What each segment counts towards a size limit.
+    pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
+        SegmentSize::of_all(&self.view)
+    }
+
+    /// Rolls at the latest at this size, until the log is closed. It is for a log that was opened before its server's
+    /// size limit was known.
+    pub(crate) fn lower_segment_bytes(&self, max_bytes: u64) {
+        self.writer().lower_segment_bytes(max_bytes);
     }
 
     /// Like [`Log::seal`], also while appends wait for free space. Compacting the segment may be what frees some.

@@ -12,6 +12,8 @@ mod patch;
 pub(in crate::log) mod revision;
 mod rule;
 pub(in crate::log) mod scan;
+#[cfg(feature = "program")]
+pub(in crate::log) mod segment_size;
 pub(in crate::log) mod time_search;
 pub(in crate::log) mod view;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server joins logs"))]

@@ -58,7 +58,22 @@ impl Replica {
 
     pub(super) fn config_of(&self, name: &LogName, initial_offset: Offset) -> LogConfig {
         let observer = self.config.log.observer.clone().filter(|_| name.is_default());
-        LogConfig { initial_offset, observer, ..self.settings(name).apply_to(&self.config.log) }
+        let size_limit = self.size_limit.get().copied();
+        let config = self.settings(name).apply_with_limit(&self.config.log, size_limit);
+        LogConfig { initial_offset, observer, ..config }
+    }
+
+    /// Makes the logs roll early enough for the node's size limit, also those that are open already. Every node does
+    /// so, because it frees only whole segments, and may become the leader.
+    #[cfg(feature = "program")]
+    pub(crate) fn set_size_limit(&self, max_bytes: u64) {
+        let _ = self.size_limit.set(max_bytes);
+        let logs = Vec::from_iter(self.state().logs.values().cloned());
+        for log in logs {
+            if let Some(open) = log.files().log() {
+                open.lower_segment_bytes(self.config_of(&log.name, Offset(0)).segment_bytes);
+            }
+        }
     }
 
     /// Closes a log, which syncs it. A failure is recorded while the caller still has `files` locked. Otherwise a

@@ -132,6 +132,7 @@ impl Replica {
             default,
             ballast: Ballast::of(root),
             compresses: Default::default(),
+            size_limit: Default::default(),
             producer_budget: budget,
             checkpointing: Default::default(),
             applier: Default::default(),

@@ -48,7 +48,7 @@ impl Replica {
         self.compresses.load(Ordering::Relaxed)
     }
 
-    /// The size at which a log with these settings starts a new segment.
+    /// The segment size that is configured for a log with these settings. A size limit may make it roll earlier.
     pub(crate) fn segment_bytes(&self, settings: &LogSettings) -> u64 {
         settings.segment_bytes.unwrap_or(self.config.log.segment_bytes)
     }

@@ -85,18 +85,6 @@ impl SegmentList {
         self.iter().map(|segment| segment.compacted_to()).max().unwrap_or_default()
     }
 
-    /// The base offset of the newest segments that together have `frame_bytes` before compression; 0 if all have less.
-    #[cfg(feature = "program")]
-    pub(in crate::log) fn start_of_newest(&self, frame_bytes: u64) -> Offset {
-        let mut n_bytes = 0_u64;
-        let mut newest_first = self.chunks.iter().rev().flat_map(|chunk| chunk.iter().rev());
-        let oldest = newest_first.find(|segment| {
-            n_bytes = n_bytes.saturating_add(segment.frame_bytes());
-            n_bytes >= frame_bytes
-        });
-        oldest.map_or(Offset(0), |segment| segment.base)
-    }
-
     pub(in crate::log) fn push(&mut self, segment: Arc<Segment>) {
         match self.chunks.last_mut().filter(|chunk| chunk.len() < MAX_CHUNK_SEGMENTS) {
             Some(chunk) => Arc::make_mut(chunk).push(segment),

@@ -19,7 +19,7 @@ use crate::log::open_logs::{Files, LogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Catalog, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
-    Offset, PackOptions, PackStatus, SegmentInfo, StableHold, TimeRules,
+    Offset, PackOptions, PackStatus, SegmentInfo, SegmentSize, StableHold, TimeRules,
 };
 use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
@@ -374,15 +374,10 @@ impl ServedLog for Arc<Slot> {
         }
     }
 
-    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError> {
-        match self.if_open(|log| log.start_of_newest(frame_bytes)) {
-            Some(start) => Ok(start),
-            None => Ok(self
-                .owner
-                .as_ref()
-                .ok_or(LogError::Closed)?
-                .peek(self)?
-                .start_of_newest(frame_bytes)),
+    fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
+        match self.if_open(Log::segment_sizes) {
+            Some(sizes) => Ok(sizes),
+            None => Ok(self.owner.as_ref().ok_or(LogError::Closed)?.peek(self)?.segment_sizes()),
         }
     }
 

@@ -200,7 +200,7 @@ async fn retention_removes_what_is_too_much() {
     for _ in 0..20 {
         log.append(Batch::of(NewRecord::new(vec![7; 400]))).await.expect("appends");
     }
-    log.retain(Retention { max_bytes: Some(2000), max_age: None }).expect("a thread");
+    log.retain(Retention { max_bytes: Some(1800), max_age: None }).expect("a thread");
     while log.info().lowest < Offset(16) {
         task::yield_now().await;
     }

@@ -91,7 +91,7 @@ impl Directory {
     /// The configuration of a named log. The limit on requests follows from the default log's records, so no other
     /// log takes larger ones.
     pub(super) fn config_of(&self, settings: &LogSettings, meter: &Meter) -> LogConfig {
-        let config = settings.apply_to(&self.log_config);
+        let config = settings.apply_with_limit(&self.log_config, self.config.retention.max_bytes);
         LogConfig {
             max_record_bytes: config.max_record_bytes.min(self.log_config.max_record_bytes),
             // One thread syncs all logs at intervals.

@@ -10,7 +10,8 @@ use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, TopicChange, TransactionChange,
+    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, SegmentSize, TopicChange,
+    TransactionChange,
 };
 use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
@@ -131,6 +132,11 @@ pub(crate) trait LogTable: Send + Sync {
         self.catalog()
     }
 
+    /// Like [`LogTable::catalog`], but never with only a part of a change of a topic.
+    fn whole_catalog(&self) -> Result<Arc<Catalog>, LogError> {
+        self.catalog()
+    }
+
     /// Fails with `no_such_log` if the log has just been deleted.
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError>;
 
@@ -154,7 +160,7 @@ pub(crate) trait LogTable: Send + Sync {
     /// Whether logs without a setting of their own are compressed.
     fn compresses(&self) -> bool;
 
-    /// The size at which a log with these settings starts a new segment.
+    /// The segment size that is configured for a log with these settings. A size limit may make it roll earlier.
     fn segment_bytes(&self, settings: &LogSettings) -> u64;
 
     /// Whether this server decides now which segments are removed.
@@ -180,8 +186,8 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     /// What is packed, and what is left to pack. Reads the files of a closed log.
     fn pack_status(&self) -> Result<PackStatus, LogError>;
 
-    /// See [`Log::start_of_newest`]. Reads the files of a closed log.
-    fn start_of_newest(&self, frame_bytes: u64) -> Result<Offset, LogError>;
+    /// See [`Log::segment_sizes`]. Reads the files of a closed log.
+    fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError>;
 
     /// Seals the active segment for a pass.
     fn seal_to_pack(&self) -> Result<(), LogError> {

@@ -6,12 +6,11 @@
 //! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
 //! The packer and retention:
-//! - Retention removes only sealed segments, and the packer seals the active segment before it is full. So a size limit
-//!   could remove records that a plain log would still have in its active segment. To prevent that, a size limit never
-//!   removes the newest `segment_bytes` of a packed log's records, counted before compression.
+//! - A size limit must not remove records that would fit once they are packed. So it never removes the newest
+//!   `segment_bytes` of a packed log's records, counted before compression. `retention/size.rs` has the whole rule.
 //! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
 //! - A pass leaves out the records that a cluster has truncated.
-//! - Retention removes only whole packs, so a pass merges segments only up to a quarter of the log's size or age limit.
+//! - Retention removes only whole packs, so a pass merges segments only up to a small part of the log's limits.
 //!
 //! The packer and the watermarks:
 //! - The temporary file of a pass doesn't count towards the watermarks.

@@ -9,8 +9,9 @@ use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
 use super::rollback::RollbackWarning;
-use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, held_before};
+use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, SegmentSize, held_before};
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use crate::service::retention::size::SizeRule;
 use crate::service::{Background, Retention};
 
 /// Starts the thread that removes old segments. `default` is for logs without settings of their own.
@@ -19,13 +20,13 @@ pub(crate) fn start_retention(
     default: Retention,
     background: &Background,
 ) -> io::Result<()> {
-    let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeFloor)>::new();
+    let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeCheck)>::new();
     let mut space = SpaceWarning::default();
     let mut rollback =
         table.catalog().map(|catalog| RollbackWarning::new(&catalog)).unwrap_or_default();
     background.start("proglog-retain", TICK, move || {
-        // Without the catalog, holds are unknown.
-        let Ok(catalog) = table.catalog() else { return };
+        // Without the catalog, holds are unknown. A part of a change could have a size limit without its floor.
+        let Ok(catalog) = table.whole_catalog() else { return };
         space.check(&catalog);
         rollback.check(&catalog);
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
@@ -41,7 +42,7 @@ pub(crate) fn start_retention(
             if retention.keeps_all() {
                 continue;
             }
-            let (mut enforcer, mut floor) = previous.remove(&entry.id).unwrap_or_default();
+            let (mut enforcer, mut size) = previous.remove(&entry.id).unwrap_or_default();
             // Requests for a log report why it can't be opened.
             if table.enforces_retention()
                 && let Ok(log) = table.log(entry)
@@ -50,70 +51,84 @@ pub(crate) fn start_retention(
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
                 let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
                 let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
-                let max_bytes = retention.max_bytes.filter(|_| !whole.has_packs());
-                let for_size = floor.keep_from(&*table, (&catalog, entry), &*log, max_bytes);
+                let for_size = retention.max_bytes.map_or(Offset(0), |max_bytes| {
+                    let limit = SizeLimit::of(&*table, &catalog, entry, &*log, max_bytes);
+                    size.keep_from(limit, &*log, &whole)
+                });
                 enforcer.tick(
                     &whole,
                     retention,
                     KeepFrom { for_size, stable: log.stable_offset() },
                 );
             }
-            enforcers.insert(entry.id, (enforcer, floor));
+            enforcers.insert(entry.id, (enforcer, size));
         }
     })
 }
 
-/// Keeps a limit of size from removing the records of a packed log that would still be in the active segment, had the
-/// packer not sealed that early.
+/// The size limit of a log on this server.
+#[derive(Clone, Copy)]
+struct SizeLimit {
+    rule: SizeRule,
+    is_packed: bool,
+}
+
+impl SizeLimit {
+    fn of(
+        table: &dyn LogTable,
+        catalog: &Catalog,
+        entry: &LogEntry,
+        log: &dyn ServedLog,
+        max_bytes: u64,
+    ) -> SizeLimit {
+        let is_compressed = catalog.is_compressed(entry, table.compresses());
+        let is_packed = is_compressed
+            || entry.settings.compact
+            || log.segments().iter().any(SegmentInfo::is_pack);
+        let mut rule = SizeRule::of(catalog, entry, max_bytes);
+        if is_packed {
+            rule = rule.packed(table.segment_bytes(&entry.settings), is_compressed);
+        }
+        SizeLimit { rule, is_packed }
+    }
+}
+
+/// Applies the size limit of one log.
 #[derive(Default)]
-struct SizeFloor {
-    /// The last result, since finding it may read the files of a closed log.
-    last: Option<(FloorInputs, Offset)>,
+struct SizeCheck {
+    /// The last result for a packed log, since finding it may read the files of a closed log.
+    last: Option<(SizeInputs, Offset)>,
     has_warned: bool,
 }
 
-/// What the floor of a log depends on.
+/// What the result for a packed log depends on.
 #[derive(PartialEq)]
-struct FloorInputs {
+struct SizeInputs {
     offsets: Range<Offset>,
     n_bytes: u64,
-    segment_bytes: u64,
+    rule: SizeRule,
 }
 
-impl SizeFloor {
-    /// The offset from which a limit of `max_bytes` must leave the records.
-    fn keep_from(
-        &mut self,
-        table: &dyn LogTable,
-        (catalog, entry): (&Catalog, &LogEntry),
-        log: &dyn ServedLog,
-        max_bytes: Option<u64>,
-    ) -> Offset {
-        let Some(max_bytes) = max_bytes else { return Offset(u64::MAX) };
-        let settings = &entry.settings;
-        let segments = log.segments();
-        let is_packed = settings.compact
-            || catalog.is_compressed(entry, table.compresses())
-            || segments.iter().any(SegmentInfo::is_pack);
-        if !is_packed {
-            return Offset(u64::MAX);
+impl SizeCheck {
+    /// The offset below which the limit removes segments.
+    fn keep_from(&mut self, limit: SizeLimit, log: &dyn ServedLog, whole: &WholeLog<'_>) -> Offset {
+        let SizeLimit { rule, is_packed } = limit;
+        let sizes = whole.sizes(log.segments().iter().map(SegmentSize::of_plain));
+        let n_bytes = sizes.iter().map(|size| size.n_bytes).sum();
+        if !is_packed || n_bytes <= rule.limit_bytes {
+            return rule.keep_from(&sizes);
         }
-        let size = |segment: &SegmentInfo| segment.store_bytes + segment.index_bytes;
-        let n_bytes: u64 = segments.iter().map(size).sum();
-        if n_bytes <= max_bytes {
-            return Offset(0);
-        }
-        let segment_bytes = table.segment_bytes(settings);
-        let state = FloorInputs { offsets: log.offsets(), n_bytes, segment_bytes };
-        if let Some((_, keep_from)) = self.last.as_ref().filter(|(last, _)| *last == state) {
+        let inputs = SizeInputs { offsets: log.offsets(), n_bytes, rule };
+        if let Some((_, keep_from)) = self.last.as_ref().filter(|(last, _)| *last == inputs) {
             return *keep_from;
         }
         // Requests for a log report why it can't be read.
-        let Ok(keep_from) = log.start_of_newest(segment_bytes) else { return Offset(0) };
-        self.last = Some((state, keep_from));
-        let kept = segments.iter().filter(|segment| segment.base_offset >= keep_from);
-        if kept.map(size).sum::<u64>() > max_bytes && !std::mem::replace(&mut self.has_warned, true)
-        {
+        let Ok(local) = log.segment_sizes() else { return Offset(0) };
+        let sizes = whole.sizes(local);
+        let keep_from = rule.keep_from(&sizes);
+        self.last = Some((inputs, keep_from));
+        if !self.has_warned && rule.is_held_up_by_segment_size(&sizes) {
+            self.has_warned = true;
             tracing::warn!(
                 "this log takes more than its --retain-bytes, since a compacted or compressed log keeps the records \
                  of one full segment: lower its --segment-bytes"

@@ -26,10 +26,10 @@ pub(crate) trait RetainedLog {
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError>;
 }
 
-/// The offsets from which a log keeps its records despite its limits.
+/// The offsets from which a log keeps its records.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepFrom {
-    /// A limit of size leaves the records from here on.
+    /// The result of the log's size rule, or 0 without one. The segments below it go.
     pub(crate) for_size: Offset,
     /// The stable offset. No limit removes the records from here on.
     pub(crate) stable: Offset,
@@ -73,18 +73,26 @@ pub(crate) struct RetentionEnforcer {
     started: Instant,
     /// The time of the last check, its limits, and the base offset of the segment that was active after it.
     last_check: Option<(Instant, Retention, Option<Offset>)>,
+    /// [`KeepFrom::for_size`] at the last check.
+    last_for_size: Offset,
 }
 
 impl Default for RetentionEnforcer {
     fn default() -> RetentionEnforcer {
         let clock = Clock::default();
         let times = BTreeMap::new();
-        RetentionEnforcer { clock, times, started: Instant::now(), last_check: None }
+        RetentionEnforcer {
+            clock,
+            times,
+            started: Instant::now(),
+            last_check: None,
+            last_for_size: Offset(0),
+        }
     }
 }
 
 impl RetentionEnforcer {
-    /// Checks the log if the pause is over, or if it has new limits or a new segment since the last check.
+    /// Checks the log if the pause is over, or if it has new limits, a new segment or more to remove by size.
     pub(crate) fn tick(
         &mut self,
         log: &dyn RetainedLog,
@@ -95,9 +103,10 @@ impl RetentionEnforcer {
         let is_recent = |(at, limits, base): (Instant, _, _)| {
             at.elapsed() < retention.pause() && limits == retention && base == active()
         };
-        if self.last_check.is_some_and(is_recent) {
+        if self.last_check.is_some_and(is_recent) && keep_from.for_size <= self.last_for_size {
             return;
         }
+        self.last_for_size = keep_from.for_size;
         let before = active();
         let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
         let checked = self.check(log, retention, keep_from, reading);

@@ -48,7 +48,7 @@ pub(super) fn a_hold_keeps_no_more_than_its_limit(case: &Case<'_>) {
 
 /// Each step ends with a new segment, because retention checks a log at once when it has one.
 pub(super) fn retention_by_size_stops_at_a_hold(case: &Case<'_>) {
-    let two_segments = Some(2500);
+    let two_segments = Some(1800);
     let log = case.new_log(settings(|settings| settings.retain_bytes = two_segments));
     set_hold(&case.elsewhere(&log), "c", 0, true);
     log.fill(5);

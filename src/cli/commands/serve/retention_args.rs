@@ -20,8 +20,8 @@ pub(super) struct RetentionArgs {
 
     /// Remove the oldest segments until the others take no more than this; `unlimited` keeps all
     ///
-    /// Only whole segments are removed, and never the newest records. A compacted or compressed log keeps at least
-    /// --segment-bytes.
+    /// Only whole segments are removed, and at least seven eighths of this size stay. Segments get smaller to allow
+    /// that. A compacted or compressed log keeps at least --segment-bytes.
     #[arg(long, env = "PROGLOG_RETAIN_BYTES", value_name = "SIZE")]
     #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes)]
     retain_bytes: Option<u64>,

@@ -78,6 +78,12 @@ impl Writer {
         Ok(())
     }
 
+    /// Lowers the size at which a segment is full.
+    #[cfg(feature = "program")]
+    pub(in crate::log) fn lower_segment_bytes(&mut self, max_bytes: u64) {
+        self.config.segment_bytes = self.config.segment_bytes.min(max_bytes);
+    }
+
     /// Whether the next segment has to be started before a batch of this size is staged.
     pub(in crate::log) fn is_full_for(&self, size: BatchSize) -> bool {
         let n_records = self.next.since(self.active.base);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::served::ServedBucket;
 use crate::log::bucket::StoredPack;
-use crate::log::{LogEntry, LogError, Offset, SegmentInfo};
+use crate::log::{LogEntry, LogError, Offset, SegmentInfo, SegmentSize};
 use crate::service::logs::backend::ServedLog;
 use crate::service::retention::enforcer::RetainedLog;
 
@@ -32,23 +32,39 @@ impl<'a> WholeLog<'a> {
         WholeLog { log, packs: &packs[..n_evicted], evicted }
     }
 
-    pub(in crate::service::logs) fn has_packs(&self) -> bool {
-        !self.packs.is_empty()
+    /// The sizes of the evicted records, followed by those of the `local` segments. Each record counts once, although a
+    /// pack may have local records, and a node's first segment evicted ones.
+    pub(in crate::service::logs) fn sizes(
+        &self,
+        local: impl IntoIterator<Item = SegmentSize>,
+    ) -> Vec<SegmentSize> {
+        let on_disk = self.evicted.end..Offset(u64::MAX);
+        let local = local.into_iter().filter_map(|segment| segment.within(&on_disk));
+        self.evicted_sizes().chain(local).collect()
     }
 
-    /// The evicted part of a pack. Records that are on the disk, too, must count only once.
-    fn segment_of(&self, pack: &StoredPack) -> SegmentInfo {
-        let base_offset = pack.info.base.max(self.evicted.start);
-        let next_offset = pack.info.end.min(self.evicted.end);
-        let share = u128::from(pack.info.n_bytes) * u128::from(next_offset.since(base_offset));
-        let store_bytes = (share / u128::from(pack.info.end.since(pack.info.base))) as u64;
-        SegmentInfo { base_offset, next_offset, store_bytes: store_bytes.max(1), index_bytes: 0 }
+    fn evicted_sizes(&self) -> impl Iterator<Item = SegmentSize> {
+        self.packs.iter().filter_map(|StoredPack { info, .. }| {
+            let pack = SegmentSize {
+                offsets: info.base..info.end,
+                n_bytes: info.n_bytes,
+                frame_bytes: info.frame_bytes,
+                is_compressed: true,
+            };
+            pack.within(&self.evicted)
+        })
     }
 }
 
 impl RetainedLog for WholeLog<'_> {
     fn segments(&self) -> Vec<SegmentInfo> {
-        self.packs.iter().map(|pack| self.segment_of(pack)).chain(self.log.segments()).collect()
+        let evicted = self.evicted_sizes().map(|pack| SegmentInfo {
+            base_offset: pack.offsets.start,
+            next_offset: pack.offsets.end,
+            store_bytes: pack.n_bytes,
+            index_bytes: 0,
+        });
+        evicted.chain(self.log.segments()).collect()
     }
 
     /// An evicted record gets the newest time of its pack.

@@ -7,8 +7,8 @@ use tempfile::TempDir;
 use super::*;
 use crate::log::{Append, Log, LogConfig, NewRecord};
 
-/// Lets a limit of size remove any segment.
-const ANY: KeepFrom = KeepFrom { for_size: Offset(u64::MAX), stable: Offset(u64::MAX) };
+/// The limit of size removes nothing.
+const FITS: KeepFrom = KeepFrom { for_size: Offset(0), stable: Offset(u64::MAX) };
 const MINUTE_US: u64 = 60_000_000;
 const HOUR_US: u64 = 60 * MINUTE_US;
 const NOW_US: u64 = 1_000_000 * HOUR_US;
@@ -55,7 +55,7 @@ fn enforcer(log: &Arc<Log>, max_age: Option<Duration>, max_bytes: Option<u64>) -
 
 fn check_at((enforcer, log, retention): &mut Enforcer, wall_us: u64) {
     let reading = ClockReading { wall_us, running: enforcer.started.elapsed() };
-    enforcer.check(log, *retention, ANY, reading).expect("checked");
+    enforcer.check(log, *retention, FITS, reading).expect("checked");
 }
 
 const MINUTES_5: Option<Duration> = Some(Duration::from_secs(300));
@@ -110,15 +110,15 @@ fn a_clock_that_jumps_by_years_removes_nothing() {
 }
 
 #[test]
-fn the_newest_segments_that_fit_stay() {
+fn it_checks_as_soon_as_the_limit_of_size_has_more_to_remove() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
-    let max_bytes = 3 * log.size_bytes() / 10 + 10;
-    // The wall clock doesn't matter for a limit in bytes.
-    check_at(&mut enforcer(&log, None, Some(max_bytes)), 0);
-    assert_eq!(log.lowest_offset(), Offset(14));
-    assert!(log.size_bytes() <= max_bytes);
+    let (mut enforcer, _, retention) = enforcer(&log, None, Some(1));
+    for for_size in [0, 2, 6].map(Offset) {
+        enforcer.tick(&log, retention, KeepFrom { for_size, ..FITS });
+        assert_eq!(log.lowest_offset(), for_size);
+    }
 }
 
 #[test]
@@ -126,11 +126,12 @@ fn it_checks_when_the_log_starts_a_segment() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
     fill(&log);
-    let (mut enforcer, _, retention) = enforcer(&log, None, Some(log.size_bytes()));
-    enforcer.tick(&log, retention, ANY);
+    let (mut enforcer, _, retention) = enforcer(&log, None, Some(1));
+    let for_size = Offset(2);
+    enforcer.tick(&log, retention, KeepFrom { for_size, stable: Offset(0) });
     assert_eq!(log.lowest_offset(), Offset(0));
     append(&log, NOW_US);
-    enforcer.tick(&log, retention, ANY);
+    enforcer.tick(&log, retention, KeepFrom { for_size, ..FITS });
     assert_eq!(log.lowest_offset(), Offset(2), "the time for the next check has not come");
 }
 

@@ -46,6 +46,15 @@ async fn a_limit_of_size_counts_records_once_that_are_on_the_disk_and_in_a_pack(
 }
 
 #[tokio::test]
+async fn the_floor_of_a_limit_of_size_keeps_an_evicted_pack() {
+    let scene = Scene::evicted().await;
+    scene.fill("a", 6..9).await;
+    scene.flush().await;
+    let pack_bytes = scene.stored("a").await.packs[2].info.n_bytes;
+    assert_eq!(start_after(&scene, retaining(pack_bytes * 3 / 2)).await, 3);
+}
+
+#[tokio::test]
 async fn a_limit_of_size_spares_the_newest_pack() {
     assert_eq!(start_after(&Scene::evicted().await, retaining(1)).await, 3, "EMPTIED");
 }

@@ -1,0 +1,43 @@
+//! What the retention limits in a topic's definition mean for each of its logs.
+
+use super::definition::RETENTION_LIMITS;
+use super::settings::{LogSettings, SettingKey};
+use super::state::Catalog;
+use crate::log::types::LogName;
+
+impl LogSettings {
+    /// Only those retention settings that remove records.
+    pub(crate) fn retention_limits(&self) -> LogSettings {
+        LogSettings {
+            retain_age: self.retain_age.filter(LogSettings::is_limited),
+            retain_bytes: self.size_limit(None),
+            ..LogSettings::default()
+        }
+    }
+}
+
+impl Catalog {
+    /// The limit that Kafka's clients have given for the topic of a log.
+    fn kafka_limit(&self, log: &LogName, key: SettingKey) -> Option<u64> {
+        self.get(&log.topic_name()).ok()?.definition.retention_limit(key)
+    }
+
+    /// Whether a log's size limit is Kafka's `retention.bytes`. Our own commands remove that text when they set a
+    /// topic's limit, so nothing else has to be stored to tell the two apart.
+    #[cfg(feature = "program")]
+    pub(crate) fn has_kafka_size_limit(&self, log: &LogName, settings: &LogSettings) -> bool {
+        settings.retain_bytes.is_some()
+            && settings.retain_bytes == self.kafka_limit(log, SettingKey::RetainBytes)
+    }
+
+    /// The limits that a compacted log doesn't have now, but gets once its compaction is turned off.
+    pub(crate) fn waiting_retention(&self, log: &LogName, settings: &LogSettings) -> LogSettings {
+        let waiting = LogSettings::from_numbers(|key| {
+            let may_wait = settings.compact
+                && RETENTION_LIMITS.contains(&key)
+                && settings.number(key).is_none();
+            if may_wait { self.kafka_limit(log, key) } else { None }
+        });
+        waiting.retention_limits()
+    }
+}
