@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::settings_json::Settings;
+use super::settings_json::{Settings, WaitingRetention};
 use super::time::display_time;
 use crate::log::{Cursor, CursorStatus, LogSummary};
 
@@ -14,6 +14,9 @@ pub(crate) struct ListedLog {
     /// A log that is deleted and created again has another id.
     log_id: String,
     settings: Settings,
+    /// The limits that start once compaction is turned off. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_retention: Option<WaitingRetention>,
     /// The caller's permissions on the log: `produce`, `consume`, `admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "program", schema(value_type = Vec<String>, required = true))]
@@ -37,6 +40,7 @@ impl ListedLog {
             name: log.name.to_string(),
             log_id: log.id.to_string(),
             settings: log.settings.into(),
+            waiting_retention: log.waiting_retention.map(Into::into),
             permissions,
             lowest_offset: log.lowest.0,
             next_offset: log.next.0,

@@ -57,6 +57,24 @@ pub(crate) struct Settings {
     retain_deletes: Setting,
 }
 
+/// The retention limits that a compacted log gets once its compaction is turned off, unless that change sets others.
+/// Kafka's clients have given them, or they were copied from Kafka.
+#[derive(Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema))]
+pub(crate) struct WaitingRetention {
+    /// As in `Settings`; `null` if no limit on the age waits.
+    retain_age: Option<String>,
+    /// In bytes; `null` if no limit on the size waits.
+    retain_bytes: Option<u64>,
+}
+
+impl From<LogSettings> for WaitingRetention {
+    fn from(limits: LogSettings) -> WaitingRetention {
+        let retain_age = limits.number(SettingKey::RetainAge).map(age_text);
+        WaitingRetention { retain_age, retain_bytes: limits.retain_bytes }
+    }
+}
+
 /// The number of a topic's partitions, and the settings of all its logs. A change keeps what it leaves out.
 // The fields are repeated, since a flattened `Settings` would accept unknown ones.
 #[cfg(feature = "program")]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::catalog_json::ListedLog;
-use super::settings_json::Settings;
+use super::settings_json::{Settings, WaitingRetention};
 use crate::log::{LogSummary, TopicCompression, TopicSummary};
 
 /// A topic: the logs `NAME`, `NAME~1`, ...
@@ -22,6 +22,9 @@ pub(crate) struct TopicDocument {
     bytes: u64,
     /// The settings of the first log.
     settings: Settings,
+    /// The limits that start once compaction is turned off. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_retention: Option<WaitingRetention>,
     /// The replication factor that a Kafka client has asked for, if any. Every node has all records anyway.
     #[serde(skip_serializing_if = "Option::is_none")]
     replication_factor: Option<u16>,
@@ -85,6 +88,7 @@ impl TopicDocument {
             records: topic.n_records(),
             bytes: topic.size_bytes(),
             settings: topic.settings().into(),
+            waiting_retention: topic.waiting_retention().map(Into::into),
             replication_factor: definition.n_replicas,
             kafka_settings: texts.collect(),
             compression: None,

@@ -232,15 +232,18 @@ fn our_own_commands_replace_only_the_texts_that_they_outdate() {
 fn a_retention_that_was_given_under_compact_applies_while_the_policy_has_delete() {
     let broker = Broker::start();
     let day = ("retention.ms", "86400000");
-    let check = |changes: &[_], policy, is_applied| {
+    let check = |changes: &[_], policy, is_applied: bool| {
         assert_eq!(alter(broker.address(), TOPIC, changes), 0);
         assert_own(&mut broker.connect(), TOPIC, &[("cleanup.policy", policy), day]);
         let listed = block_on(broker.0.run(0, "logs list")).expect("a list");
-        assert_eq!(
-            listed.matches("--retain-age 1d").count(),
-            if is_applied { 3 } else { 0 },
-            "{listed}"
-        );
+        assert_eq!(listed.matches("--retain-age 1d").count(), 3, "{listed}");
+        let n_waiting = listed.matches("(without compaction: --retain-age 1d)").count();
+        assert_eq!(n_waiting, if is_applied { 0 } else { 3 }, "{listed}");
+        for path in ["/v1/topics", "/v1/topics/t", "/v1/logs", "/v1/logs/t~2"] {
+            let (_, body) = block_on(broker.0.get(0, path)).expect("a response");
+            let waits = body.contains(r#""waiting_retention":{"retain_age":"1d","#);
+            assert_eq!(waits, !is_applied, "{body}");
+        }
     };
     check(&[Set("cleanup.policy", "compact"), Set(day.0, day.1)], "compact", false);
     check(&[Append("cleanup.policy", "delete")], "compact,delete", true);

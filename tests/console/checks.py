@@ -125,7 +125,7 @@ def check_changes_behind_a_prefix() -> None:
             expect(page.get_by_role("table")).to_be_visible()
             expect(page.get_by_role("alert")).to_contain_text("differ")
             press(page, "Configure")
-            page.get_by_label("Keep at most").fill("1GiB")
+            page.get_by_label("Size limit").fill("1GiB")
             page.get_by_label("Partitions").fill("3")
             press(page, "Save")
             expect(page.get_by_role("table")).to_contain_text(re.compile("7d.*1.0 GiB"))

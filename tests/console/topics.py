@@ -5,9 +5,10 @@ import re
 from pathlib import Path
 
 from browser import CONSOLE, TO, call, create_topic, look, opened, press, produce, search, values, visit
+from confluent_kafka.admin import AdminClient, NewTopic
 from nodes import wait_until
 from playwright.sync_api import Page, expect
-from programs import run, server
+from programs import KAFKA, run, server
 
 NOON = 1_750_000_000
 
@@ -154,3 +155,22 @@ def check_a_compacted_topic_is_paged_across_its_gaps() -> None:
             expect(page.get_by_role("dialog").get_by_label("Key", exact=True)).to_be_visible()
             page.goto(CONSOLE)
             expect(page.get_by_role("row", name="prices")).to_contain_text("8,000 offsets")
+
+
+def check_a_retention_that_waits_is_shown_before_it_starts() -> None:
+    with server(f"--kafka-addr {KAFKA}"):
+        admin = AdminClient({"bootstrap.servers": KAFKA})
+        config = {"cleanup.policy": "compact", "retention.ms": "604800000", "retention.bytes": f"{1 << 30}"}
+        admin.create_topics([NewTopic("prices", 2, config=config)])["prices"].result()
+        with visit(f"{CONSOLE}#/topics/prices") as page:
+            for view in ["logs/prices~1", "topics/prices"]:
+                page.goto(f"{CONSOLE}#/{view}?tab=settings")
+                expect(page.get_by_role("table")).to_contain_text("7d once compaction is off")
+                expect(page.get_by_role("table")).not_to_contain_text("unlimited")
+            press(page, "Configure")
+            expect(page.get_by_role("dialog")).to_contain_text("removes the records older than 7d or beyond 1.0 GiB")
+            page.get_by_label("Keep only the newest").select_option("no")
+            press(page, "Save")
+            expect(page.get_by_role("table")).to_contain_text("7dSize limit1.0 GiB")
+            press(page, "Configure")
+            expect(page.get_by_role("dialog")).to_contain_text("the least that is kept")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::support::{Move, assert_says, bounds, produce};
+use super::support::{Move, assert_says, bounds, produce, run};
 use crate::broker::support::{block_on, until};
 use crate::kafka::{Connection, Fields, Record};
 
@@ -100,4 +100,33 @@ fn a_size_limit_is_raised_to_what_the_copy_needs_and_follows_the_source() {
     assert!(!moving.backup("").stderr.contains("raised"));
     let settings = moving.serve(&[]).own_configs("sized");
     assert_eq!(settings, Ok(texts(&[("retention.bytes", "500000")])));
+}
+
+#[test]
+fn each_step_that_starts_a_copied_retention_names_it() {
+    let moving = Move::start(&[]);
+    moving.create("events", &[("retention.ms", "86400000")]);
+    for table in ["prices", "users"] {
+        moving.create(table, &[("cleanup.policy", "compact"), ("retention.ms", "604800000")]);
+    }
+    let notes = moving.backup("").stderr;
+    assert_says(&notes, "events: retention.ms=86400000 applies as soon as a server runs");
+    assert_says(&notes, "users: retention.ms=604800000 applies once compaction is turned off");
+    for view in ["topics list", "logs list", "topics describe prices"] {
+        assert_says(&moving.in_copy(view), "(without compaction: --retain-age 7d)");
+    }
+
+    let dir = tempfile::tempdir().expect("a directory");
+    let notes_of = |words: &str| run(&format!("--dir {} {words}", dir.path().display())).stderr;
+    let notes = notes_of(&format!("restore {}", moving.destination().display()));
+    assert_says(
+        &notes,
+        "note: events: a server removes the records beyond --retain-age 1d as soon",
+    );
+    let hint = notes.split('`').find(|part| part.contains("topics set")).expect("a hint");
+    assert_says(&run(hint.trim_start_matches("proglog")).success(), "--retain-age unlimited");
+    for change in ["topics set prices --compact=false", "logs set users --compact=false"] {
+        assert_says(&notes_of(change), "retention removes the records beyond --retain-age 7d\n");
+        assert_eq!(notes_of(change), "");
+    }
 }

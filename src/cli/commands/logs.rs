@@ -13,6 +13,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
+use crate::cli::reporting::retention_notes::note_end_of_compaction;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
@@ -77,10 +78,15 @@ fn set(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    if name.is_default() || target.logs_covered_by(name)?.iter().all(|log| log.name == *name) {
-        return Ok(report::print(&[target.configure_log(name, change)?], context, out)?);
+    let before = if name.is_default() { Vec::new() } else { target.logs_covered_by(name)? };
+    let was_compacted = before.iter().any(|log| log.settings.compact);
+    if before.iter().all(|log| log.name == *name) {
+        let logs = [target.configure_log(name, change)?];
+        note_end_of_compaction(was_compacted, &logs, context);
+        return Ok(report::print(&logs, context, out)?);
     }
     let logs = target.configure_topic(name, None, change, 0)?.logs;
+    note_end_of_compaction(was_compacted, &logs, context);
     // Scripts expect one object.
     report::print(if context.is_json() { &logs[..1] } else { &logs }, context, out)?;
     context.note(&format!("this has changed all partitions of topic {name}"));

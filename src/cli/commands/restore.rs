@@ -16,6 +16,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::log::LogName;
 use crate::log::backup::is_incomplete;
 
@@ -80,6 +81,7 @@ pub(crate) fn run(
         Ok(failure) => explain(failure, from, &context.root).into(),
         Err(error) => error,
     })?;
+    note_restored_retention(context);
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())

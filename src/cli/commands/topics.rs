@@ -14,7 +14,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
-use crate::log::{LogName, TopicSummary};
+use crate::cli::reporting::retention_notes::note_end_of_compaction;
+use crate::log::{LogName, SettingKey, TopicSummary};
 
 const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
     also after it is deleted. See \"Settings\" in docs/compaction.md";
@@ -49,10 +50,14 @@ pub(crate) fn run(
         }
         TopicsCommand::Set(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
             // The change reports a topic that can't be found.
-            let before = partitions.and_then(|_| target.topic(name).ok());
+            let is_compared =
+                partitions.is_some() || settings.change()[SettingKey::Compact].is_some();
+            let before = if is_compared { target.topic(name).ok() } else { None };
             let topic = target
                 .configure_topic(name, *partitions, settings.change(), *max_logs)
                 .map_err(|failure| advise(failure, name, context))?;
+            let was_compacted = before.as_ref().is_some_and(report::is_compacted);
+            note_end_of_compaction(was_compacted, &topic.logs, context);
             let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
             if has_grown && report::is_compacted(&topic) && topic.n_records() > 0 {
                 context.note(MOVED_KEYS);

@@ -12,8 +12,17 @@ pub(crate) fn log_row(log: &LogSummary) -> [String; 5] {
         known(log.lowest.to_string()),
         known(log.next.to_string()),
         known(binary_bytes(log.size_bytes)),
-        settings_flags(log.settings),
+        settings_cell(log.settings, log.waiting_retention),
     ]
+}
+
+/// The settings in a table, with the retention limits that wait for the end of compaction.
+pub(crate) fn settings_cell(settings: LogSettings, waiting: Option<LogSettings>) -> String {
+    let flags = settings_flags(settings);
+    match waiting {
+        Some(limits) => format!("{flags} (without compaction: {})", settings_flags(limits)),
+        None => flags,
+    }
 }
 
 /// The flags that give these settings.

@@ -2,7 +2,7 @@
 //!
 //! - Results: `output` (text and JSON), `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.
-//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `held_back`.
+//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `retention_notes`, `held_back`.
 
 pub(super) mod context;
 pub(super) mod exit;
@@ -14,6 +14,7 @@ pub(super) mod logging;
 pub(super) mod output;
 pub(super) mod progress;
 pub(super) mod recovery_notes;
+pub(super) mod retention_notes;
 pub(super) mod streams;
 pub(super) mod topic_notes;
 

@@ -4,7 +4,8 @@ use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{
-    LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary, SettingsChange,
+    Catalog, LogConfig, LogEntry, LogError, LogName, LogSet, LogSettings, LogSummary,
+    SettingsChange,
 };
 
 const THROUGH_SERVER: &str = "if a server has the directory, add --server with its gRPC address (127.0.0.1:8400 by default); otherwise wait until the default log's writer ends";
@@ -32,7 +33,8 @@ impl Target {
     pub(crate) fn summaries(&self) -> Result<Vec<LogSummary>, Failure> {
         match self {
             Target::Directory(dir) => {
-                Ok(dir.catalog()?.load()?.logs().map(|entry| dir.summary(entry)).collect())
+                let catalog = dir.catalog()?.load()?;
+                Ok(catalog.logs().map(|entry| dir.summary(&catalog, entry)).collect())
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.list_logs()),
@@ -85,7 +87,8 @@ impl Target {
         match self {
             Target::Directory(dir) => dir.change(Some(name), |logs| {
                 logs.change_settings(name, change)?;
-                Ok(dir.summary(logs.list()?.get(name)?))
+                let catalog = logs.list()?;
+                Ok(dir.summary(&catalog, catalog.get(name)?))
             }),
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.client.change_settings(name, change)),
@@ -103,8 +106,8 @@ impl Target {
 
 impl Directory {
     /// A log as it is now.
-    pub(super) fn summary(&self, entry: &LogEntry) -> LogSummary {
-        match self.refreshed(entry) {
+    pub(super) fn summary(&self, catalog: &Catalog, entry: &LogEntry) -> LogSummary {
+        let summary = match self.refreshed(entry) {
             Ok(log) => {
                 let damage =
                     log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
@@ -112,7 +115,8 @@ impl Directory {
                 LogSummary::of(entry, &log.segments(), damage).with_stable_offset(log.next_offset())
             }
             Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
-        }
+        };
+        summary.with_waiting_retention(catalog)
     }
 
     /// Makes a change under the writer's lock. The log that it `needs` is looked for first, because locking would create

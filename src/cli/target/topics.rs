@@ -158,7 +158,9 @@ impl Directory {
     }
 
     fn topic(&self, name: &LogName) -> Result<TopicSummary, LogError> {
-        let logs = self.logs_of_topic(name)?.iter().map(|log| self.summary(log)).collect();
+        let catalog = self.catalog()?.load()?;
+        let logs =
+            catalog.topic(name)?.into_iter().map(|log| self.summary(&catalog, log)).collect();
         Ok(TopicSummary { name: name.clone(), logs })
     }
 

@@ -3,16 +3,18 @@
 use super::definition::RETENTION_LIMITS;
 use super::settings::{LogSettings, SettingKey};
 use super::state::Catalog;
+use super::status::LogSummary;
 use crate::log::types::LogName;
 
 impl LogSettings {
-    /// Only those retention settings that remove records.
-    pub(crate) fn retention_limits(&self) -> LogSettings {
-        LogSettings {
+    /// Only those retention settings that remove records. `None` if there are none.
+    pub(crate) fn retention_limits(&self) -> Option<LogSettings> {
+        let limits = LogSettings {
             retain_age: self.retain_age.filter(LogSettings::is_limited),
             retain_bytes: self.size_limit(None),
             ..LogSettings::default()
-        }
+        };
+        (limits != LogSettings::default()).then_some(limits)
     }
 }
 
@@ -31,7 +33,7 @@ impl Catalog {
     }
 
     /// The limits that a compacted log doesn't have now, but gets once its compaction is turned off.
-    pub(crate) fn waiting_retention(&self, log: &LogName, settings: &LogSettings) -> LogSettings {
+    fn waiting_retention(&self, log: &LogName, settings: &LogSettings) -> Option<LogSettings> {
         let waiting = LogSettings::from_numbers(|key| {
             let may_wait = settings.compact
                 && RETENTION_LIMITS.contains(&key)
@@ -39,5 +41,13 @@ impl Catalog {
             if may_wait { self.kafka_limit(log, key) } else { None }
         });
         waiting.retention_limits()
+    }
+}
+
+impl LogSummary {
+    /// Adds the limits that wait, which only the entry of partition 0 has.
+    pub(crate) fn with_waiting_retention(self, catalog: &Catalog) -> LogSummary {
+        let waiting_retention = catalog.waiting_retention(&self.name, &self.settings);
+        LogSummary { waiting_retention, ..self }
     }
 }

@@ -21,6 +21,8 @@ pub struct LogSummary {
     pub settings: LogSettings,
     /// The definition of the topic whose partition 0 this log is.
     pub(crate) definition: Definition,
+    /// The retention limits that the log gets once its compaction is turned off.
+    pub(crate) waiting_retention: Option<LogSettings>,
     /// The first offset still kept.
     pub lowest: Offset,
     /// The first offset on the server's disk. The records from `lowest` up to it are only in the server's bucket.

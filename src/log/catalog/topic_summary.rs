@@ -68,6 +68,11 @@ impl TopicSummary {
         self.logs.first().map(|log| log.settings).unwrap_or_default()
     }
 
+    /// The retention limits that logs of the topic get once their compaction is turned off.
+    pub(crate) fn waiting_retention(&self) -> Option<LogSettings> {
+        self.logs.iter().find_map(|log| log.waiting_retention)
+    }
+
     /// What Kafka's clients have said about the topic.
     pub(crate) fn definition(&self) -> Definition {
         self.logs.first().map(|log| log.definition.clone()).unwrap_or_default()

@@ -77,7 +77,7 @@ impl Logs {
         self.with_table(move |table| {
             let entry = catalog.find(&name, id)?;
             let packs = pack_status(table, entry);
-            let found = summary(table, entry).map(|log| match &packs {
+            let found = summary(table, &catalog, entry).map(|log| match &packs {
                 Ok(packs) => log.with_packs(packs),
                 Err(error) => LogSummary { packs_error: Some(error.to_string()), ..log },
             });
@@ -103,7 +103,7 @@ impl Logs {
         self.with_table(move |table| {
             let visible =
                 catalog.logs_after(after.as_ref()).filter(|entry| is_visible(&entry.name));
-            Ok(visible.filter_map(|entry| summary(table, entry)).take(limit).collect())
+            Ok(visible.filter_map(|entry| summary(table, &catalog, entry)).take(limit).collect())
         })
         .await
     }
@@ -259,11 +259,16 @@ fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Result<PackStatus, Log
 }
 
 /// `None` if the log has just been deleted.
-pub(super) fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSummary> {
+pub(super) fn summary(
+    table: &dyn LogTable,
+    catalog: &Catalog,
+    entry: &LogEntry,
+) -> Option<LogSummary> {
     match table.log(entry) {
         Ok(log) => {
             let problem = log.problem().map(|problem| problem.to_string());
-            let summary = LogSummary::of(entry, &log.segments(), problem);
+            let summary =
+                LogSummary::of(entry, &log.segments(), problem).with_waiting_retention(catalog);
             let offsets = log.offsets();
             let summary = LogSummary {
                 lowest: offsets.start,
@@ -275,6 +280,8 @@ pub(super) fn summary(table: &dyn LogTable, entry: &LogEntry) -> Option<LogSumma
             Some(summary.with_stable_offset(log.stable_offset()))
         }
         Err(LogError::Catalog(CatalogError::NoSuchLog { .. })) => None,
-        Err(error) => Some(LogSummary::of(entry, &[], Some(error.to_string()))),
+        Err(error) => Some(
+            LogSummary::of(entry, &[], Some(error.to_string())).with_waiting_retention(catalog),
+        ),
     }
 }

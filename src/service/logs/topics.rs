@@ -119,6 +119,7 @@ fn topic_summary(
         LogSummary::of(log, &[], Some(problem.to_string()))
     };
     let logs = catalog.topic(&name)?.into_iter();
-    let logs = logs.map(|log| summary(table, log).unwrap_or_else(|| deleted(log))).collect();
+    let logs =
+        logs.map(|log| summary(table, catalog, log).unwrap_or_else(|| deleted(log))).collect();
     Ok(TopicSummary { name, logs })
 }

@@ -16,6 +16,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result, quoted};
 use crate::cli::reporting::progress;
+use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::blocking_client::runtime;
 use crate::log::LogName;
 use crate::log::fs::OsFileSystem;
@@ -122,6 +123,7 @@ impl BucketArgs {
         bar.finish_and_clear();
         restored?;
         let exit = report(&restore, context, out)?;
+        note_restored_retention(context);
         let flag = if self.take_over { format!(" --bucket {}", bucket.url) } else { String::new() };
         let dir = quoted(dir.as_os_str());
         context.note(&format!(

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use serde_json::{Value, json};
 
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::log_rows::{log_row, settings_flags};
+use crate::cli::reporting::log_rows::{log_row, settings_cell};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
 use crate::log::{LogSummary, TopicCompression, TopicSummary};
 use crate::text::printable::printable;
@@ -26,7 +26,7 @@ pub(super) fn print_list(
             topic.partitions().len().to_string(),
             topic.n_records().to_string(),
             binary_bytes(topic.size_bytes()),
-            settings_flags(topic.settings()),
+            settings_cell(topic.settings(), topic.waiting_retention()),
         ]
     };
     let amount = if topics.iter().any(is_compacted) { " OFFSETS" } else { " RECORDS" };

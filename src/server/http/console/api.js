@@ -8,7 +8,7 @@ import { hex } from "./format.js";
  * @typedef {{name: string, lowest_offset: bigint, next_offset: bigint, append_offset: bigint, bytes: number,
  *   segments: number}} Extent
  */
-/** @typedef {{settings: Settings, permissions: string[]}} Access */
+/** @typedef {{settings: Settings, waiting_retention?: Settings, permissions: string[]}} Access */
 /** @typedef {Extent & Access & {log_id: string, partition?: number, removed?: number}} Partition */
 /** @typedef {Partition & {problem: string | null}} ListedLog */
 /**
@@ -16,7 +16,10 @@ import { hex } from "./format.js";
  *   problem: string | null}} ListedTopic
  */
 /** @typedef {{type: string | null, codec: string | null}} Compression */
-/** @typedef {ListedTopic & {logs: ListedLog[], compression?: Compression}} Topic */
+/**
+ * @typedef {ListedTopic & {logs: ListedLog[], compression?: Compression,
+ *   kafka_settings?: Record<string, string>}} Topic
+ */
 /** @typedef {{name: string, lag: bigint, behind_retention: boolean}} Lag */
 /** @typedef {Lag & {state: string, members: number, problem: string | null, topics: Lag[]}} ListedGroup */
 /**

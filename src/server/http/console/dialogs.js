@@ -2,7 +2,7 @@
 
 import { errorView, request, topicPath } from "./api.js";
 import { button, choice, element, field, problem, show, success, valuesOf } from "./dom.js";
-import { counted, numberRanges } from "./format.js";
+import { counted, numberRanges, size } from "./format.js";
 import { go, overviewLink, topicLink } from "./links.js";
 import { announce } from "./parts.js";
 
@@ -11,7 +11,7 @@ import { announce } from "./parts.js";
 /** Each setting with its label, and an example unless it is on or off. */
 export const SETTINGS = [
   ["retain_age", "Keep records for", "7d, or unlimited"],
-  ["retain_bytes", "Keep at most", "10GiB, or unlimited"],
+  ["retain_bytes", "Size limit", "10GiB, or unlimited"],
   ["segment_bytes", "Segment size", "64MiB"],
   ["max_record_bytes", "Longest record", "64KiB"],
   ["compact", "Keep only the newest record of each key"],
@@ -83,12 +83,41 @@ export function nameCheck(name) {
   return field("Type its name to confirm", { name: "name", required: true, pattern, title: name });
 }
 
-/** @param {import("./api.js").Settings} settings */
-function settingFields(settings) {
+/**
+ * Describes a retention limit that waits for the end of compaction, if there is one.
+ * @param {import("./api.js").Settings[string] | undefined} limit
+ */
+export function waitingText(limit) {
+  return limit ? `${typeof limit === "number" ? size(limit) : limit} once compaction is off` : undefined;
+}
+
+/**
+ * Says which limits a change of the topic may start or replace.
+ * @param {Topic} topic
+ */
+function retentionWarnings({ settings, waiting_retention: waiting, kafka_settings: kafka }) {
+  const warnings = [];
+  if (waiting) {
+    const age = waiting.retain_age && `older than ${waiting.retain_age}`;
+    const bytes = waiting.retain_bytes && `beyond ${size(Number(waiting.retain_bytes))} in a partition`;
+    const records = [age, bytes].filter(Boolean).join(" or ");
+    warnings.push(`Turning off compaction removes the records ${records}, unless you enter another limit.`);
+  }
+  if (kafka?.["retention.bytes"] === `${settings.retain_bytes}`) {
+    warnings.push("The size limit is Kafka's, so it is the least that is kept. A new one is the most.");
+  }
+  return warnings.map((text) => element("p", { class: "bad" }, text));
+}
+
+/**
+ * @param {import("./api.js").Settings} settings
+ * @param {import("./api.js").Settings} [waiting] the limits that wait for the end of compaction
+ */
+function settingFields(settings, waiting) {
   const fields = SETTINGS.map(([name, label, example]) =>
     name in SWITCHES
       ? choice(label, { name }, SWITCHES[name], `${settings[name] ?? ""}`)
-      : field(label, { name, placeholder: example, value: `${settings[name] ?? ""}` }),
+      : field(label, { name, placeholder: waitingText(waiting?.[name]) ?? example, value: `${settings[name] ?? ""}` }),
   );
   const note =
     "Where a field is empty, the server's setting applies; but a compacted topic has only its own retention.";
@@ -116,13 +145,19 @@ export function createTopic() {
 }
 
 /** @param {Topic} topic */
-export function configureTopic({ name, partitions, settings, logs }) {
+export function configureTopic(topic) {
+  const { name, partitions, settings, logs } = topic;
   const warnings = [
     "All partitions get these settings.",
     "Compaction, or a shorter retention, removes old records for good.",
     "Partitions can't be removed, and new ones change where a key goes.",
   ];
-  const content = [partitionsField(partitions), ...settingFields(settings), element("p", {}, warnings.join(" "))];
+  const content = [
+    partitionsField(partitions),
+    ...settingFields(settings, topic.waiting_retention),
+    ...retentionWarnings(topic),
+    element("p", {}, warnings.join(" ")),
+  ];
   ask(`Configure ${name}`, content, ["Save", "primary"], async (values) => {
     // Somebody else may have changed the others meanwhile.
     const changed = Object.entries(settingsOf(values)).filter(([key]) =>

@@ -2,7 +2,7 @@
 
 import { DEFAULT_LOG, errorView, logPath, request, statusOf, unitOf } from "./api.js";
 import { appendToLog } from "./append.js";
-import { SETTINGS } from "./dialogs.js";
+import { SETTINGS, waitingText } from "./dialogs.js";
 import { button, card, element, empty, muted, problem, row, table } from "./dom.js";
 import { count, counted, size, time, visible } from "./format.js";
 import { groupLink, logLink, overviewLink, placeOf, topicLink } from "./links.js";
@@ -40,10 +40,7 @@ export async function logView(name, parameters, signal) {
   const settings = () =>
     name === DEFAULT_LOG
       ? card(empty("The default log has the settings of the server's flags."))
-      : card(
-          settingsTable(log.settings),
-          row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")),
-        );
+      : card(settingsTable(log), row(link(topicLink(topic, { tab: "settings" }), "Change them for the topic")));
   const views = {
     Records: () => new RecordsView(source, parameters, signal).element,
     Cursors: () => cursorsView(log, signal),
@@ -117,16 +114,16 @@ export function cursorsView({ name: log, log_id }, signal) {
 }
 
 /**
- * @param {import("./api.js").Settings} settings
+ * @param {import("./api.js").Access} source a log or a topic
  * @param {import("./api.js").Compression} [compression] that of a topic
  */
-export function settingsTable(settings, compression) {
-  const unlimited = settings.compact ? "unlimited" : undefined;
+export function settingsTable({ settings, waiting_retention: waiting }, compression) {
+  const ofServer = settings.compact ? "no limit while it is compacted, then as the server" : undefined;
   const otherwise = compression?.type === null ? undefined : "as the producers or the server";
   /** @type {Record<string, string | undefined>} */
   const defaults = {
-    retain_age: unlimited,
-    retain_bytes: unlimited,
+    retain_age: waitingText(waiting?.retain_age) ?? ofServer,
+    retain_bytes: waitingText(waiting?.retain_bytes) ?? ofServer,
     compact: "no",
     compress: compression?.codec ? `yes, because its producers use ${compression.codec}` : otherwise,
     compact_min_lag: "0s",

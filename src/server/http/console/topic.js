@@ -107,6 +107,6 @@ function settingsView(topic) {
     button("Empty topic", () => emptyTopic(topic), "danger"),
     button("Delete topic", () => deleteTopic(topic), "danger"),
   );
-  const settings = settingsTable(topic.settings, topic.compression);
+  const settings = settingsTable(topic, topic.compression);
   return card(settings, topic.permissions.includes("admin") && actions);
 }

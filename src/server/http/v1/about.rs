@@ -11,7 +11,7 @@ use super::super::problem::Problem;
 use super::super::query::{Query, truth};
 use crate::log::{LogId, LogSummary};
 use crate::service::{Checksums, ServiceError};
-use crate::text::settings_json::Settings;
+use crate::text::settings_json::{Settings, WaitingRetention};
 use crate::text::time::display_time;
 
 const ALLOW_UNCONFIRMED: &str = "allow_unconfirmed";
@@ -25,6 +25,9 @@ pub(in crate::server::http) struct About {
     log_id: String,
     /// The log's own settings.
     settings: Settings,
+    /// The limits that start once compaction is turned off. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_retention: Option<WaitingRetention>,
     /// The caller's permissions on the log: `produce`, `consume`, `admin`.
     permissions: Vec<String>,
     /// The offset of the oldest record that is still kept.
@@ -124,12 +127,13 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
     }
     let details = log.details().await?;
     let (info, end) = log.info_and_end();
-    let LogSummary { settings, saved_bytes, n_removed, .. } =
+    let LogSummary { settings, waiting_retention, saved_bytes, n_removed, .. } =
         settings_and_savings(&context, log.id).await?;
     let about = About {
         name: context.name().to_string(),
         log_id: log.id.to_string(),
         settings: settings.into(),
+        waiting_retention: waiting_retention.map(Into::into),
         permissions: context.caller.permissions(context.name()),
         lowest_offset: info.lowest.0,
         first_local_offset: Some(log.first_local().0).filter(|first| *first > info.lowest.0),

@@ -167,7 +167,9 @@ impl<'a> Values<'a> {
             match self.get(name).parse::<u64>().ok().filter(|_| !keeps_all) {
                 None => drop(self.values.insert(name, NO_RETENTION_LIMIT.to_owned())),
                 Some(limit) if deletes => self.keep_limit(name, limit, needed_bytes),
-                Some(_) => {}
+                Some(limit) => {
+                    self.note(format!("{name}={limit} applies once compaction is turned off"))
+                }
             }
         }
         if !deletes {
@@ -183,7 +185,9 @@ impl<'a> Values<'a> {
                 &format!("{} (to {})", self.topic, exact_bytes(raised)),
                 format!("{name} is raised, so that the server keeps all records that Kafka has"),
             );
-        } else if !self.own.contains(name) {
+        } else if self.own.contains(name) {
+            self.note(format!("{name}={limit} applies as soon as a server runs on the copy"));
+        } else {
             self.note(format!("the broker's default {name}={limit} stays in force"));
         }
     }
