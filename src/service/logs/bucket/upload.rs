@@ -15,7 +15,9 @@ use super::served::ServedBucket;
 use crate::log::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
-use crate::log::{LogEntry, LogError, LogId, ONLY_GAPS, ObjectId, Offset, Outcomes};
+use crate::log::{
+    LogEntry, LogError, LogId, ONLY_GAPS, ObjectId, Offset, Outcomes, max_segment_bytes,
+};
 use crate::service::logs::backend::LogTable;
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
@@ -128,8 +130,8 @@ impl<'a> Upload<'a> {
         survey: &Survey,
     ) -> Result<Work, ServiceError> {
         let mut is_blocked = false;
-        let is_full = survey.unpacked_bytes >= self.served.settings.pack_bytes
-            && stored.copy.packed_to() < log.end;
+        let is_full =
+            survey.unpacked_bytes >= self.pack_bytes(log) && stored.copy.packed_to() < log.end;
         let is_compacted = survey.compacted_to > stored.copy.compacted_to.max(ONLY_GAPS)
             && survey.start == survey.first_local;
         let mut has_packed = false;
@@ -182,7 +184,7 @@ impl<'a> Upload<'a> {
         copy: &mut BucketCopy,
         survey: &Survey,
     ) -> Result<Extension, ServiceError> {
-        let mut plan = Plan::of(copy.packed_to()..log.end, self.served.settings.pack_bytes);
+        let mut plan = Plan::of(copy.packed_to()..log.end, self.pack_bytes(log));
         for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
             // A damaged pack stays as it is, and so do those before it. The sweep and `bucket verify` report it.
             let reader = match self.served.bucket.pack(log.entry.id, older).await {
@@ -196,13 +198,23 @@ impl<'a> Upload<'a> {
         let offsets = plan.offsets.clone();
         let built = match self.build(log, plan).await {
             Err(ServiceError::Corrupt(_)) if has_absorbed => {
-                self.build(log, Plan::of(offsets, self.served.settings.pack_bytes)).await?
+                self.build(log, Plan::of(offsets, self.pack_bytes(log))).await?
             }
             built => built?,
         };
         let Some(built) = built else { return Ok(Extension::Blocked) };
         self.put_pack(log.entry.id, built, copy).await?;
         Ok(Extension::Added)
+    }
+
+    /// The size of a full pack. Evicted records are removed in whole packs, so a size limit needs small ones.
+    fn pack_bytes(&self, log: &CutLog) -> u64 {
+        let settings = &self.served.settings;
+        if settings.local_age.is_none() {
+            return settings.pack_bytes;
+        }
+        let retention = self.logs.backend.default_retention().with(&log.entry.settings);
+        settings.pack_bytes.min(max_segment_bytes(retention.max_bytes))
     }
 
     /// The packs that a new one of `n_bytes` absorbs: each that has less than twice the size of all after it. So a slow
@@ -222,7 +234,7 @@ impl<'a> Upload<'a> {
             let is_small = pack.info.frame_bytes < 2 * n_bytes;
             n_bytes += pack.info.frame_bytes;
             is_small
-                && n_bytes <= self.served.settings.pack_bytes
+                && n_bytes <= self.pack_bytes(log)
                 && is_young(pack)
                 && copy.compacted_to <= ONLY_GAPS
         };

@@ -55,6 +55,17 @@ async fn the_floor_of_a_limit_of_size_keeps_an_evicted_pack() {
 }
 
 #[tokio::test]
+async fn a_log_with_a_limit_of_size_is_evicted_in_small_packs() {
+    let scene = Scene::new(BucketSettings { pack_bytes: 64 << 20, ..evicting() }).await;
+    scene.configure("a", retaining(16 << 20)).await;
+    for _ in 0..24 {
+        scene.append("a", &"7".repeat(100_000)).await;
+    }
+    scene.flush().await;
+    assert_eq!(scene.stored("a").await.packs.len(), 3);
+}
+
+#[tokio::test]
 async fn a_limit_of_size_spares_the_newest_pack() {
     assert_eq!(start_after(&Scene::evicted().await, retaining(1)).await, 3, "EMPTIED");
 }
