@@ -27,33 +27,33 @@ use super::server::call;
 use crate::servers::own_address;
 use crate::serving::Serving;
 
-const NAMES: [&str; 3] = ["a", "b", "c"];
+pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 const VERSIONS: [&str; 2] = ["0.1.1", "0.1.2"];
 
-fn data(name: &str) -> PathBuf {
+pub(super) fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name)
 }
 
-fn copy_of(name: &str) -> TempDir {
+pub(super) fn copy_of(name: &str) -> TempDir {
     let copy = tempfile::tempdir().expect("a directory");
     let status = Command::new("cp").arg("-R").arg(data(name).join(".")).arg(copy.path()).status();
     assert!(status.expect("cp runs").success());
     copy
 }
 
-fn proglog(dir: &Path, words: &str) -> Command {
+pub(super) fn proglog(dir: &Path, words: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
     command.arg("--dir").arg(dir).args(words.split_whitespace());
     command
 }
 
-fn serve(dir: &Path, flags: &str) -> Serving {
+pub(super) fn serve(dir: &Path, flags: &str) -> Serving {
     let addresses = "--http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0 --kafka-addr 127.0.0.1:0";
     Serving::start(&mut proglog(dir, &format!("serve {addresses} {flags}")))
 }
 
-fn verify(dir: &Path) -> Option<i32> {
+pub(super) fn verify(dir: &Path) -> Option<i32> {
     proglog(dir, "verify --all").output().expect("proglog runs").status.code()
 }
 
@@ -79,7 +79,7 @@ fn covers(found: &Value, released: &Value) -> bool {
     }
 }
 
-fn assert_responds_as_released(server: &Serving, name: &str) {
+pub(super) fn assert_responds_as_released(server: &Serving, name: &str) {
     let responses = fs::read(data(name)).expect("a file");
     let responses: Value = serde_json::from_slice(&responses).expect("JSON");
     for (path, released) in responses.as_object().expect("paths") {

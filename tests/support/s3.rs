@@ -88,6 +88,14 @@ impl S3 {
         format!("s3://{BUCKET}/{prefix}")
     }
 
+    /// Stores an object without a request.
+    pub(crate) fn insert(&self, name: &str, content: Vec<u8>) {
+        let mut objects = self.shared.objects.lock().expect("a lock");
+        objects.n_writes += 1;
+        let etag = format!("\"{:032x}\"", objects.n_writes);
+        objects.by_name.insert(name.to_owned(), (etag, content));
+    }
+
     /// The names of all objects, in order.
     pub(crate) fn names(&self) -> Vec<String> {
         self.shared.objects.lock().expect("a lock").by_name.keys().cloned().collect()
