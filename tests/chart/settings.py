@@ -19,7 +19,7 @@ settings = json.loads(subprocess.check_output(check))["settings"]
 known = {setting["key"].removeprefix("serve.") for setting in settings}
 schema = json.loads(Path("deploy/helm/proglog/values.schema.json").read_text())
 allowed = set(schema["properties"]["settings"]["properties"])
-allowed |= {"bucket", "bucket-interval", "bucket-keep", "bucket-cache", "local-age"}
+allowed |= {"bucket", "bucket-interval", "bucket-keep", "bucket-cache", "local-age", "compatible-with"}
 assert allowed <= known, f"the program doesn't know {allowed - known}"
 
 n_checked = 0

@@ -161,6 +161,9 @@ spec:
             # Missing: {{ . }}.
             - --insecure
             {{- end }}
+            {{- with .Values.compatibleWith }}
+            - --compatible-with={{ . }}
+            {{- end }}
             {{- /* Flags, not a ConfigMap: an upgrade would change that even if the API then rejects the StatefulSet. */}}
             {{- range $flag, $setting := .Values.settings }}
             {{- range kindIs "slice" $setting | ternary $setting (list $setting) }}

@@ -1,0 +1,1 @@
+compatibleWith: "0.1.3"
