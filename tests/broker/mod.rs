@@ -10,6 +10,7 @@
 //! - `backups`: a backup has each transaction whole or not at all, and what is served or restored from it
 //! - `leaders`: what clients are told when their leader stops, or loses its quorum
 //! - `upgrades`: what is offered and accepted while a node is older, or down
+//! - `rollbacks`: `--compatible-with`, and what operators are told about a rollback
 //! - `conformance`: every version of every API against the crate kafka-protocol
 //! - `settings`: changing the settings of topics, and those that are rejected
 //! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
@@ -49,6 +50,7 @@ mod producer_codecs;
 mod replicated_transactions;
 mod requests;
 mod restarts;
+mod rollbacks;
 mod schema;
 mod settings;
 mod size_limits;

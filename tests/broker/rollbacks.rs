@@ -1,0 +1,86 @@
+//! `--compatible-with`, and what operators are told about a rollback. `tests/harness/rollback` rolls back to the previous
+//! release itself.
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::broker::support::{Broker, TOPIC, block_on, until};
+use crate::kafka::{Batch, Connection, Record};
+use crate::servers::{Servers, proglog};
+
+const FLAG: &str = "--compatible-with=0.1.3";
+
+fn rollback(servers: &Servers, number: usize, command: &str) -> Value {
+    let printed = block_on(servers.run(number, &format!("{command} --output json")));
+    serde_json::from_str::<Value>(&printed.expect("a status")).expect("JSON")["rollback"].take()
+}
+
+fn ten_records() -> Vec<u8> {
+    Batch::of(&Vec::from_iter((0..10).map(|_| Record::of(b"order")))).encode()
+}
+
+fn restart_without_flag(servers: &mut Servers, number: usize) {
+    assert!(servers.end(number, Signal::TERM));
+    servers.flags[number].retain(|flag| flag != FLAG);
+    servers.start_one(number);
+    block_on(servers.wait_for_status(number, "/readyz", 200));
+}
+
+#[test]
+fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
+    let mut broker = Broker::start_with(&[FLAG]);
+    assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
+    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(0));
+    let status = rollback(&broker.0, 0, "info");
+    assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
+
+    restart_without_flag(&mut broker.0, 0);
+    let status = rollback(&broker.0, 0, "info");
+    assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
+    assert!(!broker.0.said(0).contains("rollback"));
+    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
+    until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
+
+    restart_without_flag(&mut broker.0, 0);
+    assert_eq!(broker.connect().delete_records(TOPIC, 7), Ok(7));
+    assert!(broker.0.end(0, Signal::TERM));
+    assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
+    let dir = broker.0.log_dir(0).display().to_string();
+    let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
+    assert!(info.contains("to 0.1.3 isn't possible") && info.contains("DeleteRecords"), "{info}");
+}
+
+#[test]
+fn one_node_with_the_flag_keeps_its_cluster_compatible() {
+    let mut servers = Servers::stopped_with_kafka(3, &[]);
+    servers.flags[2].push(FLAG.to_owned());
+    let mut servers = block_on(servers.start_first(3));
+    block_on(servers.run(0, "topics create t")).expect("created");
+    let append_and_delete_at = |servers: &Servers, leader: usize, name: &str| {
+        until("the leader responds", || {
+            block_on(servers.run(leader, &format!("cluster lead {name}"))).ok()?;
+            let mut connection = Connection::to(&servers.kafka[leader]);
+            connection.produce(TOPIC, &ten_records()).ok()?;
+            connection.delete_records(TOPIC, 5).ok()
+        })
+    };
+    for (leader, name) in [(2, "c"), (0, "a")] {
+        assert_eq!(append_and_delete_at(&servers, leader, name), 0);
+        let status = rollback(&servers, leader, "cluster status");
+        assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
+    }
+
+    restart_without_flag(&mut servers, 2);
+    until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
+    for number in 0..3 {
+        until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
+        assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
+    }
+}
+
+#[test]
+fn only_the_previous_release_can_be_named() {
+    let checked = block_on(proglog(&["serve", "--check-config", "--compatible-with", "0.1.2"]));
+    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.3")), "{checked:?}");
+}
