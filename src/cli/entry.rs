@@ -124,13 +124,6 @@ fn complete(
     file: Option<&ConfigFile>,
 ) -> anyhow::Result<Cli> {
     let target = log_target::log_target(matches)?;
-    cli.command.choose(target);
-    // Scripts that truncate a directory may have a default server for other commands, whose records must stay.
-    if let Command::Truncate(args) = &mut cli.command
-        && target == LogTarget::AsNamed
-    {
-        args.server.server.take_if(|_| log_dir::is_standalone(&cli.global.context().root));
-    }
     let name = matches.subcommand_name().unwrap_or_default();
     let is_log_typed = matches.value_source("log") == Some(ValueSource::CommandLine);
     if let Command::Restore(args) = &mut cli.command {
@@ -152,6 +145,11 @@ fn complete(
     if let Some(topic) = cli.command.topic_mut() {
         log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
     }
+    #[cfg(feature = "program")]
+    if target != LogTarget::Server {
+        check_truncated_topic(&cli, matches, file)?;
+    }
+    choose_target(&mut cli, target);
     if let Command::Backup(args) = &mut cli.command {
         // A default for other commands, from the environment or a file, must not leave logs out of a backup.
         cli.global.log.take_if(|_| !is_log_typed);
@@ -181,6 +179,43 @@ fn complete(
         subcommand.note_settings(command, matches, file);
     }
     Ok(cli)
+}
+
+/// Leaves the command only the directory or the server that it has to use.
+fn choose_target(cli: &mut Cli, target: LogTarget) {
+    cli.command.choose(target);
+    // Scripts that truncate a directory may have a default server for other commands, whose records must stay.
+    if let Command::Truncate(args) = &mut cli.command
+        && target == LogTarget::AsNamed
+        && log_dir::is_standalone(&cli.global.context().root)
+    {
+        args.server.server = None;
+    }
+}
+
+/// Rejects a `truncate --topic` that would use a directory which nobody has named, although `read --topic` uses a
+/// default server.
+#[cfg(feature = "program")]
+fn check_truncated_topic(
+    cli: &Cli,
+    matches: &ArgMatches,
+    file: Option<&ConfigFile>,
+) -> Result<(), Failure> {
+    let Command::Truncate(args) = &cli.command else { return Ok(()) };
+    let Some(topic) = &args.topic else { return Ok(()) };
+    let Some(server) = &args.server.server else { return Ok(()) };
+    let flags = settings::Settings::of(&command(), matches, file).all;
+    let is_dir_named =
+        flags.iter().any(|it| it.key == "dir" && it.source != settings::SettingSource::Default);
+    if is_dir_named || !log_dir::is_standalone(&cli.global.dir) {
+        return Ok(());
+    }
+    let dir = cli.global.dir.display();
+    let message = format!(
+        "nothing was removed: topic {topic} could be the one on the server {server}, which PROGLOG_SERVER or the \
+         configuration file names, or the one in the default directory {dir}"
+    );
+    Err(Failure::usage(message).hint(format!("add `--server {server}` or `--dir {dir}`")))
 }
 
 /// Ends the program when there is no command to run: prints the help that was requested, or reports the mistake.

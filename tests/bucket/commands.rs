@@ -114,7 +114,7 @@ fn a_truncation_of_a_directory_removes_only_the_evicted_records_that_it_names() 
     let dry_run = server.on_directory("--log t truncate --before 4 --dry-run").success();
     assert!(dry_run.contains("would remove") && dry_run.contains("4 records"), "{dry_run}");
     let removed = server.on_directory("--log t truncate --before 2").success();
-    assert!(removed.contains("2 records") && removed.ends_with("offset 2\n"), "{removed}");
+    assert!(removed.contains("2 records") && removed.contains("offset 2 ("), "{removed}");
     assert_fails(server.on_directory("--log t read --offset 1"), exit::NOT_IN_LOG, "out of range");
 
     server.on_directory("--log t cursors set slow 4 --hold").success();

@@ -163,5 +163,8 @@ fn truncating_the_log_of_a_server_says_how_the_server_does_it() {
     let out_of_range = place.run("truncate --before 4");
     assert_said(&out_of_range, 4, &["out of range"]);
     let removed = place.run(&advice.replace("HOST:PORT", &serving.grpc.to_string())).success();
-    assert_eq!(removed, "removed 3 records; the log starts at offset 3\n");
+    assert_eq!(
+        removed,
+        format!("removed 3 records; the log starts at offset 3 (server {})\n", serving.grpc)
+    );
 }

@@ -176,8 +176,8 @@ fn a_topic_is_truncated_by_time_or_emptied_up_to_its_holds() {
         assert!(by_time.stderr.contains("stay in partitions 1 and 2"), "{}", by_time.stderr);
         assert_eq!(BTreeSet::from_iter(topic.read("%p").lines()), ["1", "2"].into());
         topic.run("--log t~2 cursors delete c").success();
-        let said = format!("removed {} records from the 3 partitions of topic t\n", n_records());
-        assert_eq!(topic.run("truncate --topic t --before end").success(), said);
+        let said = format!("removed {} records from the 3 partitions of topic t (", n_records());
+        assert!(topic.run("truncate --topic t --before end").success().starts_with(&said));
         assert_eq!(n_records(), 0);
     });
 }

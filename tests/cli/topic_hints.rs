@@ -61,7 +61,7 @@ fn a_hint_manages_topics_and_groups() {
         follow("consumer-groups --reset-offsets --group g --topic x:1 --to-earliest --execute");
         assert_eq!(run("group describe g").success(), run("groups describe g").success());
         assert!(follow("group offset-delete g -t x").contains("group g in topic x"));
-        assert_eq!(follow("delete topic x"), "deleted topic x\n");
+        assert!(follow("delete topic x").starts_with("deleted topic x ("));
         assert!(follow("read --topic x").starts_with("NAME"));
     });
 }

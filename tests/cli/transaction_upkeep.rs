@@ -61,7 +61,7 @@ fn a_truncation_stops_at_an_open_transaction_and_says_so() {
         assert!(output.success().starts_with("nothing to remove"));
     }
     place.run("transactions abort shop").success();
-    assert!(place.run("--log t truncate --before end").success().ends_with("at offset 6\n"));
+    assert!(place.run("--log t truncate --before end").success().contains("at offset 6 ("));
 }
 
 #[test]

@@ -1,5 +1,6 @@
-//! `truncate --server`. `truncate.trycmd` has the cases for a directory.
+//! `truncate --server`, and where removals act. `truncate.trycmd` has the cases for a directory.
 
+use crate::cli::logs::{assert_fails, in_both_modes};
 use crate::cli::support::{Place, RunOutput};
 
 /// A directory whose log `orders` has three segments of two records.
@@ -34,7 +35,11 @@ fn a_server_and_a_node_remove_whole_segments_that_no_cursor_holds() {
             ("truncate --before 3", "removed 2 records; the log starts at offset 2"),
             ("truncate --before @-0s", "removed 2 records; the log starts at offset 4"),
         ] {
-            assert_eq!(run(words).success().trim_end(), printed, "{words}");
+            assert_eq!(
+                run(words).success(),
+                format!("{printed} (server {})\n", serving.grpc),
+                "{words}"
+            );
         }
         run("cursors delete mailer").success();
         for (words, exit) in
@@ -46,7 +51,7 @@ fn a_server_and_a_node_remove_whole_segments_that_no_cursor_holds() {
         let removed: serde_json::Value = serde_json::from_str(&removed).expect("JSON");
         assert_eq!(
             removed,
-            serde_json::json!({"dry_run": false, "records": 2, "lowest_offset": 6})
+            serde_json::json!({"dry_run": false, "records": 2, "lowest_offset": 6, "server": serving.grpc.to_string()})
         );
     }
 }
@@ -62,5 +67,61 @@ fn a_server_in_the_environment_does_not_displace_a_directory() {
         RunOutput::of(command.output().expect("proglog runs")).success()
     };
     assert!(truncate(&place_with_orders()).starts_with("removed 1 segment, 2 records"));
-    assert_eq!(truncate(&Place::new()), "removed 2 records; the log starts at offset 2\n");
+    assert!(truncate(&Place::new()).ends_with(&format!("offset 2 (server {})\n", serving.grpc)));
+}
+
+#[test]
+fn a_topic_is_not_truncated_in_the_default_directory_while_a_server_is_set() {
+    let place = place_with_orders();
+    place.run("backup proglog-data").success();
+    let serving = place.serve();
+    let server = serving.grpc.to_string();
+    place.write("server.toml", &format!("[truncate]\nserver = \"{server}\"\n"), 0o600);
+    place.write("dir.toml", "dir = \"./proglog-data\"\n", 0o600);
+    let words = "truncate --topic orders --before end";
+    let truncate = |flags: &str| {
+        let mut command = place.bare_command(format!("{words} {flags}").split_whitespace());
+        RunOutput::of(command.env("PROGLOG_SERVER", &server).output().expect("proglog runs"))
+    };
+    let hint = format!("add `--server {server}` or `--dir ./proglog-data`");
+    assert_fails(truncate(""), 2, &hint);
+    assert_fails(truncate("--hold-bytes 1"), 2, &hint);
+    assert_fails(place.run_bare(&format!("{words} --config server.toml")), 2, &hint);
+    for (flags, meant) in [
+        ("--dry-run --config dir.toml", "directory ./proglog-data"),
+        ("--dir ./proglog-data", "directory ./proglog-data"),
+        (&*format!("--server {server}"), &*format!("server {server}")),
+    ] {
+        let said = truncate(flags).success();
+        assert!(said.contains(" 6 records ") && said.contains(meant), "{said}");
+    }
+}
+
+#[test]
+fn each_removal_says_where_it_has_acted() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        let dir = place.log().display().to_string();
+        let meant = to.strip_prefix(" --server ").unwrap_or(&dir);
+        for output in ["text", "json"] {
+            run("topics create t --partitions 2").success();
+            run("--log t cursors set c start").success();
+            for words in [
+                "truncate --topic t --before end",
+                "--log t cursors delete c",
+                "groups reset g --topic t --to end --yes",
+                "groups delete g --yes",
+                "logs delete t~1 --yes",
+                "topics delete t --yes",
+            ] {
+                let ran = run(&format!("{words} --output {output}"));
+                let said = if words.contains("reset") && output == "text" {
+                    ran.stderr
+                } else {
+                    ran.success()
+                };
+                assert!(said.contains(meant), "{words}: {said}");
+            }
+        }
+    });
 }

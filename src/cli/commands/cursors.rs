@@ -10,7 +10,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{print_json, print_result, print_table};
+use crate::cli::reporting::output::{print_json, print_table};
 use crate::cli::target::Target;
 use crate::log::{
     CatalogError, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, Offset,
@@ -147,7 +147,12 @@ pub(crate) fn run(
         CursorsCommand::Delete { name, expect, .. } => {
             target.delete_cursor(log, &name, expect.map(Offset))?;
             let document = json!({"name": name, "deleted": true});
-            print_result(out, context.output, &format!("deleted cursor {name}"), &document)?;
+            target.place().print_result(
+                out,
+                context.output,
+                &format!("deleted cursor {name}"),
+                &document,
+            )?;
         }
     }
     Ok(Exit::Done)

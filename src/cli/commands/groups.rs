@@ -14,7 +14,8 @@ use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json, print_result, quoted};
+use crate::cli::reporting::output::{counted, print_json, quoted};
+use crate::cli::reporting::place::Placed;
 use crate::cli::target::Target;
 use crate::log::{GroupReset, PartitionReset, ResetOptions, ResetTo};
 use crate::text::group_json::ResetDocument;
@@ -47,12 +48,17 @@ pub(crate) fn run(
             deleted.map_err(|failure| advise(failure, &name, context))?;
             let sentence = format!("deleted the offsets of group {name} in topic {topic}");
             let document = json!({"name": name, "topic": topic.as_str(), "deleted": true});
-            print_result(out, context.output, &sentence, &document)?;
+            target.place().print_result(out, context.output, &sentence, &document)?;
         }
         GroupsCommand::Delete { name, force, .. } => {
             target.delete_group(&name, force).map_err(|failure| advise(failure, &name, context))?;
             let document = json!({"name": name, "deleted": true});
-            print_result(out, context.output, &format!("deleted group {name}"), &document)?;
+            target.place().print_result(
+                out,
+                context.output,
+                &format!("deleted group {name}"),
+                &document,
+            )?;
         }
     }
     Ok(Exit::Done)
@@ -81,8 +87,10 @@ fn reset(
     let options = ResetOptions { to: *to, partition: *partition, dry_run: !yes, force: *force };
     let reset = target.reset_group(name, topic, options);
     let reset = reset.map_err(|failure| advise(warn_of_shift(failure, options), name, context))?;
+    let place = &target.place();
     if context.is_json() {
-        print_json(out, &ResetDocument::of(name, topic.as_str(), options.dry_run, &reset))?;
+        let document = ResetDocument::of(name, topic.as_str(), options.dry_run, &reset);
+        print_json(out, &Placed { document, place })?;
     } else {
         report::reset(&reset, out)?;
     }
@@ -94,6 +102,8 @@ fn reset(
         ));
     } else if options.dry_run {
         context.note("nothing was changed; add --yes to do it");
+    } else if !context.is_json() {
+        context.note(&format!("the group was reset ({place})"));
     }
     Ok(())
 }

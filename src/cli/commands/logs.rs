@@ -105,7 +105,7 @@ fn delete(
     others.retain(|log| log.name != *name);
     target.delete_log(name)?;
     let document = json!({"name": name.as_str(), "deleted": true});
-    print_result(out, context.output, &format!("deleted log {name}"), &document)?;
+    target.place().print_result(out, context.output, &format!("deleted log {name}"), &document)?;
     if !others.is_empty() {
         let topic = name.topic_name();
         context.note(&format!(

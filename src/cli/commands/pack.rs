@@ -10,7 +10,8 @@ use crate::cli::parsing::pack_args::PackingArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{binary_bytes, counted, print_result};
+use crate::cli::reporting::output::{binary_bytes, counted};
+use crate::cli::reporting::place::Place;
 use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::{progress, recovery_notes};
 use crate::cli::system::{log_dir, named_log};
@@ -130,7 +131,7 @@ fn report(
         format!("{name}: {} to {}, {removed} removed", binary_bytes(before), binary_bytes(after));
     let document =
         json!({"log": name, "bytes_before": before, "bytes_after": after, "removed": n_removed});
-    print_result(out, context.output, &sentence, &document)?;
+    Place::directory(&context.root).print_result(out, context.output, &sentence, &document)?;
     Ok(Exit::Done)
 }
 

@@ -11,6 +11,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_json, quoted};
+use crate::cli::reporting::place::{Place, Placed};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{
     self, CatalogReader, Consent, LogConfig, LogEntry, LogError, LogReader, Offset, RepairStep,
@@ -62,10 +63,11 @@ pub(crate) fn run(
     if outcome.done.is_empty() && outcome.left.is_empty() {
         log_dir::check(&LogReader::open(&context.dir)?, &context.dir)?;
     }
+    let place = &Place::directory(&context.root);
     if context.is_json() {
-        print_json(out, &outcome.document())?;
+        print_json(out, &Placed { document: outcome.document(), place })?;
     } else {
-        outcome.print(out)?;
+        outcome.print(place, out)?;
         if let Some(advice) = outcome.advice(&args) {
             context.note(advice);
         }
@@ -156,7 +158,7 @@ impl Outcome {
         }
     }
 
-    fn print(&self, out: &mut impl Write) -> io::Result<()> {
+    fn print(&self, place: &Place, out: &mut impl Write) -> io::Result<()> {
         for step in &self.done {
             writeln!(out, "done: {}", step.describe())?;
         }
@@ -168,7 +170,11 @@ impl Outcome {
         if let Some(quarantine) = &self.quarantine {
             writeln!(out, "the discarded bytes are in {quarantine}")?;
         }
-        writeln!(out, "{}", self.sentence())?;
+        if self.done.is_empty() {
+            writeln!(out, "{}", self.sentence())?;
+        } else {
+            writeln!(out, "{} ({place})", self.sentence())?;
+        }
         out.flush()
     }
 

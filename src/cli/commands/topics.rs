@@ -67,7 +67,12 @@ pub(crate) fn run(
         TopicsCommand::Delete { name, .. } => {
             target.delete_topic(name)?;
             let document = json!({"name": name.as_str(), "deleted": true});
-            print_result(out, context.output, &format!("deleted topic {name}"), &document)?;
+            target.place().print_result(
+                out,
+                context.output,
+                &format!("deleted topic {name}"),
+                &document,
+            )?;
         }
     }
     Ok(Exit::Done)

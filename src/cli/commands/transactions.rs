@@ -13,7 +13,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{print_result, quoted};
+use crate::cli::reporting::output::quoted;
 
 const DETAILS: &str = "\
 A producer of Kafka's clients names itself by a transactional id. While its transaction is open, the
@@ -102,7 +102,12 @@ pub(crate) fn run(
                 through_server(failure, "abort", Some(&id)).warn_if_unknown(MAY_BE_ABORTED)
             })?;
             let sentence = format!("aborted the transaction of {id:?}, and fenced its producer");
-            print_result(out, context.output, &sentence, &json!({"id": id, "aborted": true}))?;
+            target.place().print_result(
+                out,
+                context.output,
+                &sentence,
+                &json!({"id": id, "aborted": true}),
+            )?;
         }
     }
     Ok(Exit::Done)

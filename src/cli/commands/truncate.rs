@@ -12,7 +12,8 @@ use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::output::{OutputFormat, binary_bytes, counted, print_result};
+use crate::cli::reporting::output::{OutputFormat, binary_bytes, counted};
+use crate::cli::reporting::place::Place;
 use crate::cli::target::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use crate::log::{LogName, Offset};
 use crate::text::time::now_us;
@@ -24,7 +25,8 @@ older records may stay, too. `end` empties the log, and offsets continue. Record
 holding cursor hasn't read stay, and so do those from the oldest open transaction on.
 
 With --server it needs `admin`, and `consume` for a time. PROGLOG_SERVER and the configuration file
-count only if the directory holds no standalone log.
+count only if the directory holds no standalone log. If they name a server and the default directory
+holds a log, --topic needs --server or --dir.
 
 Examples:
   proglog truncate --before 100000 --dry-run
@@ -89,12 +91,13 @@ pub(crate) fn run(
     let (log, mut offsets) = target.describe(&context.log)?;
     let before = target.resolve_point(&log, &mut offsets, args.before, now_us())?;
     let removal = target.truncate(&log, &offsets, &request(before), context)?;
-    print(&removal, args.dry_run, context.output, out)?;
+    print(&removal, &target.place(), args.dry_run, context.output, out)?;
     Ok(Exit::Done)
 }
 
 fn print(
     removal: &Removal,
+    place: &Place,
     dry_run: bool,
     format: OutputFormat,
     out: &mut impl Write,
@@ -115,18 +118,18 @@ fn print(
             };
             let document =
                 TruncateDocument { dry_run, segments, records, bytes, lowest_offset: lowest };
-            print_result(out, format, &format!("{sentence} at offset {lowest}"), &document)
+            place.print_result(out, format, &format!("{sentence} at offset {lowest}"), &document)
         }
         None if dry_run => {
             let sentence =
                 format!("would remove up to {amount}: the whole segments before offset {lowest}");
             let document = json!({ "dry_run": true, "max_records": records, "before": lowest });
-            print_result(out, format, &sentence, &document)
+            place.print_result(out, format, &sentence, &document)
         }
         None => {
             let sentence = format!("removed {amount}; the log starts at offset {lowest}");
             let document = json!({ "dry_run": false, "records": records, "lowest_offset": lowest });
-            print_result(out, format, &sentence, &document)
+            place.print_result(out, format, &sentence, &document)
         }
     }
 }
@@ -153,12 +156,16 @@ mod tests {
         for (dry_run, sentence) in [
             (
                 true,
-                "would remove 2 segments, 20 records, 224 B; the log would start at offset 30\n",
+                "would remove 2 segments, 20 records, 224 B; the log would start at offset 30 (directory d)\n",
             ),
-            (false, "removed 2 segments, 20 records, 224 B; the log starts at offset 30\n"),
+            (
+                false,
+                "removed 2 segments, 20 records, 224 B; the log starts at offset 30 (directory d)\n",
+            ),
         ] {
             let mut out = Vec::new();
-            print(&removal, dry_run, OutputFormat::Text, &mut out).expect("memory");
+            print(&removal, &Place::Dir("d".into()), dry_run, OutputFormat::Text, &mut out)
+                .expect("memory");
             assert_eq!(String::from_utf8_lossy(&out), sentence);
         }
     }

@@ -1,6 +1,6 @@
 //! The program's output, error messages and exit codes.
 //!
-//! - Results: `output` (text and JSON), `streams` (standard streams), `context` (the global flags).
+//! - Results: `output` (text and JSON), `place`, `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.
 //! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `retention_notes`, `held_back`.
 
@@ -12,6 +12,7 @@ pub(super) mod log_failure;
 pub(super) mod log_rows;
 pub(super) mod logging;
 pub(super) mod output;
+pub(super) mod place;
 pub(super) mod progress;
 pub(super) mod recovery_notes;
 pub(super) mod retention_notes;

@@ -26,6 +26,7 @@ pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;
 pub(super) use self::scans::{Gap, ScanRequest};
 pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
+use super::reporting::place::Place;
 #[cfg(feature = "program")]
 use super::system::blocking_client::BlockingClient;
 use super::system::file_limit;
@@ -53,6 +54,15 @@ impl Target {
             Target::Server(_) => {}
         }
         self
+    }
+
+    /// The target as a result names it.
+    pub(crate) fn place(&self) -> Place {
+        match self {
+            Target::Directory(dir) => Place::directory(&dir.root),
+            #[cfg(feature = "program")]
+            Target::Server(server) => Place::Server(server.client.address().to_owned()),
+        }
     }
 
     /// The path of the directory, if the target is one.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, listed, print_result};
+use crate::cli::reporting::output::{counted, listed};
 use crate::cli::target::{Removal, Target, TruncatePoint, Truncation, entry_of};
 use crate::log::{LogName, LogSummary};
 use crate::text::time::now_us;
@@ -86,7 +86,7 @@ pub(super) fn truncate(
     let from = counted(partitions.len() as u64, "partition");
     let sentence = format!("{verb} {} from the {from} of topic {name}", counted(records, unit));
     let document = TopicDocument { dry_run: request.is_dry_run, records, partitions };
-    print_result(out, context.output, &sentence, &document)?;
+    target.place().print_result(out, context.output, &sentence, &document)?;
     Ok(Exit::Done)
 }
 
