@@ -19,7 +19,7 @@ const CONCURRENT_APPENDS: usize = 64;
 #[non_exhaustive]
 pub struct TopicProducerConfig {
     /// The partitioner for records with a key. Without one, the producer uses [`Partitioner::Murmur2`], and fails with
-    /// `partitioner_mismatch` if the topic's newest keys fit only the other one. That check needs the permission
+    /// `partitioner_mismatch` if the topic's newest keys fit only another one. That check needs the permission
     /// `consume`, and is left out without it.
     pub partitioner: Option<Partitioner>,
     /// How often the producer asks whether the topic has got more partitions. Default 1 minute.
@@ -168,7 +168,9 @@ impl TopicProducer {
             let mut check = KeyCheck::new(&self.router);
             // A producer that may not read can't make the check.
             let _ = self.read_newest_keys(&mut check).await;
-            check.finish().map_err(rejected)?;
+            if let Some(warning) = check.finish().map_err(rejected)? {
+                tracing::warn!("{warning}");
+            }
             self.needs_key_check = false;
         }
         self.router.start_next_batch();

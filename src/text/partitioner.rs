@@ -22,20 +22,20 @@ pub enum Partitioner {
     Murmur2,
     /// The default of librdkafka, and so of kcat and of Confluent's clients.
     Crc32,
+    /// The default of sarama, and so of kaf.
+    #[value(alias = "sarama")]
+    Fnv1a,
 }
 
 impl Partitioner {
+    /// All partitioners, in the order of the variants.
+    const ALL: [Partitioner; 3] = [Partitioner::Murmur2, Partitioner::Crc32, Partitioner::Fnv1a];
+
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Partitioner::Murmur2 => "murmur2",
             Partitioner::Crc32 => "crc32",
-        }
-    }
-
-    const fn other(self) -> Partitioner {
-        match self {
-            Partitioner::Murmur2 => Partitioner::Crc32,
-            Partitioner::Crc32 => Partitioner::Murmur2,
+            Partitioner::Fnv1a => "fnv1a",
         }
     }
 
@@ -44,9 +44,18 @@ impl Partitioner {
             // Java has no unsigned numbers, so its client clears the sign.
             Partitioner::Murmur2 => murmur2(key) & 0x7FFF_FFFF,
             Partitioner::Crc32 => crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, key) as u32,
+            // sarama takes the hash as a signed number, and negates a negative remainder.
+            Partitioner::Fnv1a => fnv1a(key).cast_signed().unsigned_abs(),
         };
         hash % n_partitions
     }
+}
+
+/// FNV-1a of 32 bits.
+fn fnv1a(bytes: &[u8]) -> u32 {
+    const OFFSET_BASIS: u32 = 0x811C_9DC5;
+    const PRIME: u32 = 0x0100_0193;
+    bytes.iter().fold(OFFSET_BASIS, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(PRIME))
 }
 
 /// MurmurHash2 of 32 bits, with the seed that Kafka uses.
@@ -145,27 +154,33 @@ impl Router {
     }
 }
 
-/// Finds out whether a topic's producers use the other partitioner. The caller reads the records, since a directory, a
+/// Finds out whether a topic's producers use another partitioner. The caller reads the records, since a directory, a
 /// server and a client each do that in their own way.
 ///
-/// The check fails if the other partitioner explains the place of every key that was read, and the router's doesn't.
-/// Keys that fit neither, as in a topic that has grown, prove nothing.
+/// The check fails if another partitioner explains the place of every key that was read, and the router's doesn't.
+/// Keys that fit none, as in a topic that has grown, are only worth a warning.
 pub(crate) struct KeyCheck<'a> {
     router: &'a Router,
     n_partitions_read: usize,
-    all_fit_own: bool,
-    all_fit_other: bool,
+    n_keys: u64,
+    /// How many of the keys are where each partitioner puts them, in the order of [`Partitioner::ALL`].
+    n_fitting: [u64; Partitioner::ALL.len()],
 }
 
 impl<'a> KeyCheck<'a> {
     pub(crate) const fn new(router: &'a Router) -> KeyCheck<'a> {
-        KeyCheck { router, n_partitions_read: 0, all_fit_own: true, all_fit_other: true }
+        KeyCheck { router, n_partitions_read: 0, n_keys: 0, n_fitting: [0; Partitioner::ALL.len()] }
+    }
+
+    const fn n_misplaced(&self, partitioner: Partitioner) -> u64 {
+        self.n_keys - self.n_fitting[partitioner as usize]
     }
 
     /// Whether further partitions need not be read. In a topic that fits the router, that is usually so after one.
-    pub(crate) const fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
+        let fitting = Partitioner::ALL.into_iter().filter(|it| self.n_misplaced(*it) == 0);
         self.router.n_partitions == 1
-            || !self.all_fit_other
+            || (self.n_keys >= CHECKED_RECORDS && fitting.eq([self.router.partitioner]))
             || self.n_partitions_read == CHECKED_PARTITIONS
     }
 
@@ -179,20 +194,38 @@ impl<'a> KeyCheck<'a> {
     /// Notes the key of a record. An empty one doesn't count, because librdkafka sends it to a random partition.
     pub(crate) fn note(&mut self, partition: u32, key: Option<&[u8]>) {
         let Some(key) = key.filter(|key| !key.is_empty()) else { return };
-        let Router { partitioner, n_partitions, .. } = *self.router;
-        self.all_fit_own &= partitioner.partition_of(key, n_partitions) == partition;
-        self.all_fit_other &= partitioner.other().partition_of(key, n_partitions) == partition;
+        self.n_keys += 1;
+        for (partitioner, n_fitting) in Partitioner::ALL.into_iter().zip(&mut self.n_fitting) {
+            *n_fitting +=
+                u64::from(partitioner.partition_of(key, self.router.n_partitions) == partition);
+        }
     }
 
-    pub(crate) fn finish(self) -> Result<(), CatalogError> {
-        if self.all_fit_own || !self.all_fit_other {
-            return Ok(());
+    /// Fails if only another partitioner fits all keys. Returns a warning if most keys contradict the router's.
+    pub(crate) fn finish(self) -> Result<Option<String>, CatalogError> {
+        let own = self.router.partitioner;
+        let name = &self.router.topic;
+        let best =
+            Partitioner::ALL.into_iter().min_by_key(|it| self.n_misplaced(*it)).unwrap_or(own);
+        if self.n_misplaced(own) > 0 && self.n_misplaced(best) == 0 {
+            return Err(CatalogError::PartitionerMismatch {
+                name: name.to_string(),
+                fits: best.name(),
+            });
         }
-        let name = self.router.topic.to_string();
-        Err(CatalogError::PartitionerMismatch {
-            name,
-            fits: self.router.partitioner.other().name(),
-        })
+        if 2 * self.n_misplaced(own) <= self.n_keys {
+            return Ok(None);
+        }
+        let cause = if 2 * self.n_misplaced(best) < self.n_keys {
+            format!("most of them fit the partitioner {}", best.name())
+        } else {
+            "the topic has grown, or its producers choose partitions in another way".to_owned()
+        };
+        Ok(Some(format!(
+            "most of the newest keys of topic {name} aren't in the partitions that {} chooses, so a new value or a \
+             delete marker may miss its key: {cause}",
+            own.name()
+        )))
     }
 }
 
@@ -219,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_check_fails_only_if_all_keys_fit_the_other_partitioner() {
+    fn the_key_check_fails_only_if_all_keys_fit_another_partitioner() {
         let check = |place: &dyn Fn(&[u8]) -> u32| {
             let router = router(6, Partitioner::Murmur2);
             let mut check = KeyCheck::new(&router);
@@ -229,8 +262,9 @@ mod tests {
             check.note(5, Some(b""));
             check.finish()
         };
-        assert_eq!(check(&|key| Partitioner::Murmur2.partition_of(key, 6)), Ok(()));
-        assert_eq!(check(&|key| Partitioner::Crc32.partition_of(key, 3)), Ok(()), "it has grown");
+        assert_eq!(check(&|key| Partitioner::Murmur2.partition_of(key, 6)), Ok(None));
+        let grown = check(&|key| Partitioner::Crc32.partition_of(key, 1));
+        assert!(matches!(grown, Ok(Some(warning)) if warning.contains("has grown")));
         let mismatch = CatalogError::PartitionerMismatch { name: "t".into(), fits: "crc32" };
         assert_eq!(check(&|key| Partitioner::Crc32.partition_of(key, 6)), Err(mismatch));
     }

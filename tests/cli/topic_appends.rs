@@ -85,6 +85,22 @@ fn keys_of_the_other_partitioner_stop_an_append_until_one_is_named() {
     });
 }
 
+/// FNV-1a gives 0xe40c292c for `a` and 0xbf9cf968 for `foobar`. sarama takes both as negative numbers.
+#[test]
+fn keys_that_sarama_has_placed_stop_an_append_and_most_such_keys_get_a_note() {
+    with_topic("--partitions 7", |topic| {
+        let places = topic.append(" -K : --partitioner fnv1a --print-offsets", "a:1\nfoobar:1\n");
+        assert_eq!(places.success(), "6 0\n4 0\n");
+        let lines = String::from_iter((0..30).map(|number| format!("key-{number}:v\n")));
+        assert_eq!(topic.append(" -K : --partitioner fnv1a", &lines).stderr, "");
+        assert_fails(topic.append(" -K : -Z", "a:\n"), 5, "add `--partitioner fnv1a`");
+        topic.append(" -K : --partition 0", "a:2\n").success();
+        let noted = topic.append(" -K : -Z", "a:\n");
+        assert!(noted.stderr.contains("fit the partitioner fnv1a"), "{}", noted.stderr);
+        noted.success();
+    });
+}
+
 #[test]
 fn a_bad_record_keeps_its_whole_batch_out_of_every_partition() {
     with_topic("--partitions 2 --compact", |topic| {

@@ -182,6 +182,17 @@ fn keys_of_the_other_partitioner_are_a_conflict() {
 }
 
 #[test]
+fn keys_that_mostly_contradict_the_partitioner_get_a_warning() {
+    let server = Server::start("");
+    let records =
+        Vec::from_iter((0..60).map(|number| json!({"key": number.to_string(), "text": ""})));
+    server.post("?partitioner=fnv1a", &[], &records, 201);
+    server.post("?partition=0", &[], &records[..4], 201);
+    let warning = server.post("", &[], &records, 201)["warning"].to_string();
+    assert!(warning.contains("fit the partitioner fnv1a"), "{warning}");
+}
+
+#[test]
 fn records_beyond_the_servers_retention_get_a_warning() {
     let server = Server::start("--retain-age 7d");
     let old = [json!({"text": "a", "timestamp": "2020-01-01T00:00:00Z"})];

@@ -100,7 +100,7 @@ def check_keys_go_where_librdkafka_puts_them() -> None:
         return sorted((json.dumps(record["key"]), record["partition"]) for record in records)
 
     with server():
-        for ours, theirs in ("murmur2", "murmur2_random"), ("crc32", "consistent_random"):
+        for ours, theirs in ("murmur2", "murmur2_random"), ("crc32", "consistent_random"), ("fnv1a", "fnv1a_random"):
             run(f"for t in {ours} {theirs}; do proglog topics create $t --partitions 13 {TO}; done")
             produce(theirs, [{"key": key, "value": b""} for key in keys], partitioner=theirs)
             run(f"proglog append --topic {ours} --partitioner {ours} --format json {TO}", lines)

@@ -65,7 +65,7 @@ pub(crate) struct AppendArgs {
     #[arg(long, value_name = "N|key", value_parser = PartitionChoice::parse, requires = "topic")]
     pub(super) partition: Option<PartitionChoice>,
 
-    /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only crc32]
+    /// With --topic: how a key chooses its partition [default: murmur2, but fail if the newest keys fit only another]
     #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
     pub(super) partitioner: Option<Partitioner>,
 

@@ -14,7 +14,7 @@ pub(crate) struct Placement<'a> {
     context: &'a Context,
     router: Router,
     choice: Option<PartitionChoice>,
-    /// Whether the user has chosen the partitioner. Keys that fit the other one are then only worth a note.
+    /// Whether the user has chosen the partitioner. Keys that fit another one are then only worth a note.
     is_partitioner_named: bool,
     are_keys_checked: bool,
     /// Whether the topic is compacted.
@@ -66,7 +66,7 @@ impl<'a> Placement<'a> {
         })
     }
 
-    /// Fails if the topic's newest keys fit only the other partitioner.
+    /// Fails if the topic's newest keys fit only another partitioner, and prints a note if most contradict this one.
     fn check_keys(&self) -> Result<(), Failure> {
         let own = self.router.partitioner.name();
         let mut check = KeyCheck::new(&self.router);
@@ -88,7 +88,12 @@ impl<'a> Placement<'a> {
                 );
                 Err(failure(error).field("partitioner", fits).hint(hint))
             }
-            checked => checked.map_err(failure),
+            Err(error) => Err(failure(error)),
+            Ok(Some(warning)) => {
+                self.context.note(&warning);
+                Ok(())
+            }
+            Ok(None) => Ok(()),
         }
     }
 }

@@ -14,11 +14,12 @@ import { announce, chip, link } from "./parts.js";
 const PARTITIONERS = [
   ["murmur2", "murmur2, as Java's client"],
   ["crc32", "crc32, as librdkafka"],
+  ["fnv1a", "fnv1a, as sarama"],
 ];
 
 /** Sends the record of one dialog. Sending it once more after a lost response doesn't store it twice. */
 class Sender {
-  /** Appears once the server has found that a topic's keys fit only the other partitioner. */
+  /** Appears once the server has found that a topic's keys fit only another partitioner. */
   partitioner = choice("Partitioner", { name: "partitioner", disabled: true }, PARTITIONERS);
   #select = /** @type {HTMLSelectElement} */ (this.partitioner.lastElementChild);
   #attempt = { content: "", key: "" };

@@ -41,9 +41,10 @@ pub(in crate::server::http) struct TopicAppended {
     records: u64,
     /// The partitions that have got records, in ascending order.
     partitions: Vec<PartitionAppended>,
-    /// Present if records are older than the retention, which may remove them at once.
+    /// Present if records are older than the retention, which may remove them at once; or if most of the topic's
+    /// newest keys contradict the partitioner.
     #[serde(skip_serializing_if = "Option::is_none")]
-    warning: Option<&'static str>,
+    warning: Option<String>,
 }
 
 /// The records of a request that one partition has stored.
@@ -74,7 +75,7 @@ pub(in crate::server::http) struct PartitionAppended {
     params(
         ("topic" = String, Path, description = "The topic's name"),
         ("partition" = Option<String>, Query, description = "The partition of all records; or `key`, to ignore their field `partition`"),
-        ("partitioner" = Option<String>, Query, description = "`murmur2` as in Java's client, or `crc32` as in librdkafka; without it, murmur2 is used, and the request fails if the topic's newest keys fit only crc32"),
+        ("partitioner" = Option<String>, Query, description = "`murmur2` as in Java's client, `crc32` as in librdkafka, or `fnv1a` as in sarama; without it, murmur2 is used, and the request fails if the topic's newest keys fit only another"),
         ("timestamp" = Option<String>, Query, description = "`now`: the records get the time of the append, whatever their own times are"),
         ("split" = Option<String>, Query, description = "`json`: each JSON object of the body becomes a raw record; `lines`: each line does"),
         ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 bytes; a retry with the same key appends only what is missing"),
@@ -92,7 +93,7 @@ pub(in crate::server::http) struct PartitionAppended {
         (status = 201, description = "All partitions have stored their records", body = TopicAppended, content_type = "application/json"),
         (status = 400, description = "The body, a record, a parameter or a header is invalid"),
         (status = 404, description = "There is no such topic or partition"),
-        (status = 409, description = "The topic's newest keys fit only the other partitioner"),
+        (status = 409, description = "The topic's newest keys fit only another partitioner"),
         (status = 413, description = "The body or a record is too large"),
         (status = 422, description = "The idempotency key was used for other records"),
         (status = 503, description = "The server is too busy (with Retry-After), or a partition accepts no appends"),
@@ -116,8 +117,8 @@ pub(super) async fn append_to_topic(
     // The records move into a list for each partition.
     let reserved = app.bodies.reserve(&mut memory, records.len() * size_of::<NewRecord>());
     reserved.map_err(|error| fail(error.into()))?;
-    let parts = split(&context, records, &options).await.map_err(fail)?;
-    let appended = submit(app, parts, options.producer).await.map_err(fail)?;
+    let placed = split(&context, records, &options).await.map_err(fail)?;
+    let appended = submit(app, placed, options.producer).await.map_err(fail)?;
     Ok((StatusCode::CREATED, document(&appended).map_err(|error| fail(error.into()))?)
         .into_response())
 }
@@ -134,7 +135,7 @@ fn parse(request: &Request, context: &Context) -> Result<(Options, BodyFormat), 
     let producer = producer::key_for_topic(request.headers(), &context.caller)?;
     let partitioner = |text: &str| {
         Partitioner::from_str(text, false)
-            .map_err(|_| format!("`{text}` is neither murmur2 nor crc32"))
+            .map_err(|_| format!("`{text}` isn't murmur2, crc32 or fnv1a"))
     };
     let is_now = |text: &str| match text {
         "now" | "input" => Ok(text == "now"),
@@ -161,12 +162,18 @@ struct Part {
     records: Vec<NewRecord>,
 }
 
+/// The records of a request by partition, and what the check of the partitioner has to say.
+struct Placed {
+    parts: BTreeMap<u32, Part>,
+    warning: Option<String>,
+}
+
 /// Assigns the records to their partitions, and rejects the request if any partition would reject one of them.
 async fn split(
     context: &Context,
     mut records: Vec<TopicRecord>,
     options: &Options,
-) -> Result<BTreeMap<u32, Part>, Problem> {
+) -> Result<Placed, Problem> {
     let app = &*context.app;
     let catalog = app.logs.set()?.current_catalog().await?;
     let mut logs = catalog.topic(context.name())?;
@@ -181,9 +188,11 @@ async fn split(
             record.record.forget_times();
         }
     }
+    let mut warning = None;
     if options.partitioner.is_none() && records.iter().any(TopicRecord::is_placed_by_key) {
         // The budget limits how many reads run at a time, and so the memory of the records that they hold.
-        app.response_budget.read(None, || check_keys(app, &logs, &router), |()| 0).await?;
+        warning =
+            app.response_budget.read(None, || check_keys(app, &logs, &router), |_| 0).await?.0;
     }
     let n_records = records.len();
     let mut parts = BTreeMap::new();
@@ -203,7 +212,11 @@ async fn split(
             .map_err(|rejected| invalid(rejected.error))?;
         part.records.push(record.record);
     }
-    if parts.is_empty() { Err(ServiceError::EmptyBatch.into()) } else { Ok(parts) }
+    if parts.is_empty() {
+        Err(ServiceError::EmptyBatch.into())
+    } else {
+        Ok(Placed { parts, warning })
+    }
 }
 
 impl Part {
@@ -214,9 +227,13 @@ impl Part {
     }
 }
 
-/// Fails if the topic's newest keys fit only the other partitioner. A partition that can't be read is left out, since
+/// Fails if the topic's newest keys fit only another partitioner. A partition that can't be read is left out, since
 /// that is no reason to reject records for the others.
-async fn check_keys(app: &App, logs: &[&LogEntry], router: &Router) -> Result<(), ServiceError> {
+async fn check_keys(
+    app: &App,
+    logs: &[&LogEntry],
+    router: &Router,
+) -> Result<Option<String>, ServiceError> {
     let mut check = KeyCheck::new(router);
     for (partition, entry) in (0..).zip(logs) {
         if check.is_done() {
@@ -244,13 +261,13 @@ async fn check_keys(app: &App, logs: &[&LogEntry], router: &Router) -> Result<()
 /// since each would wait as long for a busy server.
 async fn submit(
     app: &App,
-    parts: BTreeMap<u32, Part>,
+    placed: Placed,
     producer: Option<Producer>,
 ) -> Result<TopicAppended, Problem> {
     let mut n_expired = 0;
     let mut in_flight = Vec::new();
     let mut failed = Vec::new();
-    for (partition, Part { entry, log, records, .. }) in parts {
+    for (partition, Part { entry, log, records, .. }) in placed.parts {
         n_expired += app.logs.count_expired(&entry.name, &log, &records).await;
         match log.submit_by(Batch { records, expected_offset: None }, producer).await {
             Ok(pending) => in_flight.push((partition, pending)),
@@ -275,7 +292,12 @@ async fn submit(
         return Err(Problem::of_partition(error, partition, &partitions, unknown));
     }
     let records = partitions.iter().map(|partition| partition.records).sum();
-    Ok(TopicAppended { records, partitions, warning: (n_expired > 0).then_some(EXPIRED) })
+    let expired = (n_expired > 0).then(|| EXPIRED.to_owned());
+    let warning = expired
+        .into_iter()
+        .chain(placed.warning)
+        .reduce(|first, second| format!("{first}; {second}"));
+    Ok(TopicAppended { records, partitions, warning })
 }
 
 /// Whether a batch may be in its log despite this error.
