@@ -4,11 +4,13 @@
 //! - `settings`: what the settings of topics become, and what a server on the copy keeps
 //! - `groups`: committed offsets, the summary, and `--final`
 //! - `rules`: other histories, gaps, `--prune`, `--exclude`, and topics that fail
+//! - `empty_fetches`: a response without records is no gap
 //! - `logins`: TLS, certificates, passwords, and an ACL
 //! - `recorded`: transactions, from the responses of a real Kafka
 //!
 //! `support` has the source and its copy, and `proxy` a broker that intercepts requests.
 
+mod empty_fetches;
 mod groups;
 mod logins;
 mod proxy;

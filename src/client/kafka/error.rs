@@ -38,6 +38,9 @@ pub(crate) enum KafkaErrorKind {
     NewLeader,
     /// The partition doesn't have this offset: it lies before the log start offset, or after the end.
     OutOfRange { offset: u64 },
+    /// A compacted partition returns no batch from this offset on, although it ends later. Compaction may have removed
+    /// those records, but a broker that can't load them responds in the same way.
+    NoRecords { offset: u64 },
     /// The batch at this offset has a wrong checksum, or can't be decompressed or decoded.
     Corrupt { offset: u64 },
     /// The message at this offset has format 0 or 1, from before Kafka 0.11.

@@ -6,7 +6,6 @@
 //! early is kept until its turn, and until then no further fetch is shared, so at most two responses are being decoded.
 
 use std::collections::BTreeMap;
-use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -122,23 +121,12 @@ impl Reading {
                 self.deliver(index, fetched).await?;
             }
         }
-        let mut was_empty = false;
         while self.is_wanted(index) {
             let from = self.ranges[index].from;
-            let error = match self.fetch(index, &[]).await {
+            let error = match self.fetch_records(index).await {
                 Ok(fetched) => {
-                    let is_empty = self.is_gap_to_the_end(index, &fetched);
-                    // Records would be lost if a passing state were taken for a gap, so it has to be seen twice.
-                    if mem::replace(&mut was_empty, is_empty) && is_empty {
-                        let chunk = Chunk::new(
-                            from..self.ranges[index].until,
-                            bounds(&fetched),
-                            Vec::new(),
-                        );
-                        self.advance(index, chunk).await;
-                    }
                     self.deliver(index, fetched).await?;
-                    unavailable(format!("the leader returns no records at offset {from}"))
+                    no_records(from)
                 }
                 Err(error) => error,
             };
@@ -150,8 +138,25 @@ impl Reading {
         Ok(())
     }
 
-    /// Whether compaction seems to have removed all batches from here to the end of the range.
-    fn is_gap_to_the_end(&self, index: usize, fetched: &FetchedPartition) -> bool {
+    /// Fetches from one range, and asks again while a compacted partition returns nothing. Only a later batch proves
+    /// a gap. These retries have their own time, so that an earlier outage can't cut them short.
+    async fn fetch_records(&mut self, index: usize) -> Result<FetchedPartition, KafkaError> {
+        let offset = self.ranges[index].from;
+        let mut retries = self.brokers.retries();
+        loop {
+            let fetched = self.fetch(index, &[]).await?;
+            if !self.may_be_gap_to_the_end(index, &fetched) {
+                return Ok(fetched);
+            }
+            if self.ranges[index].expects_gap || retries.pause(no_records(offset)).await.is_err() {
+                return Err(unproven_gap(&self.ranges[index]));
+            }
+            self.layout = None;
+        }
+    }
+
+    /// Whether compaction may have removed all batches from here to the end of the range.
+    fn may_be_gap_to_the_end(&self, index: usize, fetched: &FetchedPartition) -> bool {
         let range = &self.ranges[index];
         range.is_compacted
             && fetched.batches.is_empty()
@@ -310,6 +315,22 @@ fn bounds(fetched: &FetchedPartition) -> Offsets {
         high_watermark: offset(fetched.high_watermark),
         leader_epoch: -1,
     }
+}
+
+fn no_records(offset: u64) -> KafkaError {
+    unavailable(format!("the leader returns no records at offset {offset}"))
+}
+
+fn unproven_gap(range: &PartitionRange) -> KafkaError {
+    let PartitionRange { from, until, .. } = range;
+    let message = format!(
+        "the leader returns no records at offset {from}, although the partition ends at {until}. Either it can't load \
+         them, or compaction has removed them all"
+    );
+    KafkaErrorKind::NoRecords { offset: *from }.because(message).hint(
+        "run the command again, perhaps with a longer --retry-for. If no consumer gets these records either, produce \
+         a record to the partition, which proves the gap, or add --accept-loss to mark the offsets as lost",
+    )
 }
 
 fn check_fetch_code(code: i16, offset: u64) -> Result<(), KafkaError> {

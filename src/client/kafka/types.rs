@@ -104,9 +104,10 @@ pub(crate) struct PartitionRange {
     pub(crate) from: u64,
     /// The offset after the range, which must not exceed a last stable offset that Kafka has reported.
     pub(crate) until: u64,
-    /// Only a compacted partition can end with offsets for which Kafka has no batch at all. For any other, a response
-    /// without a batch is retried.
+    /// Only a compacted partition can end with offsets for which Kafka has no batch at all.
     pub(crate) is_compacted: bool,
+    /// Whether a compacted partition that returns no batch ends the range with `NoRecords` at once, without retries.
+    pub(crate) expects_gap: bool,
 }
 
 /// Consecutive committed records of one partition: a few MiB, or one larger batch. It may have no record at all.

@@ -21,6 +21,7 @@ fn range(topic: &str, from: u64, until: u64) -> PartitionRange {
         from,
         until,
         is_compacted: false,
+        expects_gap: false,
     }
 }
 
@@ -110,16 +111,17 @@ fn a_failing_range_does_not_stop_the_others() {
 }
 
 #[test]
-fn only_a_compacted_partition_that_stays_empty_ends_with_a_gap() {
+fn empty_responses_are_never_taken_for_a_gap() {
     let cluster = Cluster::start();
-    let compacted = [PartitionRange { is_compacted: true, ..range("append-time", 0, 3) }];
-    for (ranges, n_empty, expected) in [
-        (&compacted, 1, whole("append-time")),
-        (&compacted, 2, Ok((Vec::new(), true))),
-        (&[range("append-time", 0, 3)], 3, whole("append-time")),
+    for (is_compacted, retry_for, expected) in [
+        (true, PATIENT, whole("append-time")),
+        (false, PATIENT, whole("append-time")),
+        (true, Duration::ZERO, Err(KafkaErrorKind::NoRecords { offset: 0 })),
+        (false, Duration::ZERO, Err(KafkaErrorKind::Unavailable)),
     ] {
-        cluster.script.lock().faults = vec![Fault::NoRecords; n_empty].into();
-        assert_eq!(read(&cluster.client(PATIENT), ranges), [expected]);
+        cluster.script.lock().faults = vec![Fault::NoRecords; 3].into();
+        let ranges = [PartitionRange { is_compacted, ..range("append-time", 0, 3) }];
+        assert_eq!(read(&cluster.client(retry_for), &ranges), [expected]);
     }
 }
 

@@ -8,7 +8,7 @@ use super::errors;
 use super::partition::{CopyState, Partition};
 use super::transfer::to_stored;
 use crate::cli::reporting::failure::Failure;
-use crate::client::kafka::{KafkaClient, KafkaErrorKind};
+use crate::client::kafka::{KafkaClient, KafkaErrorKind, PartitionRange};
 use crate::log::Offset;
 use crate::log::backup::kafka_copy::Found;
 
@@ -23,6 +23,8 @@ struct Search {
     rest: Range<Offset>,
     /// The offset and the digest of the newest record found.
     newest: Option<(Offset, u64)>,
+    /// Whether Kafka is likely to have no batch at the newest offsets, so that the search doesn't wait for one.
+    expects_gap: bool,
 }
 
 impl Search {
@@ -44,12 +46,8 @@ pub(super) fn check_all(
     let mut searches = Vec::new();
     for (number, partition) in batch.iter_mut().enumerate() {
         session.stop.check()?;
-        let common = inspect(session, partition);
-        searches.extend(partition.tolerate(common)?.map(|rest| Search {
-            number,
-            rest,
-            newest: None,
-        }));
+        let search = inspect(session, partition, number);
+        searches.extend(partition.tolerate(search)?);
     }
     let mut width = 1_u64;
     while !searches.is_empty() {
@@ -65,10 +63,16 @@ pub(super) fn check_all(
     Ok(())
 }
 
-/// Opens the copy, and returns the offsets that it has in common with Kafka.
-fn inspect(session: &Session<'_>, partition: &mut Partition) -> Result<Range<Offset>, Failure> {
+/// Opens the copy, and begins a search among the offsets that it has in common with Kafka.
+fn inspect(
+    session: &Session<'_>,
+    partition: &mut Partition,
+    number: usize,
+) -> Result<Search, Failure> {
     let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
     let needed_bytes = copy.size_from(partition.log_start());
+    let last = Offset(copy.offsets().end.0.saturating_sub(1));
+    let expects_gap = !matches!(copy.find(last), Ok(Found::Record(_)));
     let offsets = session.own(copy.finish())?;
     partition.copy =
         Some(CopyState { offsets: offsets.clone(), needed_bytes, ..CopyState::default() });
@@ -76,7 +80,8 @@ fn inspect(session: &Session<'_>, partition: &mut Partition) -> Result<Range<Off
         return Err(errors::changed(&partition.entry.name, session.path));
     }
     let start = offsets.start.max(partition.log_start());
-    Ok(start..offsets.end.min(Offset(partition.source.last_stable)).max(start))
+    let rest = start..offsets.end.min(Offset(partition.source.last_stable)).max(start);
+    Ok(Search { number, rest, newest: None, expects_gap })
 }
 
 /// Reads the next window of each search from Kafka.
@@ -86,7 +91,10 @@ fn read_windows(
     searches: &mut [Search],
     width: u64,
 ) -> Result<(), Failure> {
-    let windows = searches.iter_mut().map(|it| batch[it.number].range(&it.take_window(width)));
+    let windows = searches.iter_mut().map(|it| PartitionRange {
+        expects_gap: it.expects_gap,
+        ..batch[it.number].range(&it.take_window(width))
+    });
     let mut chunks = client.read(windows.collect());
     while let Some((index, chunk)) = chunks.next_chunk().map_err(errors::failure)? {
         let search = &mut searches[index];
@@ -98,6 +106,10 @@ fn read_windows(
                 let last = chunk.records().last().map(to_stored);
                 search.newest =
                     last.map(|record| (record.offset, record.digest())).or(search.newest);
+            }
+            // The search goes on with older records.
+            Err(error) if matches!(error.kind, KafkaErrorKind::NoRecords { .. }) => {
+                search.expects_gap = true
             }
             Err(error) => {
                 search.rest.end = search.rest.start;

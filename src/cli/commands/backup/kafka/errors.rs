@@ -28,6 +28,7 @@ pub(super) fn failure(error: KafkaError) -> Failure {
         KafkaErrorKind::Unavailable | KafkaErrorKind::NewLeader => {
             (Exit::Failed, UNAVAILABLE, None)
         }
+        KafkaErrorKind::NoRecords { offset } => (Exit::Failed, UNAVAILABLE, Some(offset)),
         KafkaErrorKind::Login => (Exit::Failed, "unauthenticated", None),
         KafkaErrorKind::Denied => (Exit::Failed, "permission_denied", None),
         KafkaErrorKind::Protocol => (Exit::Failed, "kafka_protocol", None),

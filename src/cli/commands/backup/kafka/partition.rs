@@ -100,6 +100,7 @@ impl Partition {
             from: offsets.start.0,
             until: offsets.end.0,
             is_compacted: self.entry.settings.compact,
+            expects_gap: false,
         }
     }
 

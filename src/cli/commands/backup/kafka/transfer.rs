@@ -78,6 +78,11 @@ impl Transfer<'_> {
             self.session.stop.check()?;
             match chunk {
                 Ok(chunk) => self.write(&chunk)?,
+                Err(KafkaError { kind: KafkaErrorKind::NoRecords { .. }, .. })
+                    if self.session.options.accepts_loss =>
+                {
+                    self.mark_lost(end)?
+                }
                 Err(error) => {
                     // The bounds or the leader have moved. The next round reads them, and decides what that means.
                     let has_moved = matches!(
@@ -101,16 +106,19 @@ impl Transfer<'_> {
     /// Moves the end of the copy up to Kafka's log start offset. The pass has checked that this is allowed.
     fn skip_removed(&mut self) -> Result<(), Failure> {
         let start = self.partition.log_start();
-        let n_removed = start.since(self.copy.offsets().end);
-        if n_removed == 0 {
+        if start <= self.copy.offsets().end {
             return Ok(());
         }
         if self.partition.is_unbegun() {
             self.copy.skip_to(start);
             return self.session.own(self.copy.prune(start));
         }
-        self.partition.report.n_lost += n_removed;
-        self.session.own(self.copy.mark_lost(start))
+        self.mark_lost(start)
+    }
+
+    fn mark_lost(&mut self, end: Offset) -> Result<(), Failure> {
+        self.partition.report.n_lost += end.since(self.copy.offsets().end);
+        self.session.own(self.copy.mark_lost(end))
     }
 
     fn write(&mut self, chunk: &Chunk) -> Result<(), Failure> {

@@ -1,0 +1,72 @@
+//! A broker that returns no records of a compacted partition, although it has some.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
+
+use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use kafka_protocol::messages::{FetchResponse, TopicName};
+use kafka_protocol::protocol::Encodable;
+
+use super::support::{Move, assert_says, produce};
+use crate::kafka::{Fields, Record, api};
+
+/// The response for a partition that ends at offset 3.
+fn empty_response(version: i16) -> Fields {
+    let partition = PartitionData::default().with_high_watermark(3).with_last_stable_offset(3);
+    let topic = FetchableTopicResponse::default()
+        .with_topic(TopicName("prices".into()))
+        .with_partitions(vec![partition]);
+    // The header ends with the number of its tagged fields.
+    let mut bytes = vec![0];
+    FetchResponse::default()
+        .with_responses(vec![topic])
+        .encode(&mut bytes, version)
+        .expect("encoded");
+    Fields(bytes)
+}
+
+fn keyed(key: u8) -> Record {
+    Record { key: Some(vec![key]), ..Record::of(b"price") }
+}
+
+/// A source with three keys, and the number of empty responses that it has yet to send.
+fn withholding(n_empty: usize) -> (Move, Arc<AtomicUsize>) {
+    let n_empty = Arc::new(AtomicUsize::new(n_empty));
+    let n_left = Arc::clone(&n_empty);
+    let moving = Move::behind_proxy(move |request| {
+        if request.api != api::FETCH || n_left.load(SeqCst) == 0 {
+            return None;
+        }
+        n_left.fetch_sub(1, SeqCst);
+        Some(empty_response(request.version))
+    });
+    let mut kafka = moving.create("prices", &[("cleanup.policy", "compact")]);
+    produce(&mut kafka, "prices", &[1, 2, 3].map(keyed));
+    (moving, n_empty)
+}
+
+#[test]
+fn a_run_keeps_asking_even_if_it_may_accept_a_loss() {
+    let (moving, n_empty) = withholding(3);
+    moving.backup("--final --accept-loss").success();
+    assert_eq!(n_empty.load(SeqCst), 0);
+    assert_eq!(moving.copied_offsets("prices"), [0, 1, 2]);
+}
+
+#[test]
+fn records_that_never_come_fail_the_run_until_their_loss_is_accepted() {
+    let (moving, n_empty) = withholding(usize::MAX);
+    let error = moving.backup_fails("--final --retry-for 100ms", 1, "unavailable");
+    assert_says(&error["hint"].to_string(), "--accept-loss");
+    assert!(moving.is_incomplete());
+    assert_says(&moving.backup("--retry-for 100ms --accept-loss").success(), "3 marked as lost");
+    // A later run doesn't ask for the same offsets again and again.
+    n_empty.store(2, SeqCst);
+    moving.backup("--final").success();
+    assert_eq!(n_empty.swap(0, SeqCst), 1);
+    produce(&mut moving.kafka(), "prices", &[keyed(4)]);
+    moving.backup("--final").success();
+    assert_eq!(moving.copied_offsets("prices"), [3]);
+    moving.in_copy("verify --all");
+}
