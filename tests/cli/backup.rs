@@ -524,3 +524,22 @@ fn a_first_copy_fails_while_it_leaves_out_a_log_that_it_has_begun() {
     source.in_copy("repair --yes --accept-loss");
     source.back_up(" --log a").success();
 }
+
+#[test]
+fn a_copy_that_cannot_be_compared_with_its_source_gets_a_warning() {
+    from_both(|source| {
+        source.append("@default", 0..2);
+        for _ in 0..2 {
+            assert_eq!(source.back_up("").stderr, "");
+        }
+        source.run("truncate --before end");
+        source.append("@default", 2..3);
+        let output = source.back_up(" --output json");
+        assert!(output.stderr.contains("can't be compared"), "{}", output.stderr);
+        assert!(output.success().contains("\"uncompared\":true"));
+        assert_eq!(
+            source.back_up(" --prune").stderr,
+            "note: the backup was pruned (directory copy)\n"
+        );
+    });
+}

@@ -7,8 +7,11 @@ use std::sync::atomic::Ordering::SeqCst;
 use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use kafka_protocol::messages::{FetchResponse, TopicName};
 use kafka_protocol::protocol::Encodable;
+use rustix::process::Signal;
 
-use super::support::{Move, assert_says, produce};
+use super::support::{Move, assert_says, command, produce};
+use crate::broker::support::until;
+use crate::cli::support::{signal, wait};
 use crate::kafka::{Fields, Record, api};
 
 /// The response for a partition that ends at offset 3.
@@ -69,4 +72,14 @@ fn records_that_never_come_fail_the_run_until_their_loss_is_accepted() {
     moving.backup("--final").success();
     assert_eq!(moving.copied_offsets("prices"), [3]);
     moving.in_copy("verify --all");
+}
+
+#[test]
+fn following_that_is_stopped_before_its_first_copy_is_whole_does_not_succeed() {
+    let (moving, n_empty) = withholding(usize::MAX);
+    let words = moving.backup_words("--follow --quiet --retry-for 1h");
+    let mut standby = command(&words).spawn().expect("proglog starts");
+    until("a fetch", || (n_empty.load(SeqCst) < usize::MAX).then_some(()));
+    signal(&standby, Signal::TERM);
+    assert_eq!(wait(&mut standby).code(), Some(143));
 }

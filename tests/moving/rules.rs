@@ -87,7 +87,9 @@ fn only_pruning_removes_what_the_source_has_removed() {
     moving.kafka().delete_topic("returns").expect("deleted");
     moving.in_source("truncate --log orders --before end");
     moving.fill("orders", 1);
-    moving.backup("").success();
+    let output = moving.backup("");
+    assert_says(&output.stderr, "log orders: the backup can't be compared");
+    output.success();
     assert_eq!(["orders", "returns"].map(|log| moving.copied_offsets(log).len()), [6, 5]);
     moving.backup("--prune --exclude returns").success();
     assert_eq!(moving.copied_offsets("returns").len(), 5);

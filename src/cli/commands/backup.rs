@@ -137,8 +137,11 @@ pub(crate) fn run(
         pass.session().repeat(|is_first, outcome| pass.run(is_first, outcome), args.follow, out)
     };
     let Err(error) = back_up() else { return Ok(Exit::Done) };
+    // A signal is the regular end of `--follow`, but only once there is a whole copy.
+    let path = &home::directory(&args.destination);
+    let is_whole = backup::has_files(path) && !backup::is_incomplete(path);
     match error.downcast::<Failure>()? {
-        failure if args.follow && is_signal(&failure) => Ok(Exit::Done),
+        failure if args.follow && is_whole && is_signal(&failure) => Ok(Exit::Done),
         failure if failure.code == "upgrade_needed" => Err(failure.hint(OLD_SERVER).into()),
         failure => Err(failure.into()),
     }

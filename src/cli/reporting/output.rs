@@ -114,6 +114,19 @@ pub(crate) fn listed(noun: &str, numbers: &[u32]) -> String {
     format!("{noun}s {} and {last}", words.join(", "))
 }
 
+/// `topic a`, `topics a and b`, `topics a, b, c and 997 more`. `None` if there are no names.
+pub(crate) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
+    const MAX_NAMED: usize = 3;
+    let word = |name: &str| if name.is_empty() { "\"\"".to_owned() } else { name.to_owned() };
+    let mut words = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| word(name.as_ref())));
+    words.extend((names.len() > MAX_NAMED).then(|| format!("{} more", names.len() - MAX_NAMED)));
+    let last = words.pop()?;
+    Some(match words.is_empty() {
+        true => format!("{noun} {last}"),
+        false => format!("{noun}s {} and {last}", words.join(", ")),
+    })
+}
+
 /// A byte count in binary units: `1.2 GiB`.
 pub(crate) fn binary_bytes(bytes: u64) -> String {
     bytesize::ByteSize(bytes).display().iec().to_string()

@@ -164,7 +164,7 @@ impl KafkaRun {
                 return result.and(Err(failure.into()));
             }
             Err(failure) => {
-                context.note(&format!("there is no summary: {}", failure.message));
+                tracing::warn!("the copy can't be compared with Kafka: {}", failure.message);
                 return result;
             }
         };

@@ -1,6 +1,6 @@
 //! The result of a pass, and how it is reported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use super::mismatch;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{counted, print_json};
+use crate::cli::reporting::output::{counted, named, print_json};
 use crate::cli::reporting::streams::stderr;
 use crate::log::{LogName, Offset};
 
@@ -24,6 +24,8 @@ pub(super) struct Outcome {
     pub(super) failures: Vec<Failure>,
     /// Whether a later pass may copy something, even if every log has failed in this one.
     pub(super) may_recover: bool,
+    /// The logs of the backup that the source neither lists nor has deleted, because its ACL hides them.
+    pub(super) hidden: Vec<LogName>,
 }
 
 /// What a pass has changed in the backup of one log.
@@ -35,6 +37,8 @@ pub(super) struct Copied {
     pub(super) n_copied: u64,
     pub(super) n_lost: u64,
     pub(super) n_pruned: u64,
+    /// Whether the copy had records, but none that the source has, too.
+    pub(super) is_uncompared: bool,
     /// If the source has deleted this log and created it again: the directory in which the old log's copy was set
     /// aside.
     pub(super) set_aside: Option<PathBuf>,
@@ -69,6 +73,7 @@ impl Outcome {
             log.n_copied += earlier.n_copied;
             log.n_lost += earlier.n_lost;
             log.n_pruned += earlier.n_pruned;
+            log.is_uncompared |= earlier.is_uncompared;
             log.set_aside = log.set_aside.take().or(earlier.set_aside);
         }
     }
@@ -89,6 +94,38 @@ impl Outcome {
         }
     }
 
+    /// Warns of the copies that couldn't be compared with the source, unless this run has `warned` of them already.
+    pub(super) fn warn_of_uncompared(&self, warned: &mut BTreeSet<LogName>) {
+        let uncompared = self.logs.iter().filter(|log| log.is_uncompared).map(|log| &log.name);
+        let new = Vec::from_iter(
+            uncompared.filter(|name| warned.insert(LogName::clone(name))).map(LogName::as_str),
+        );
+        if let Some(logs) = named("log", &new) {
+            tracing::warn!(
+                "{logs}: the backup can't be compared with the source, which no longer has any of its records. If the \
+                 source was replaced or restored, start another backup in a new directory"
+            );
+        }
+        let new = Vec::from_iter(
+            self.hidden
+                .iter()
+                .filter(|name| warned.insert(LogName::clone(name)))
+                .map(LogName::as_str),
+        );
+        if let Some(logs) = named("log", &new) {
+            tracing::warn!(
+                "{logs}: not listed by the source, so the backup may be out of date. Check the permission `consume`"
+            );
+        }
+    }
+
+    /// Whether the pass has removed records or logs from the backup.
+    pub(super) fn has_pruned(&self) -> bool {
+        self.logs
+            .iter()
+            .any(|log| log.n_pruned > 0 || (log.offsets.is_none() && log.set_aside.is_none()))
+    }
+
     /// Takes the failure with the highest exit code.
     pub(super) fn take_worst(&mut self) -> Option<Failure> {
         let worst =
@@ -105,9 +142,9 @@ impl Copied {
     }
 
     pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        let Copied { name, offsets, n_copied, n_lost, n_pruned, set_aside } = self;
+        let Copied { name, offsets, n_copied, n_lost, n_pruned, is_uncompared, set_aside } = self;
         if context.is_json() {
-            let document = json!({
+            let mut document = json!({
                 "log": name.as_str(),
                 "lowest_offset": offsets.as_ref().map(|offsets| offsets.start.0),
                 "next_offset": offsets.as_ref().map(|offsets| offsets.end.0),
@@ -117,6 +154,9 @@ impl Copied {
                 "deleted": offsets.is_none(),
                 "set_aside": set_aside.as_ref().map(|dir| dir.display().to_string()),
             });
+            if *is_uncompared {
+                document["uncompared"] = true.into();
+            }
             return print_json(out, &document);
         }
         let Some(offsets) = offsets else {

@@ -233,8 +233,14 @@ impl BackupPass<'_> {
     ) -> Result<Vec<LogName>, Failure> {
         let selected = catalog.logs().filter(|own| self.options.selects(&own.name));
         let unlisted = selected.filter(|own| listed.iter().all(|log| log.id != own.id));
-        let lacking = unlisted.filter(|own| source::has_deleted(self.source, own));
-        let mut lacking = Vec::from_iter(lacking.map(|own| own.name.clone()));
+        let mut lacking = Vec::new();
+        for own in unlisted {
+            if source::has_deleted(self.source, own) {
+                lacking.push(own.name.clone());
+            } else if !own.name.is_default() || self.backup.has_default_records() {
+                outcome.hidden.push(own.name.clone());
+            }
+        }
         let mismatch = outcome.find_mismatch();
         if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {
             return Err(match mismatch {

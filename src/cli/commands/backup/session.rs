@@ -1,6 +1,7 @@
 //! What the passes of a backup have in common, whether the source is proglog or Kafka: the options, the destination,
 //! and the loop of `--follow`.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::place::Place;
 use crate::cli::system::stop::Stop;
 use crate::log::backup::BackupDir;
 use crate::log::fs::OsFileSystem;
@@ -90,6 +92,7 @@ impl Session<'_> {
         let context = self.context;
         let mut previous = Outcome::default();
         let mut is_first = true;
+        let mut warned = BTreeSet::new();
         loop {
             let mut outcome = Outcome::default();
             let paused = if is_first { Ok(()) } else { self.stop.sleep(PAUSE) };
@@ -97,6 +100,10 @@ impl Session<'_> {
             if !follows {
                 ended =
                     ended.and_then(|()| self.backup.close().map_err(|error| Failure::from(&error)));
+            }
+            outcome.warn_of_uncompared(&mut warned);
+            if outcome.has_pruned() && !context.is_json() {
+                context.note(&format!("the backup was pruned ({})", Place::directory(self.path)));
             }
             let mut changed = outcome.logs.iter().filter(|log| is_first || log.has_changed());
             let printed = match ended {

@@ -55,6 +55,9 @@ pub(super) fn check_all(
         read_windows(client, batch, &mut searches, width)?;
         for search in searches.extract_if(.., |it| it.newest.is_some() || it.rest.is_empty()) {
             let partition = &mut *batch[search.number];
+            partition.report.is_uncompared |= search.newest.is_none()
+                && partition.failure.is_none()
+                && !partition.copied().is_empty();
             let compared =
                 search.newest.map_or(Ok(()), |newest| compare(session, partition, newest));
             partition.tolerate(compared)?;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::super::session::Session;
-use super::notes::named;
 use super::summary::{ComparedGroup, ComparedTopic, Comparison};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::named;
 use crate::log::GroupChange;
 
 /// One reason why a copy isn't final, and what to do about it.

@@ -7,11 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::notes::{Notes, named};
+use super::notes::Notes;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::named;
 use crate::client::kafka::{CommittedOffset, Groups, KafkaError};
-use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogEntry, LogError, Offset};
+use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogEntry, LogError, LogName, Offset};
 use crate::text::time::now_us;
 
 /// The age at which a cursor gets a new time although it hasn't moved. A server with `--group-retention` counts a
@@ -52,6 +53,27 @@ pub(super) fn failure(groups: &Groups) -> Option<Failure> {
     let (names, errors): (Vec<_>, Vec<_>) = failed.unzip();
     let error = errors.first()?;
     Some(unreadable(&named("group", &names)?, error))
+}
+
+/// The failure to report if no cursor can have the name or the metadata of a group's offset in a selected topic.
+pub(super) fn unstorable(groups: &Groups, selects: impl Fn(&LogName) -> bool) -> Option<Failure> {
+    let is_lacking = |group: &str, committed: &CommittedOffset| {
+        let cursor = cursor_for(group, committed, Offset(u64::MAX), &mut Notes::default());
+        cursor.is_none_or(|cursor| cursor.note != committed.metadata)
+            && LogName::new(&committed.partition.topic).is_ok_and(|topic| selects(&topic))
+    };
+    let lacking = groups
+        .groups
+        .iter()
+        .filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
+    let names = named("group", &Vec::from_iter(lacking.map(|group| &group.name)))?;
+    let message = format!(
+        "the offsets of {names} weren't copied completely: the name isn't allowed, or the metadata exceeds 4096 bytes"
+    );
+    Some(Failure::new(Exit::Precondition, "unstorable_group", message).hint(
+        "commit those offsets under another name or with less metadata, and delete the old ones in Kafka; or add \
+         --accept-loss",
+    ))
 }
 
 /// The failure for `groups`, which says in words whose offsets couldn't be read.

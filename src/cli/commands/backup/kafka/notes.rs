@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::reporting::context::Context;
-
-/// How many topics or groups a message names.
-const MAX_NAMED: usize = 3;
+use crate::cli::reporting::output::named;
 
 /// The notes of a whole run.
 #[derive(Default)]
@@ -48,18 +46,6 @@ impl Notes {
         });
         notes.collect()
     }
-}
-
-/// `topic a`, `topics a and b`, `topics a, b, c and 997 more`. `None` if there are no names.
-pub(super) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
-    let word = |name: &str| if name.is_empty() { "\"\"".to_owned() } else { name.to_owned() };
-    let mut words = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| word(name.as_ref())));
-    words.extend((names.len() > MAX_NAMED).then(|| format!("{} more", names.len() - MAX_NAMED)));
-    let last = words.pop()?;
-    Some(match words.is_empty() {
-        true => format!("{noun} {last}"),
-        false => format!("{noun}s {} and {last}", words.join(", ")),
-    })
 }
 
 #[cfg(test)]

@@ -320,6 +320,10 @@ impl<'a> KafkaPass<'a> {
         outcome
             .failures
             .extend(groups::failure(&self.source.groups).into_iter().chain(listing.bad_name));
+        if !session.options.accepts_loss {
+            let selects = |topic: &LogName| session.options.selects(topic);
+            outcome.failures.extend(groups::unstorable(&self.source.groups, selects));
+        }
         self.has_finished_once = true;
         Ok(())
     }

@@ -8,9 +8,8 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 
-use super::notes::named;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::output::{print_json, print_table};
+use crate::cli::reporting::output::{named, print_json, print_table};
 use crate::client::kafka::{
     Group, KafkaClient, KafkaError, KafkaErrorKind, Offsets, PartitionId, Topic,
 };
@@ -105,6 +104,12 @@ impl Comparison {
         if let Some(error) = &self.maybe_hidden {
             context.note(&format!("Kafka may have more groups than it has listed: {error}"));
         }
+        let unreadable = self.topics.iter().filter(|(_, topic)| topic.error.is_some());
+        if let Some(topics) = named("topic", &Vec::from_iter(unreadable.map(|(name, _)| name))) {
+            tracing::warn!(
+                "{topics}: the copy can't be compared with Kafka, and may be out of date"
+            );
+        }
         let earlier = self.topics.iter().filter(|(_, topic)| topic.begins_earlier());
         if let Some(topics) = named("topic", &Vec::from_iter(earlier.map(|(name, _)| name))) {
             context.note(&format!(
@@ -115,7 +120,10 @@ impl Comparison {
         if context.is_json() {
             let topics = self.topics.iter().map(|(name, topic)| topic.document(name));
             let groups = Vec::from_iter(self.groups.iter().map(ComparedGroup::document));
-            let summary = json!({ "topics": Vec::from_iter(topics), "groups": groups });
+            let mut summary = json!({ "topics": Vec::from_iter(topics), "groups": groups });
+            if self.maybe_hidden.is_some() {
+                summary["may_lack_groups"] = true.into();
+            }
             return print_json(out, &json!({ "summary": summary }));
         }
         writeln!(out)?;

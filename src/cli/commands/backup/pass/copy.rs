@@ -28,8 +28,9 @@ impl BackupPass<'_> {
         let is_packed =
             log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
-        let Checked { entry, bounds, copied, .. } = log;
-        let mut report = Copied { name: entry.name.clone(), ..Copied::default() };
+        let Checked { entry, bounds, copied, has_common_record, .. } = log;
+        let is_uncompared = !has_common_record && copied.as_ref().is_some_and(|it| !it.is_empty());
+        let mut report = Copied { name: entry.name.clone(), is_uncompared, ..Copied::default() };
         let mut finished = Finished::unchanged(&entry);
         let (offsets, result) = match &copied {
             Some(copied) if is_current => (copied.clone(), Ok(())),

@@ -42,6 +42,9 @@ fn what_a_cursor_cannot_hold_is_named() {
     let cursors = Vec::from_iter(log.cursors().map(|it| (&*it.name, it.offset, it.note.len())));
     assert_eq!(cursors, [("ahead", END, 0), ("wordy", Offset(2), 0)]);
     assert_eq!(notes.take().len(), 3);
+    let failure = unstorable(&groups, |_| true).expect("a failure");
+    assert!(failure.message.contains("groups \"\" and wordy "), "{failure}");
+    assert!(unstorable(&groups, |_| false).is_none());
 }
 
 #[test]
