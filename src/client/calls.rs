@@ -194,11 +194,16 @@ impl Client {
         call: impl Fn(Connection) -> F,
     ) -> Result<T, ClientError> {
         let mut backoff = Backoff::new(&self.shared.config.retry);
+        let mut may_be_done = false;
         loop {
             let failed = match self.attempt(&call).await {
                 Ok(response) => return Ok(response),
+                Err(AttemptFailure::Rejected(refusal)) if may_be_done && refusal.is_conflict() => {
+                    return Err(ClientError::after_lost_response(&refusal.message));
+                }
                 Err(failed) => failed,
             };
+            may_be_done |= failed.is_indeterminate();
             self.back_off(&mut backoff, failed).await?;
         }
     }
@@ -233,6 +238,9 @@ impl Client {
                 Ok(response) => return Ok(Some(response)),
                 Err(AttemptFailure::Rejected(refusal)) if may_be_done && is_done(&refusal) => {
                     return Ok(None);
+                }
+                Err(AttemptFailure::Rejected(refusal)) if may_be_done && refusal.is_conflict() => {
+                    return Err(ClientError::after_lost_response(&refusal.message));
                 }
                 Err(failed) => failed,
             };

@@ -36,7 +36,7 @@ impl Client {
     }
 
     /// Creates or moves a cursor, durably. If a response is lost, and the retry finds the cursor at the new offset,
-    /// that counts as success.
+    /// that counts as success. If it expects an offset and finds yet another one, the error is `answer_lost`.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `cursor_mismatch`, `offset_out_of_range` or `bad_cursor`. After a timeout or a

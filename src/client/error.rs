@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::service::Offset;
+use crate::service::{ANSWER_LOST, Offset};
 
 /// Any failure of a [`Client`](super::Client).
 #[derive(Clone, Debug, Error)]
@@ -101,9 +101,26 @@ impl Refusal {
     pub fn number(&self, name: &str) -> Option<u64> {
         self.numbers.iter().find(|(known, _)| known == name).map(|(_, number)| *number)
     }
+
+    /// Whether a consumer is in the way of a change. It may have come only after an earlier attempt had succeeded.
+    pub(super) fn is_conflict(&self) -> bool {
+        matches!(&*self.code, "cursor_mismatch" | "group_active")
+    }
 }
 
 impl ClientError {
+    /// The error for a change whose response was lost, if what its retry has `found` doesn't tell the outcome.
+    pub(super) fn after_lost_response(found: &str) -> ClientError {
+        ClientError::Refused(Box::new(Refusal {
+            code: ANSWER_LOST.to_owned(),
+            message: format!(
+                "a response was lost, so it is unknown whether the change was made. The retry has found: {found}"
+            ),
+            hint: "look at the present state before you repeat the change".to_owned(),
+            ..Refusal::default()
+        }))
+    }
+
     /// Returns the stable name of the error, for programs: the server's code, or one of `unavailable`, `deadline`,
     /// `outcome_unknown`, `not_sent`, `protocol`, `insecure_token`, `bad_address`.
     #[must_use]

@@ -11,12 +11,13 @@ use crate::wire::extended;
 use crate::wire::status::with_code;
 
 impl Client {
-    /// Creates an empty log.
+    /// Creates an empty log. If a response is lost, and the retry finds an empty log with these settings, that counts
+    /// as success.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings`, or `log_exists`, which a retry after a lost
-    /// response gets, too. A server without named logs responds with `upgrade_needed`. So does one without compaction
-    /// and compression if they are asked for, but it may have created the log without them.
+    /// [`ClientError::Refused`] with `too_many_logs`, `bad_log_settings` or `log_exists`; with `answer_lost` if such a
+    /// retry finds any other log. A server without named logs responds with `upgrade_needed`. So does one without
+    /// compaction and compression if they are asked for, but it may have created the log without them.
     pub async fn create_log(
         &self,
         name: &LogName,
@@ -28,7 +29,17 @@ impl Client {
             let request = request.clone();
             async move { connection.logs.create_log(request).await.map_err(Connection::explain) }
         };
-        let log = self.summary(self.unbound().call_with_retries(call).await?)?;
+        let Some(created) =
+            self.unbound().change(call, |refusal| refusal.code == "log_exists").await?
+        else {
+            let log = self.describe_log(name).await?;
+            if !is_as_created(&log, settings) {
+                let found = format!("log `{name}` exists, with records or other settings");
+                return Err(ClientError::after_lost_response(&found));
+            }
+            return Ok(log);
+        };
+        let log = self.summary(created)?;
         self.check_packing(SettingsChange::to(settings), &log).map(|()| log)
     }
 
@@ -169,4 +180,10 @@ impl Client {
             self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
         })
     }
+}
+
+/// Whether a log is as a request with these settings creates it. Times are compared in milliseconds, as they are sent.
+pub(super) fn is_as_created(log: &LogSummary, settings: LogSettings) -> bool {
+    log.append_offset == Offset(0)
+        && SettingsChange::to(log.settings) == SettingsChange::to(settings)
 }

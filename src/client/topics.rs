@@ -4,6 +4,7 @@ use tonic::{Code, Status};
 
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
+use super::logs::is_as_created;
 use super::{Client, ClientError, Refusal};
 use crate::log::{LogName, LogSettings, SettingsChange, TopicSummary};
 use crate::service::UPGRADE_NEEDED;
@@ -11,11 +12,12 @@ use crate::wire::extended;
 use crate::wire::status::with_code;
 
 impl Client {
-    /// Creates a topic with all its partitions, or nothing. [`LogName::partition`] names the log of each.
+    /// Creates a topic with all its partitions, or nothing. [`LogName::partition`] names the log of each. If a
+    /// response is lost, and the retry finds an empty topic with these partitions and settings, that counts as success.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with `bad_partitions`, `too_many_partitions`, `bad_log_settings`, `topic_has_hole`, or
-    /// `topic_exists`, which a retry after a lost response gets, too. A server without topics responds with
+    /// `topic_exists`; with `answer_lost` if such a retry finds any other topic. A server without topics responds with
     /// `upgrade_needed`.
     pub async fn create_topic(
         &self,
@@ -31,7 +33,20 @@ impl Client {
             };
             connection.logs.create_topic(request).await.map_err(explain)
         };
-        self.topic_summary(self.unbound().call_with_retries(call).await?)
+        if let Some(created) =
+            self.unbound().change(call, |refusal| refusal.code == "topic_exists").await?
+        {
+            return self.topic_summary(created);
+        }
+        let topic = self.describe_topic(name).await?;
+        if topic.logs.len() == n_partitions as usize
+            && topic.logs.iter().all(|log| is_as_created(log, settings))
+        {
+            return Ok(topic);
+        }
+        let found =
+            format!("topic `{name}` exists, with records, other partitions or other settings");
+        Err(ClientError::after_lost_response(&found))
     }
 
     /// Adds partitions to a topic until it has `n_partitions`. They get the settings of the first.

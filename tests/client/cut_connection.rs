@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use proglog::client::{Client, ClientError};
-use proglog::log::{ResetOptions, ResetTo};
+use proglog::log::{CursorUpdate, Expected, LogName, LogSettings, ResetOptions, ResetTo};
 use proglog::service::Offset;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
@@ -121,4 +121,57 @@ async fn a_shift_of_a_group_whose_response_is_lost_is_not_repeated() {
     let shifted = client.reset_group("g", &topic, ResetOptions::new(ResetTo::Shift(1))).await;
     assert_eq!(shifted.expect_err("no response").code(), "unavailable");
     assert_eq!(lag().await, 2);
+}
+
+#[tokio::test]
+async fn a_creation_whose_response_is_lost_is_no_conflict() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, watcher, _) = crate::client::logs::serve(&dir).await;
+    for text in ["new-log", "new-topic", "used-log", "used-topic"] {
+        let name = LogName::new(text).expect("a name");
+        let is_used = text.starts_with("used");
+        let log = watcher.log(&name);
+        let exists = move || {
+            let log = log.clone();
+            async move {
+                if is_used {
+                    log.append(batch(&["a"], None)).await.is_ok()
+                } else {
+                    log.info(&[]).await.is_ok()
+                }
+            }
+        };
+        let client = lose_a_response(server.grpc, exists).await;
+        let create = async || {
+            let created = if text.ends_with("log") {
+                client.create_log(&name, LogSettings::default()).await.map(drop)
+            } else {
+                client.create_topic(&name, 2, LogSettings::default()).await.map(drop)
+            };
+            created.err().map(|error| error.code().to_owned())
+        };
+        assert_eq!(create().await.as_deref(), is_used.then_some("answer_lost"), "{text}");
+        assert!(create().await.is_some_and(|code| code.ends_with("_exists")), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_cursor_that_has_moved_on_after_a_lost_response_is_no_conflict() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (server, watcher, _) = crate::client::logs::serve(&dir).await;
+    watcher.append(batch(&["a", "b"], None)).await.expect("appended");
+    let update = |expected, offset| {
+        let mut update = CursorUpdate::new("c", Offset(offset));
+        update.expected = expected;
+        update
+    };
+    let moves_on = move || {
+        let watcher = watcher.clone();
+        async move { watcher.set_cursor(update(Expected::At(Offset(1)), 2)).await.is_ok() }
+    };
+    let client = lose_a_response(server.grpc, moves_on).await;
+    for code in ["answer_lost", "cursor_mismatch"] {
+        let set = client.set_cursor(update(Expected::Absent, 1)).await;
+        assert_eq!(set.expect_err("it has moved on").code(), code);
+    }
 }
