@@ -218,6 +218,12 @@ impl LogReader {
         PackStatus::of(&self.view)
     }
 
+    /// Like [`LogReader::pack_status`], for a node's log that its cluster has truncated before `start`.
+    #[cfg(feature = "directory")]
+    pub(crate) fn pack_status_from(&self, start: Offset) -> PackStatus {
+        PackStatus::starting_at(&self.view, start)
+    }
+
     /// The timestamps and checksums of the oldest and the newest record.
     ///
     /// # Errors

@@ -92,7 +92,10 @@ fn repair_gives_records_up_only_with_consent() {
     let said = place.run("read");
     assert_eq!(said.exit, Some(0));
     assert_eq!(said.stdout.lines().count(), 9);
-    assert_eq!(said.stderr, "note: offset 4 was lost to damage and discarded by a repair\n");
+    assert_eq!(
+        said.stderr,
+        "note: offset 4 was discarded by a repair or marked as lost by a backup\n"
+    );
     assert_eq!(place.run("verify").exit, Some(0));
 }
 

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::broker::support::block_on;
 use crate::cli::http::call;
 use crate::cli::logs::assert_fails;
 use crate::cli::support::{PATIENCE, Place};
+use crate::servers::Servers;
 
 /// What is left of [`fill`] after compaction.
 const LEFT: &str = "0 298 299 300 ";
@@ -195,4 +197,30 @@ fn a_server_compresses_sealed_segments() {
     wait_until(|| saved_bytes(&place, &to) > 100_000);
     assert!(call(server.http, "GET /v1/log", &[], "", 200)["saved_bytes"].as_u64() > Some(100_000));
     assert_eq!(place.run(&format!("read {to}")).success(), lines);
+}
+
+/// The leader's segments are smaller, so the follower's first pack begins before the log start offset.
+#[test]
+fn a_follower_does_not_count_truncated_records_as_compacted() {
+    let mut servers = Servers::stopped(&["--compact-delay", "0s"]);
+    servers.flags[0].extend(["--segment-bytes", "1KiB"].map(str::to_owned));
+    let servers = block_on(servers.start_first(3));
+    if block_on(servers.leader()) != 0 {
+        wait_until(|| block_on(servers.run(0, "cluster lead a")).is_ok());
+    }
+    let place = Place::new();
+    let to = &format!(" --server {}", servers.grpc[0]);
+    let run = |words: &str| place.run(&format!("{words}{to}")).success();
+    run("logs create prices");
+    fill(&place, to);
+    fill(&place, to);
+    assert!(run("--log prices truncate --before 301").contains("starts at offset 301"));
+    run("logs set prices --compact --compact-max-lag 1s");
+    for follower in
+        [format!("--server {}", servers.grpc[1]), format!("--dir {}", servers.log_dir(1).display())]
+    {
+        let info = || place.run_bare(&format!("info --log prices {follower}")).success();
+        wait_until(|| info().contains("has removed"));
+        assert!(info().contains(" 301; compaction or repair has removed 297 "), "{}", info());
+    }
 }

@@ -4,9 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 
-use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use kafka_protocol::messages::{FetchResponse, TopicName};
-use kafka_protocol::protocol::Encodable;
 use rustix::process::Signal;
 
 use super::support::{Move, assert_says, command, produce};
@@ -14,19 +11,12 @@ use crate::broker::support::until;
 use crate::cli::support::{signal, wait};
 use crate::kafka::{Fields, Record, api};
 
-/// The response for a partition that ends at offset 3.
-fn empty_response(version: i16) -> Fields {
-    let partition = PartitionData::default().with_high_watermark(3).with_last_stable_offset(3);
-    let topic = FetchableTopicResponse::default()
-        .with_topic(TopicName("prices".into()))
-        .with_partitions(vec![partition]);
-    // The header ends with the number of its tagged fields.
-    let mut bytes = vec![0];
-    FetchResponse::default()
-        .with_responses(vec![topic])
-        .encode(&mut bytes, version)
-        .expect("encoded");
-    Fields(bytes)
+/// The response to Fetch 12 for a partition that ends at offset 3. Lengths are stored plus one.
+fn empty_response() -> Fields {
+    let head = Fields::default().i8(0).i32(0).i16(0).i32(0);
+    let partition = head.i8(2).compact("prices").i8(2).i32(0).i16(0).i64(3).i64(3).i64(0);
+    // There are no aborted transactions, no preferred replica, no records and no tagged fields.
+    partition.i8(1).i32(-1).i8(1).raw(&[0; 3])
 }
 
 fn keyed(key: u8) -> Record {
@@ -42,7 +32,7 @@ fn withholding(n_empty: usize) -> (Move, Arc<AtomicUsize>) {
             return None;
         }
         n_left.fetch_sub(1, SeqCst);
-        Some(empty_response(request.version))
+        Some(empty_response())
     });
     let mut kafka = moving.create("prices", &[("cleanup.policy", "compact")]);
     produce(&mut kafka, "prices", &[1, 2, 3].map(keyed));

@@ -55,7 +55,7 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         None => Info {
             other_logs: n_others(context),
             rollback: rollback(context),
-            ..Info::of(&context.dir)?
+            ..Info::of(context)?
         },
     };
     let info = Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info };

@@ -150,7 +150,10 @@ fn sentence(report: &Report) -> String {
         sentence += &format!("; {} without a checksum", report.unchecksummed);
     }
     if report.lost > 0 {
-        sentence += &format!("; {} discarded by a repair", counted(report.lost, "record"));
+        sentence += &format!(
+            "; {} discarded by a repair or marked as lost by a backup",
+            counted(report.lost, "record")
+        );
     }
     if report.live_writer {
         sentence += "; a writer is at work";

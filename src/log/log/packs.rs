@@ -81,7 +81,7 @@ impl Log {
     /// How much of the log is packed. Reads no file.
     #[must_use]
     pub fn pack_status(&self) -> PackStatus {
-        PackStatus::of(&self.view)
+        PackStatus::starting_at(&self.view, self.committed.lowest())
     }
 
     /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment.

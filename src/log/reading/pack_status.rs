@@ -45,12 +45,18 @@ impl PackStatus {
     }
 
     pub(in crate::log) fn of(view: &View) -> PackStatus {
+        PackStatus::starting_at(view, Offset(0))
+    }
+
+    /// The status of a log that was truncated before `start`. A node's first pack may begin earlier, and the records
+    /// that it lacks there don't count as removed by compaction.
+    pub(in crate::log) fn starting_at(view: &View, start: Offset) -> PackStatus {
         let segments = view.segments();
         let clean_to = segments.clean_to();
         let mut status = PackStatus { clean_to, ..PackStatus::default() };
         let active = segments.last().map(|active| active.base);
         for segment in segments.iter() {
-            status.add(segment, Some(segment.base) == active, view.lowest());
+            status.add(segment, Some(segment.base) == active, view.lowest().max(start));
         }
         status
     }

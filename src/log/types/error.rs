@@ -37,14 +37,17 @@ pub enum LogError {
     #[error(transparent)]
     Corrupt(#[from] Corruption),
     /// The record was damaged, and [`repair`](crate::log::repair) replaced it with a tombstone.
-    #[error("the record at offset {offset} is lost: it was damaged, and a repair discarded it")]
+    #[error(
+        "the record at offset {offset} is lost: a repair discarded it, or a backup accepted its loss"
+    )]
     Lost {
         /// The offset that was requested.
         offset: Offset,
     },
     /// Compaction has removed the record.
     #[error(
-        "the record at offset {offset} was removed by compaction: its key has a newer record, or was deleted"
+        "the record at offset {offset} was removed by compaction, because its key has a newer record or was deleted; \
+         or the log was copied with a gap there, as from Kafka"
     )]
     Compacted {
         /// The offset that was requested.

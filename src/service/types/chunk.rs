@@ -155,7 +155,7 @@ impl<'a> ChunkBuilder<'a> {
         let next = self.next.unwrap_or(scan.position());
         for offsets in scan.take_lost() {
             let offsets = offsets.start..offsets.end.min(next);
-            self.miss(offsets, "lost to damage and discarded by a repair", true);
+            self.miss(offsets, "discarded by a repair or marked as lost by a backup", true);
         }
         self.missing.sort_by_key(|missing| missing.offsets.start);
         Chunk { records, missing: self.missing, next }

@@ -1,14 +1,14 @@
 //! The output of `info`.
 
 use std::io::{self, Write};
-use std::path::Path;
 
 use serde::Serialize;
 
+use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
-use crate::log::{Checksums, LogReader, ReadStop, Recovery};
+use crate::log::{Checksums, LogError, LogReader, Offset, ReadStop, Recovery};
 use crate::text::printable::printable;
 use crate::text::rollback_status::RollbackStatus;
 use crate::text::time::display_time;
@@ -37,6 +37,9 @@ pub(super) struct Info {
     /// How many of them compaction or repair has removed.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) removed: u64,
+    /// Whether compaction is known to be a cause. A copy of Kafka has gaps without it.
+    #[serde(skip)]
+    pub(super) is_compacted: bool,
     pub(super) first_time: Option<String>,
     pub(super) last_time: Option<String>,
     pub(super) segments: u64,
@@ -72,15 +75,18 @@ pub(super) struct Serving {
 }
 
 impl Info {
-    pub(super) fn of(dir: &Path) -> anyhow::Result<Info> {
+    pub(super) fn of(context: &Context) -> anyhow::Result<Info> {
+        let dir = &context.dir;
         let log = LogReader::open(dir)?;
         log_dir::check(&log, dir)?;
-        let first_local = log.lowest_offset();
-        let lowest = log.log_start()?;
         let next = log.next_offset();
+        // A log can be shown without its catalog.
+        let start = start_in_cluster(context).unwrap_or_default().min(next);
+        let first_local = log.lowest_offset();
+        let lowest = log.log_start()?.max(start);
         let ends = log.ends()?;
         let recovery = log.recovery();
-        let packs = log.pack_status();
+        let packs = log.pack_status_from(start);
         // A node's files may all be valid although some are missing, such as its newest segment.
         let has_lost_data =
             recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir)?;
@@ -97,6 +103,7 @@ impl Info {
             stop: log.stop(),
             records: next.since(lowest),
             removed: packs.n_removed,
+            is_compacted: packs.was_compacted(),
             first_time: ends.first_timestamp_us.filter(|_| first_local == lowest).map(display_time),
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
@@ -152,9 +159,10 @@ impl Info {
     fn records_sentence(&self) -> String {
         match self.removed {
             0 => self.records.to_string(),
-            removed => {
+            removed if self.is_compacted => {
                 format!("{}; compaction or repair has removed {removed} of them", self.records)
             }
+            removed => format!("{}; {removed} of these offsets have no record", self.records),
         }
     }
 
@@ -175,6 +183,12 @@ impl Info {
             state => state.into(),
         }
     }
+}
+
+/// The log start offset in a node's checkpoint, which may lie inside a segment. It is 0 in any other directory.
+fn start_in_cluster(context: &Context) -> Result<Offset, LogError> {
+    let (catalog, entry) = named_log::find(&context.root, &context.log)?;
+    Ok(entry.eviction.log_start(catalog.trimmed_to(&entry)?))
 }
 
 impl Serving {

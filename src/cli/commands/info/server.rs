@@ -27,6 +27,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         other_logs,
         first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
         removed: summary.n_removed,
+        is_compacted: summary.settings.compact,
         saved_bytes: summary.saved_bytes,
         rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
@@ -67,6 +68,7 @@ impl Info {
             segments: log.n_segments,
             bytes: log.size_bytes,
             removed: 0,
+            is_compacted: false,
             saved_bytes: 0,
             checksummed: log.ends.checksums.map(Checksums::as_str),
             state: if log.n_damaged > 0 { "damaged" } else { "open" },

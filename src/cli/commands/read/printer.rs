@@ -20,7 +20,7 @@ const RECORDS_PER_STEP: u64 = 64;
 const LONG_RECORD_BYTES: usize = 64 << 10;
 
 /// Why the records of tombstones are missing.
-pub(super) const DISCARDED: &str = "lost to damage and discarded by a repair";
+pub(super) const DISCARDED: &str = "discarded by a repair or marked as lost by a backup";
 
 /// Why printing stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

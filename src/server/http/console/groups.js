@@ -11,7 +11,7 @@ import { link } from "./parts.js";
 
 const MAX_TOPICS = 3;
 
-export const BEHIND_RETENTION = "retention has removed unread records";
+export const BEHIND_RETENTION = "records were removed unread";
 
 /** @type {import("./list.js").Column<ListedGroup>[]} */
 const COLUMNS = [

@@ -68,7 +68,11 @@ async function permissionsOn(name, signal) {
 /** @param {Log} log */
 function summaryOf({ lowest_offset: lowest, next_offset: next, bytes, segments, refusal, damaged, ...log }) {
   const offsets = next > lowest ? `offsets ${lowest} to ${next - 1n}` : `next offset ${next}`;
-  const removed = log.removed ? ` (compaction or repair has removed ${counted(log.removed, "record")})` : "";
+  // A copy of Kafka has gaps without compaction.
+  const gaps = log.settings.compact
+    ? `compaction or repair has removed ${counted(log.removed ?? 0, "record")}`
+    : `${counted(log.removed ?? 0, "offset")} without a record`;
+  const removed = log.removed ? ` (${gaps})` : "";
   const records = counted(next - lowest, unitOf(log)) + removed;
   const saved = log.saved_bytes ? ` (packing saves ${size(log.saved_bytes)})` : "";
   const heldBack = log.append_offset > next ? [`append offset ${log.append_offset}`] : [];
