@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, join4};
 use tokio::net::TcpListener;
 
 use super::addresses::{Addresses, GrpcEndpoint, public_address};
@@ -226,7 +226,11 @@ impl Service {
         let external =
             external_grpc.map(|(listener, address)| (listener, GrpcEndpoint::External(address)));
         let kafka = serve_kafka(kafka, &logs, &metrics, accept_loop);
-        tokio::join!(http, grpc(internal), grpc(external), kafka);
+        tokio::select! {
+            biased;
+            _ = join4(http, grpc(internal), grpc(external), kafka) => logs.summary.flush(),
+            never = logs.summary.run() => match never {},
+        }
     }
 
     async fn run_probes(self, listener: TcpListener, shutdown: Shutdown, end: Shutdown) {

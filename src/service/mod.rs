@@ -16,6 +16,7 @@
 //!   threads.
 
 mod appends;
+pub(crate) mod audit;
 mod disk;
 mod error;
 mod local;

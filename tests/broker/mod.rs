@@ -4,6 +4,7 @@
 //! - `full_groups`: whom a group rejects at its size limit
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
+//! - `audit`: the trace that removals leave in the server's log, through every interface
 //! - `restarts`: groups and offsets after a kill, a failover, and the return of a deposed coordinator
 //! - `replicated_transactions`: transactions through failovers, snapshots, damage and `cluster init`
 //! - `transaction_kills`: transactions with aborts, zombies and delayed requests, while servers are killed
@@ -31,6 +32,7 @@
 //! decompresses, and `support` the broker and its consumers.
 
 mod administration;
+mod audit;
 mod backups;
 mod batches;
 mod cached_fetches;

@@ -87,6 +87,10 @@ fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
         filter = filter.with_targets([LIFECYCLE, SIGNALS].map(|it| (it, LevelFilter::INFO)));
         filter = filter.with_target(CLUSTER, LevelFilter::INFO);
     }
+    #[cfg(feature = "program")]
+    if level == LevelFilter::WARN {
+        filter = filter.with_target(crate::service::audit::AUDIT, LevelFilter::INFO);
+    }
     if notes_recovery && level <= LevelFilter::WARN {
         filter = filter.with_target(RECOVERY, LevelFilter::ERROR);
     }

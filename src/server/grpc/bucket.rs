@@ -5,6 +5,7 @@ use tonic::{Request, Response, Status};
 use super::status::status;
 use super::{access, target};
 use crate::server::admission::Action;
+use crate::service::audit::Event;
 use crate::service::{BucketAction, LogRegistry};
 use crate::wire::v1;
 
@@ -19,7 +20,9 @@ pub(super) async fn ask(
             .map_err(|refusal| access::status(&refusal))?;
     }
     let asked = async { logs.set()?.backend.ask_bucket(action).await };
-    Ok(Response::new(asked.await.map_err(|error| status(&error))?.into()))
+    let event = (action == BucketAction::TakeOver).then(Event::bucket_taken_over);
+    let asked = target::actor(&request).record(event, asked).await;
+    Ok(Response::new(asked.map_err(|error| status(&error))?.into()))
 }
 
 pub(super) async fn preview_takeover(

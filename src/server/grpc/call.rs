@@ -156,6 +156,11 @@ impl Calls {
             request.extensions_mut().insert(response_memory.clone());
             request.extensions_mut().insert(client.long_calls.clone());
         }
+        if access == Access::PerLog
+            && let Some(address) = client.address
+        {
+            request.extensions_mut().insert(address);
+        }
         if !caller.is_plain() {
             request.extensions_mut().insert(caller.clone());
         }

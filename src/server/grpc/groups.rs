@@ -6,6 +6,7 @@ use super::status::{invalid, status};
 use super::{access, target};
 use crate::log::{LogName, Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller};
+use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs};
 use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
 
@@ -50,6 +51,7 @@ pub(super) async fn reset(
     request: Request<v1::ResetGroupOffsetsRequest>,
 ) -> Result<v1::ResetGroupResponse, Status> {
     let caller = target::caller(&request);
+    let actor = target::actor(&request);
     let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
         request.into_inner();
     let topic = permitted_topic(&caller, admission, &group, &topic)?;
@@ -65,7 +67,8 @@ pub(super) async fn reset(
         }
     };
     let options = ResetOptions { to, partition, dry_run, force };
-    let reset = set(logs)?.reset_group(&group, &topic, options).await;
+    let reset = set(logs)?.reset_group(&group, &topic, options);
+    let reset = actor.record_reset(&group, &topic, options, reset).await;
     Ok(reset.map_err(|error| status(&error))?.into())
 }
 
@@ -74,6 +77,7 @@ pub(super) async fn delete(
     request: Request<v1::DeleteGroupRequest>,
 ) -> Result<v1::DeleteGroupResponse, Status> {
     let caller = target::caller(&request);
+    let actor = target::actor(&request);
     let v1::DeleteGroupRequest { group, force } = request.into_inner();
     require(&caller, &group)?;
     let logs = set(logs)?;
@@ -81,7 +85,9 @@ pub(super) async fn delete(
     for (log, _) in &found {
         caller.require_log_of_group(log).map_err(|refusal| access::status(&refusal))?;
     }
-    logs.delete_group(group, found, force).await.map_err(|error| status(&error))?;
+    let deleted =
+        actor.record(Event::group_deleted(&group), logs.delete_group(group, found, force));
+    deleted.await.map_err(|error| status(&error))?;
     Ok(v1::DeleteGroupResponse {})
 }
 
@@ -91,9 +97,12 @@ pub(super) async fn delete_offsets(
     request: Request<v1::DeleteGroupOffsetsRequest>,
 ) -> Result<v1::DeleteGroupResponse, Status> {
     let caller = target::caller(&request);
+    let actor = target::actor(&request);
     let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
     let topic = permitted_topic(&caller, admission, &group, &topic)?;
-    set(logs)?.delete_group_offsets(&group, &topic, force).await.map_err(|error| status(&error))?;
+    let event = Event::offsets_deleted(&group, topic.as_str());
+    let deleted = actor.record(event, set(logs)?.delete_group_offsets(&group, &topic, force));
+    deleted.await.map_err(|error| status(&error))?;
     Ok(v1::DeleteGroupResponse {})
 }
 

@@ -12,6 +12,7 @@ use crate::log::{
     TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
+use crate::service::audit::Event;
 use crate::service::{self, BucketAction, ServiceError};
 use crate::wire::extended::log_server::Log;
 use crate::wire::extended::{self, cursor_update};
@@ -134,7 +135,9 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
         let change = settings_change(message.settings, &message.unset)?;
-        respond(self.set()?.configure(&name, id, change).await, Into::into)
+        let event = Event::of_log_change(&name, change);
+        let changed = self.set()?.configure(&name, id, change);
+        respond(target::actor(&request).record(event, changed).await, Into::into)
     }
 
     async fn delete_log(
@@ -143,7 +146,9 @@ impl extended::logs_server::Logs for LogService {
     ) -> Responded<extended::DeleteLogResponse> {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
-        respond(self.set()?.delete(&name, id).await, |()| extended::DeleteLogResponse {})
+        let event = Event::log_deleted(&name);
+        let deleted = target::actor(&request).record(event, self.set()?.delete(&name, id)).await;
+        respond(deleted, |()| extended::DeleteLogResponse {})
     }
 
     async fn truncate_log(
@@ -153,10 +158,8 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (name, id) = self.named(&request, (&message.log, &message.log_id), Action::Admin)?;
         let log = self.logs.get(&name, id).await.map_err(|error| status(&error))?;
-        let before = message.before;
-        respond(log.truncate_before(Offset(before)).await, |lowest| {
-            let log = (!name.is_default()).then(|| name.as_str());
-            tracing::info!(log, before, lowest = lowest.0, "old records were removed");
+        let truncation = log.truncate_before(Offset(message.before));
+        respond(target::actor(&request).record_truncation(&name, truncation).await, |lowest| {
             extended::TruncateLogResponse { lowest_offset: lowest.0 }
         })
     }
@@ -205,10 +208,10 @@ impl extended::logs_server::Logs for LogService {
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
         let settings = settings_change(message.settings, &message.unset)?;
         let action = TopicAction::Configure { n_partitions: message.partitions, settings };
-        respond(
-            self.set()?.put_topic(TopicChange { id, ..TopicChange::new(&topic, action) }).await,
-            Into::into,
-        )
+        let change = TopicChange { id, ..TopicChange::new(&topic, action) };
+        let event = Event::of_topic_change(&change);
+        let changed = target::actor(&request).record(event, self.set()?.put_topic(change)).await;
+        respond(changed, Into::into)
     }
 
     async fn delete_topic(
@@ -218,7 +221,9 @@ impl extended::logs_server::Logs for LogService {
         let message = request.get_ref();
         let (topic, id) = self.named(&request, (&message.topic, &message.log_id), Action::Admin)?;
         let change = TopicChange { id, ..TopicChange::new(&topic, TopicAction::Delete) };
-        respond(self.set()?.change_topic(change).await, |()| extended::DeleteTopicResponse {})
+        let event = Event::of_topic_change(&change);
+        let deleted = target::actor(&request).record(event, self.set()?.change_topic(change)).await;
+        respond(deleted, |()| extended::DeleteTopicResponse {})
     }
 
     async fn get_topic(
@@ -250,6 +255,7 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::SetCursorsRequest>,
     ) -> Responded<extended::SetCursorsResponse> {
         let caller = target::caller(&request);
+        let actor = target::actor(&request);
         let mut updates = Vec::new();
         for message in request.into_inner().cursors {
             let log = (&*message.log, &*message.log_id);
@@ -281,8 +287,8 @@ impl extended::logs_server::Logs for LogService {
         }
         let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_cursors(self.set()?, &caller, cursors).await?;
-        respond(self.set()?.set_cursors(updates).await, |cursors| extended::SetCursorsResponse {
-            cursors: cursors.into_iter().map(Into::into).collect(),
+        respond(self.logs.set_cursors(&actor, updates).await, |cursors| {
+            extended::SetCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
         })
     }
 
@@ -296,7 +302,9 @@ impl extended::logs_server::Logs for LogService {
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
         let cursors = vec![(&name, &*message.cursor)];
         groups::require_for_cursors(self.set()?, &target::caller(&request), cursors).await?;
-        let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected).await;
+        let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected);
+        let event = Event::cursor_deleted(&name, &message.cursor);
+        let deleted = target::actor(&request).record(event, deleted).await;
         respond(deleted, |()| extended::DeleteCursorResponse {})
     }
 

@@ -6,6 +6,8 @@ use super::access;
 use super::status::{invalid, status};
 use crate::log::{LogError, LogId, LogName, ProducerError};
 use crate::server::admission::{Action, Admission, Caller};
+use crate::server::rejection_log::ClientAddress;
+use crate::service::audit::Actor;
 use crate::service::{LogHandle, LogRegistry, Offset, Producer};
 use crate::wire::{LOG_ID, v1};
 
@@ -14,6 +16,12 @@ const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// The caller of a call. One without credentials and without a named log has no extension, which would cost time.
 pub(super) fn caller<T>(request: &Request<T>) -> Caller {
     request.extensions().get::<Caller>().cloned().unwrap_or_default()
+}
+
+/// The client of a call that checks its own permissions, for the trace of its changes.
+pub(super) fn actor<T>(request: &Request<T>) -> Actor {
+    let address = request.extensions().get::<ClientAddress>().map(|address| address.0);
+    Actor::new("grpc", address, caller(request).name())
 }
 
 /// The name of the log in the metadata.

@@ -7,6 +7,7 @@ use super::status::status;
 use super::{access, target};
 use crate::log::Catalog;
 use crate::server::admission::{Action, Caller};
+use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs, ServiceError};
 use crate::text::transaction_summary::TransactionSummary;
 use crate::wire::v1;
@@ -60,6 +61,7 @@ pub(super) async fn abort(
     let permitted = target::caller(&request).require_transaction(id, Action::Admin);
     permitted.map_err(|refusal| access::status(&refusal))?;
     let aborted = async { logs.set()?.abort_transaction(id).await };
-    aborted.await.map_err(|error| status(&error))?;
+    let aborted = target::actor(&request).record(Event::transaction_aborted(id), aborted).await;
+    aborted.map_err(|error| status(&error))?;
     Ok(v1::AbortTransactionResponse {})
 }

@@ -14,6 +14,8 @@ use super::request_error::RequestError;
 use crate::log::{LogId, LogName};
 use crate::server::admission::Caller;
 use crate::server::connection::peer::Peer;
+use crate::server::rejection_log::ClientAddress;
+use crate::service::audit::Actor;
 use crate::service::{LogHandle, Offset, ServiceError};
 
 /// An admitted request.
@@ -21,6 +23,7 @@ use crate::service::{LogHandle, Offset, ServiceError};
 pub(super) struct Context {
     pub(super) app: Arc<App>,
     pub(super) caller: Caller,
+    pub(super) address: Option<ClientAddress>,
     /// The id that the log has to have.
     pub(super) log_id: Option<LogId>,
     /// The client's socket, if a disconnect can be detected on it. A read that waits ends at a disconnect.
@@ -30,6 +33,11 @@ pub(super) struct Context {
 impl Context {
     pub(super) const fn name(&self) -> &LogName {
         &self.caller.log
+    }
+
+    /// The client, for the trace of its changes.
+    pub(super) fn actor(&self) -> Actor {
+        Actor::new("http", self.address.map(|address| address.0), self.caller.name())
     }
 
     /// The log that the request is for. A handler calls this once.

@@ -188,7 +188,7 @@ fn admit(
     }
     // Only reads may wait for long, and have to detect that their client has disconnected.
     let peer = client.peer.as_ref().filter(|_| request.method() == Method::GET).cloned();
-    Ok(Context { app: Arc::clone(app), caller, log_id, peer })
+    Ok(Context { app: Arc::clone(app), caller, address: client.address, log_id, peer })
 }
 
 /// Event streams start even if the log isn't open yet, since browsers stop reconnecting after the first error status.

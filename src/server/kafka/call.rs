@@ -7,10 +7,11 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use tokio::sync::OnceCell;
 
-use super::broker::{Broker, Endpoint, Opened};
+use super::broker::{Broker, Endpoint, Opened, PROTOCOL};
 use super::client_codecs::ClientCodecs;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::server::admission::{Action, Caller, Certificate};
+use crate::service::audit::{Actor, Event};
 use crate::service::{LogHandle, Logs, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -46,6 +47,16 @@ impl Call<'_> {
     pub(super) async fn catalog(&self) -> Result<Arc<Catalog>, ServiceError> {
         let read = async || self.set.backend.read_barrier().await.map_err(Box::new);
         self.confirmed.get_or_init(read).await.clone().map_err(|error| *error)
+    }
+
+    /// The client, for the trace of its changes.
+    pub(super) fn actor(&self) -> Actor {
+        Actor::new(PROTOCOL, Some(self.client.address), self.caller.name())
+    }
+
+    /// Leaves a trace of a frequent change, which has concerned `count` records or offsets.
+    pub(super) fn summarize(&self, event: Event, count: u64) {
+        self.broker.logs.summary.add(&self.actor(), event, count);
     }
 
     /// Parses a topic's name, which is also the name of its first partition's log.

@@ -82,7 +82,6 @@ impl Logs {
         let (change, reset) = plan.finish();
         if !options.dry_run {
             self.commit(change).await?;
-            tracing::info!(group = name, topic = topic.as_str(), "a group was reset");
         }
         Ok(reset)
     }
@@ -99,8 +98,7 @@ impl Logs {
         logs: Vec<LogRef>,
         force: bool,
     ) -> Result<(), ServiceError> {
-        self.commit(Change::Group(name.clone(), GroupChange::Delete { logs, force })).await?;
-        tracing::info!(group = name, "a group was deleted");
+        self.commit(Change::Group(name, GroupChange::Delete { logs, force })).await?;
         Ok(())
     }
 
@@ -113,7 +111,6 @@ impl Logs {
     ) -> Result<(), ServiceError> {
         let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force);
         self.commit(change.map_err(LogError::from)?).await?;
-        tracing::info!(group = name, topic = topic.as_str(), "a group's offsets were deleted");
         Ok(())
     }
 

@@ -7,7 +7,8 @@ use tokio::sync::SetOnce;
 
 use super::expiry::ExpiryCheck;
 use super::reads::LocalCopy;
-use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
+use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
+use crate::service::audit::{Actor, Event, Summary};
 use crate::service::{
     ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, ProgressNote, ServiceError,
 };
@@ -22,6 +23,8 @@ pub(crate) struct LogRegistry {
     progress: ProgressNote,
     is_replicated: bool,
     expiry: ExpiryCheck,
+    /// The frequent removals by clients of all interfaces.
+    pub(crate) summary: Summary,
 }
 
 struct Opened {
@@ -40,6 +43,26 @@ impl LogRegistry {
     /// A registry whose logs are being opened.
     pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
         LogRegistry { progress, is_replicated, ..LogRegistry::default() }
+    }
+
+    /// Sets cursors for a client, and leaves a trace if that releases a hold or moves a group.
+    pub(crate) async fn set_cursors(
+        &self,
+        actor: &Actor,
+        updates: Vec<(LogName, Option<LogId>, CursorUpdate)>,
+    ) -> Result<Vec<CursorStatus>, ServiceError> {
+        let logs = self.set()?;
+        let mut events = Vec::new();
+        if let Some(catalog) = logs.backend.cached_catalog() {
+            for (log, _, update) in &updates {
+                events.extend(Event::of_cursor_update(&catalog, log, update));
+            }
+        }
+        let cursors = logs.set_cursors(updates).await?;
+        for event in events {
+            self.summary.add(actor, event, 1);
+        }
+        Ok(cursors)
     }
 
     /// Offers one log. Only the first call of this or of [`LogRegistry::open_all`] counts.

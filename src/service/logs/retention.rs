@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::{WholeLog, seal_for_eviction};
 use super::catalog_space::SpaceWarning;
 use super::rollback::RollbackWarning;
 use crate::log::{Catalog, LogEntry, LogName, Offset, SegmentInfo, SegmentSize, held_before};
+use crate::service::audit::{Actor, Event, Summary};
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use crate::service::retention::size::SizeRule;
 use crate::service::{Background, Retention};
@@ -24,6 +26,7 @@ pub(crate) fn start_retention(
     let mut space = SpaceWarning::default();
     let mut rollback =
         table.catalog().map(|catalog| RollbackWarning::new(&catalog)).unwrap_or_default();
+    let summary = Summary::default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown. A part of a change could have a size limit without its floor.
         let Ok(catalog) = table.whole_catalog() else { return };
@@ -32,6 +35,7 @@ pub(crate) fn start_retention(
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
         let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
         let mut previous = std::mem::take(&mut enforcers);
+        let mut removed = BTreeMap::<&str, u64>::new();
         for entry in catalog.logs() {
             if let Some(served) = evicting
                 && let Ok(log) = table.log(entry)
@@ -61,8 +65,16 @@ pub(crate) fn start_retention(
                     KeepFrom { for_size, stable: log.stable_offset() },
                 );
             }
+            if enforcer.n_removed > 0 {
+                *removed.entry(entry.name.topic()).or_default() +=
+                    std::mem::take(&mut enforcer.n_removed);
+            }
             enforcers.insert(entry.id, (enforcer, size));
         }
+        for (topic, n_removed) in removed {
+            summary.add(&Actor::default(), Event::records_expired(topic), n_removed);
+        }
+        summary.log_due(Instant::now());
     })
 }
 

@@ -64,12 +64,14 @@ impl Logs {
         self.backend.change_topic(change.clone()).await?;
         let topic = change.topic.as_str();
         let partitions = change.n_partitions();
-        match change.action {
-            TopicAction::Create { .. } => tracing::info!(topic, partitions, "a topic was created"),
-            TopicAction::Configure { .. } => {
-                tracing::info!(topic, partitions, "a topic was changed")
-            }
-            TopicAction::Delete => tracing::info!(topic, "a topic was deleted"),
+        // The audit trail has the other changes, with their clients.
+        if partitions.is_some() {
+            let verb = if matches!(change.action, TopicAction::Create { .. }) {
+                "created"
+            } else {
+                "changed"
+            };
+            tracing::info!(topic, partitions, "a topic was {verb}");
         }
         Ok(())
     }

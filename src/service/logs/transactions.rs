@@ -58,7 +58,6 @@ impl Logs {
         } else {
             self.lock_transaction(id).await?.change(change).await?;
         }
-        tracing::info!(transactional_id = id, "an operator aborted a transaction");
         Ok(())
     }
 

@@ -15,6 +15,7 @@ use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{Cursor, CursorUpdate, Expected, Offset};
 use crate::server::admission::Action;
+use crate::service::audit::Event;
 use crate::text::catalog_json::CursorDocument;
 
 const EXPECT: &str = "expect_offset";
@@ -129,7 +130,8 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
             hold,
             is_foreign,
         };
-        match logs.set_cursors(vec![(context.name().clone(), context.log_id, update)]).await {
+        let updates = vec![(context.name().clone(), context.log_id, update)];
+        match context.app.logs.set_cursors(&context.actor(), updates).await {
             // A consumer has moved the cursor meanwhile.
             Err(error) if error.code() == "cursor_mismatch" && n_retries > 0 => n_retries -= 1,
             set => return Ok(document(&set?.pop().map(CursorDocument::from))?),
@@ -159,7 +161,10 @@ pub(super) async fn delete_cursor(
     let name = cursor_name(&request)?;
     let expected = expected(&Query::of(&request, &[EXPECT])?)?;
     require_group(&context, &name).await?;
-    context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected).await?;
+    let event = Event::cursor_deleted(context.name(), &name);
+    let deleted =
+        context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected);
+    context.actor().record(event, deleted).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -15,6 +15,7 @@ use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::ResetOptions;
 use crate::server::admission::Action;
+use crate::service::audit::Event;
 use crate::text::group_json::{GroupDocument, ListedGroup, ResetDocument};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::reset_to::reset_to;
@@ -121,7 +122,8 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let topic = context.app.admission.log_name(&topic)?;
     context.caller.require(&topic, Action::Consume)?;
     let options = ResetOptions { to, partition, dry_run, force };
-    let reset = context.app.logs.set()?.reset_group(&name, &topic, options).await?;
+    let reset = context.app.logs.set()?.reset_group(&name, &topic, options);
+    let reset = context.actor().record_reset(&name, &topic, options, reset).await?;
     Ok(document(&ResetDocument::of(&name, topic.as_str(), dry_run, &reset))?)
 }
 
@@ -154,13 +156,15 @@ pub(super) async fn delete_group(
     if let Some(topic) = query.get("topic", |topic| Ok(topic.to_owned()))? {
         let topic = context.app.admission.log_name(&topic)?;
         context.caller.require(&topic, Action::Consume)?;
-        context.app.logs.set()?.delete_group_offsets(&name, &topic, force).await?;
+        let deleted = context.app.logs.set()?.delete_group_offsets(&name, &topic, force);
+        context.actor().record(Event::offsets_deleted(&name, topic.as_str()), deleted).await?;
         return Ok(StatusCode::NO_CONTENT);
     }
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
     found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(log))?;
-    logs.delete_group(name, found, force).await?;
+    let event = Event::group_deleted(&name);
+    context.actor().record(event, logs.delete_group(name, found, force)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -14,6 +14,7 @@ use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{LogName, LogSummary, SettingsChange};
 use crate::server::admission::Caller;
+use crate::service::audit::Event;
 use crate::text::catalog_json::ListedLog;
 use crate::text::settings_json::Settings;
 
@@ -128,7 +129,8 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
 pub(super) async fn configure_log(context: Context, request: Request) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let change = json_body::parse::<Settings>(&body, SETTINGS)?.into();
-    let log = context.app.logs.set()?.configure(context.name(), context.log_id, change).await?;
+    let changed = context.app.logs.set()?.configure(context.name(), context.log_id, change);
+    let log = context.actor().record(Event::of_log_change(context.name(), change), changed).await?;
     Ok(document(&listed(&log, &context.caller))?)
 }
 
@@ -148,6 +150,7 @@ pub(super) async fn configure_log(context: Context, request: Request) -> Result<
 )]
 pub(super) async fn delete_log(context: Context, request: Request) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
-    context.app.logs.set()?.delete(context.name(), context.log_id).await?;
+    let deleted = context.app.logs.set()?.delete(context.name(), context.log_id);
+    context.actor().record(Event::log_deleted(context.name()), deleted).await?;
     Ok(StatusCode::NO_CONTENT)
 }

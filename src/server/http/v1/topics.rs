@@ -15,6 +15,7 @@ use super::logs::PageQuery;
 use crate::log::{TopicAction, TopicChange, TopicSummary};
 use crate::server::admission::{Caller, Denial};
 use crate::service::ServiceError;
+use crate::service::audit::Event;
 use crate::text::settings_json::TopicSettings;
 use crate::text::topic_json::TopicDocument;
 
@@ -134,7 +135,9 @@ pub(super) async fn configure_topic(
     let body = json_body::read(&context, request, &[]).await?.0;
     let body = json_body::parse::<TopicSettings>(&body, SETTINGS)?;
     let action = TopicAction::Configure { n_partitions: body.partitions, settings: body.change() };
-    let topic = context.app.logs.set()?.put_topic(TopicChange::new(context.name(), action)).await?;
+    let change = TopicChange::new(context.name(), action);
+    let event = Event::of_topic_change(&change);
+    let topic = context.actor().record(event, context.app.logs.set()?.put_topic(change)).await?;
     Ok(whole(&topic, &context.caller)?)
 }
 
@@ -158,6 +161,7 @@ pub(super) async fn delete_topic(
 ) -> Result<StatusCode, Problem> {
     Query::of(&request, &[])?;
     let change = TopicChange::new(context.name(), TopicAction::Delete);
-    context.app.logs.set()?.change_topic(change).await?;
+    let event = Event::of_topic_change(&change);
+    context.actor().record(event, context.app.logs.set()?.change_topic(change)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -5,7 +5,6 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::super::app::App;
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
@@ -50,9 +49,9 @@ pub(in crate::server::http) struct Truncated {
 pub(super) async fn truncate(context: Context, request: Request) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     let Truncate { before } = parse(&body)?;
-    let lowest = context.log().await?.truncate_before(Offset(before)).await?;
-    let log = (!context.name().is_default()).then(|| context.name().as_str());
-    tracing::info!(log, before, lowest = lowest.0, "old records were removed");
+    let log = context.log().await?;
+    let truncation = log.truncate_before(Offset(before));
+    let lowest = context.actor().record_truncation(context.name(), truncation).await?;
     Ok(document(&Truncated { lowest_offset: lowest.0 })?)
 }
 
@@ -110,13 +109,12 @@ pub(super) async fn truncate_topic(
     let catalog = context.app.logs.set()?.current_catalog().await?;
     let mut partitions = Vec::new();
     for log in catalog.topic(context.name())? {
-        let truncated = truncate_partition(&context.app, log, time_us).await;
+        let truncated = truncate_partition(&context, log, time_us).await;
         let number = log.name.partition_number();
         partitions.push(
             truncated.map_err(|it| Problem::of_partition(it, number, &partitions, Vec::new()))?,
         );
     }
-    tracing::info!(topic = context.name().as_str(), "old records were removed");
     Ok(document(&TopicTruncated { partitions })?)
 }
 
@@ -135,16 +133,17 @@ fn parse_time(document: &[u8]) -> Result<Option<u64>, RequestError> {
 }
 
 async fn truncate_partition(
-    app: &App,
+    context: &Context,
     entry: &LogEntry,
     time_us: Option<u64>,
 ) -> Result<PartitionTruncated, ServiceError> {
-    let log = app.logs.get(&entry.name, Some(entry.id)).await?;
+    let log = context.app.logs.get(&entry.name, Some(entry.id)).await?;
     let before = match time_us {
         Some(time_us) => log.offset_at_time(time_us).await?,
         None => log.latest_info().await?.next,
     };
-    let lowest = log.truncate_before(before).await?;
+    let lowest =
+        context.actor().record_truncation(&entry.name, log.truncate_before(before)).await?;
     let partition = entry.name.partition_number();
     let (info, end) = log.info_and_end();
     Ok(PartitionTruncated {

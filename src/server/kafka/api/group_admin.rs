@@ -9,6 +9,7 @@ use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
 use crate::server::kafka::groups::state::{Group, Phase};
+use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{GroupFilter, MemberId};
 use crate::wire::kafka::writer::Writer;
@@ -102,6 +103,9 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     out.throttle(0).count(groups.len());
     for name in groups {
         let deleted = delete_cursors(call, &name).await;
+        if deleted.is_ok() {
+            call.actor().log(&Event::group_deleted(&name));
+        }
         out.string(&name).outcome(Resource::Group(&name), &deleted).end();
     }
 }

@@ -8,6 +8,7 @@ use crate::log::{Catalog, Cursor, CursorUpdate, LogName, Offset, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
+use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::{Topics, merged};
 use crate::wire::kafka::request::{Commit, Membership, OffsetFetch};
@@ -43,7 +44,24 @@ pub(super) async fn commit(
             .await
     };
     let committed = committed.await;
+    if committed.is_ok() && claim.generation < 0 {
+        trace_commits(call, &claim.group, &topics, &checked);
+    }
     write_commits(out.throttle(3), &claim.group, &topics, checked, &committed);
+}
+
+/// Leaves a trace of a commit from outside the group, since that is how Kafka's tools reset one.
+fn trace_commits(
+    call: &Call<'_>,
+    group: &str,
+    topics: &Topics<Commit>,
+    checked: &[Result<(), Failure>],
+) {
+    let mut checked = checked.iter();
+    for (topic, commits) in topics {
+        let n_offsets = checked.by_ref().take(commits.len()).flatten().count();
+        call.summarize(Event::offsets_set(group, topic), n_offsets as u64);
+    }
 }
 
 /// Writes the result of each partition of a commit: the failure of its own checks, or else that of the whole commit.
@@ -227,6 +245,11 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
         call.broker.groups.commit(group, None, deletions(call, group, topics, &mut checked)).await
     };
     let deleted = deleted.await.map(|()| checked);
+    for ((topic, _), results) in topics.iter().zip(deleted.iter().flatten()) {
+        if results.iter().any(Result::is_ok) {
+            call.actor().log(&Event::offsets_deleted(group, topic));
+        }
+    }
     let group = Resource::Group(group);
     out.outcome(group, &deleted).throttle(0);
     let results = topics.iter().zip(deleted.unwrap_or_default());

@@ -15,6 +15,7 @@ use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
 use crate::server::kafka::failure::of_controller;
 use crate::service::UPGRADE_NEEDED;
+use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::{Topics, repeated};
 use crate::wire::kafka::request::{NewTopic, TopicRef};
@@ -151,7 +152,7 @@ pub(super) async fn apply(
 ) -> Result<(), Failure> {
     let is_required = change.definition.is_required;
     let changed = if !validate_only {
-        call.set.change_topic(change).await
+        call.actor().record(Event::of_topic_change(&change), call.set.change_topic(change)).await
     } else if is_required && call.broker.has_older_nodes() {
         Err(LogError::UpgradeNeeded.into())
     } else {
@@ -200,6 +201,7 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
     for (name, partitions) in topics {
         let topic = truncatable_topic(call, &name).await;
         out.string(&name).count(partitions.len());
+        let mut n_removed = 0;
         for (index, offset) in partitions {
             let lowest = async {
                 let log = call.partition(&topic, index).await?;
@@ -207,7 +209,10 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
                     -1 => log.latest_info().await?.next,
                     _ => Offset(u64::try_from(offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?),
                 };
-                Ok::<_, Failure>(log.truncate_before(before).await?.0.cast_signed())
+                let old_start = log.info().lowest;
+                let start = log.truncate_before(before).await?;
+                n_removed += start.since(old_start);
+                Ok::<_, Failure>(start.0.cast_signed())
             };
             let lowest = lowest.await;
             out.i32(index)
@@ -215,6 +220,7 @@ pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, 
                 .outcome(Resource::Partition(&name, index), &lowest)
                 .end();
         }
+        call.summarize(Event::records_deleted(&name), n_removed);
         out.end();
     }
 }

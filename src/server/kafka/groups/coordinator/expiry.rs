@@ -16,6 +16,7 @@ use tokio::time::sleep;
 use super::Coordinator;
 use crate::log::{Change, Cursor, GroupChange};
 use crate::server::kafka::failure::of_coordinator;
+use crate::service::audit::{Actor, Event};
 use crate::text::time::now_us;
 use crate::wire::kafka::error_code::Failure;
 
@@ -78,7 +79,7 @@ impl Coordinator {
             return Ok(());
         }
         self.store(term, Change::Group(name.to_owned(), GroupChange::Expire { before_us })).await?;
-        tracing::info!(group = name, "the offsets of an idle group have expired");
+        Actor::default().log(&Event::group_expired(name));
         Ok(())
     }
 }
