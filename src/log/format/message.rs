@@ -28,7 +28,10 @@ const VARINT: u8 = 0;
 const FIXED_64: u8 = 1;
 const BYTES: u8 = 2;
 
-/// The first byte of a field, which is its only one up to field 15.
+/// The fields from this one up to 31 have a tag of two bytes, of which the second is 1.
+const FIRST_LONG_FIELD: u8 = 16;
+
+/// The first byte of a field's tag.
 const fn tag(field: u8, wire_type: u8) -> u8 {
     field << 3 | wire_type
 }
@@ -56,6 +59,10 @@ impl MessageWriter {
         self.bytes
     }
 
+    fn put_tag(&mut self, field: u8, wire_type: u8) {
+        put_varint(&mut self.bytes, tag(field, wire_type).into());
+    }
+
     /// Writes a number, unless it is 0.
     pub(in crate::log) fn number(&mut self, field: u8, number: u64) {
         self.optional_number(field, Some(number).filter(|number| *number != 0));
@@ -64,14 +71,14 @@ impl MessageWriter {
     /// Writes a number, also if it is 0, or nothing.
     pub(in crate::log) fn optional_number(&mut self, field: u8, number: Option<u64>) {
         if let Some(number) = number {
-            self.bytes.push(tag(field, VARINT));
+            self.put_tag(field, VARINT);
             put_varint(&mut self.bytes, number);
         }
     }
 
     /// Writes a number of 8 bytes, also if it is 0.
     pub(in crate::log) fn fixed_64(&mut self, field: u8, number: u64) {
-        self.bytes.push(tag(field, FIXED_64));
+        self.put_tag(field, FIXED_64);
         self.bytes.extend_from_slice(&number.to_le_bytes());
     }
 
@@ -83,7 +90,7 @@ impl MessageWriter {
 
     /// Begins a field of the `n_bytes` that are written next. So a message of a known size needs no copy.
     pub(in crate::log) fn begin(&mut self, field: u8, n_bytes: usize) {
-        self.bytes.push(tag(field, BYTES));
+        self.put_tag(field, BYTES);
         put_varint(&mut self.bytes, n_bytes as u64);
     }
 
@@ -109,7 +116,14 @@ impl<'a> MessageReader<'a> {
 
     fn take(&mut self, field: u8, wire_type: u8) -> bool {
         self.last_field = field;
-        self.fields.take_tag(tag(field, wire_type))
+        if field < FIRST_LONG_FIELD {
+            return self.fields.take_tag(tag(field, wire_type));
+        }
+        let Some(rest) = self.fields.rest.strip_prefix(&[tag(field, wire_type), 1]) else {
+            return false;
+        };
+        self.fields.rest = rest;
+        true
     }
 
     /// Reads a number, which is 0 if it is left out.
