@@ -315,6 +315,7 @@ fn restored_entry(log: &LogEntry, copy: &BucketCopy, takes_over: bool) -> LogEnt
         Cursor { offset: cursor.offset.min(copy.end), updated_us, ..cursor.clone() }
     };
     let mut entry = log.with_cursors(log.cursors().map(restored));
+    entry.deleted_to = log.deleted_to.min(copy.end);
     if let Some(last) = copy
         .packs
         .last()

@@ -75,6 +75,7 @@ fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
     let log = LogEntry::new(name, LogId::parse(&part.log_id)?, LogSettings::default());
     let mut log =
         log.with_cursors(part.cursors.into_iter().map(|it| CursorStatus::from(it).cursor));
+    log.deleted_to = Offset(part.deleted_to);
     let open = part.open_numbers.into_iter().map(|(number, end)| (number, Offset(end)));
     log.numbers = Numbers::new(part.next_number.max(1), open, part.unsaved_aborts, part.n_aborts);
     Some((log, Offset(part.stable_offset)))

@@ -10,6 +10,7 @@
 
 #[cfg(feature = "program")]
 mod bucket_copy;
+mod deletion;
 #[cfg(feature = "program")]
 pub(crate) mod kafka_copy;
 #[cfg(feature = "program")]
@@ -143,7 +144,7 @@ impl BackupDir {
     }
 
     pub(crate) fn has_default_records(&self) -> bool {
-        self.default.lowest_offset() < self.default.next_offset()
+        self.default.first_stored() < self.default.next_offset()
     }
 
     /// Finds a compacted log whose copy has ended too early, and therefore lacks the newest values of some keys.
@@ -208,9 +209,11 @@ impl BackupDir {
     pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
         let is_default = entry.name.is_default();
         // `entry` may be the source's, whose numbers are newer than the copy's.
-        let own = self.catalog()?.find(&entry.name, Some(entry.id)).map(|own| own.numbers.clone());
+        let own = self.catalog()?.find(&entry.name, Some(entry.id)).cloned();
         let mut entry = entry.clone();
-        entry.numbers = own.unwrap_or_default();
+        let own = own.unwrap_or_default();
+        entry.numbers = own.numbers;
+        entry.deleted_to = own.deleted_to;
         let log = match is_default {
             true => Arc::clone(&self.default),
             false => Arc::new(self.logs.open_unsettled(&entry, config(Offset(0)))?),
@@ -218,6 +221,8 @@ impl BackupDir {
         log.refusal().map_or(Ok(()), Err)?;
         let file = Outcomes::load(log.dir())?.unwrap_or_default();
         let outcomes = file.with_numbers(&entry.numbers, log.next_offset());
+        // The default log stays open, so it hasn't read the catalog.
+        log.hide_before(entry.deleted_to);
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = self.is_compressed(&entry)?;
@@ -281,6 +286,7 @@ impl BackupDir {
         {
             return Ok(());
         }
+        self.save_deletions(entries)?;
         self.logs.catalog().file.update(|catalog| {
             entries.iter().for_each(|entry| catalog.put_entry(entry.clone()));
             if let Some(ids) = ids {
@@ -305,7 +311,7 @@ impl LogCopy {
     }
 
     pub(crate) fn offsets(&self) -> Range<Offset> {
-        self.log().lowest_offset()..self.receiver.next()
+        self.log().first_stored()..self.receiver.next()
     }
 
     /// See [`Frames::previous_tag`].

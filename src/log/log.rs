@@ -1,6 +1,7 @@
 //! `Log`: the one writer of a directory, for appending, reading and truncating.
 
 mod committed_log;
+mod deletion;
 mod open;
 #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has transactions"))]
 mod outcomes;
@@ -198,10 +199,10 @@ impl Log {
         self.view.revision()
     }
 
-    /// The first offset that is still on the disk. It is the log start offset, unless a server has evicted records.
+    /// The first offset that can be read from the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
-        self.view.lowest()
+        self.view.first_readable()
     }
 
     /// The offset that the next append will get.
@@ -299,7 +300,7 @@ impl Log {
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = self.local_offset_at_time(timestamp_us)?;
-        let first_local = self.view.lowest();
+        let first_local = self.lowest_offset();
         if found <= first_local {
             EvictionWatch::new(&self.dir, None).check_time(first_local, timestamp_us)?;
         }
@@ -329,7 +330,7 @@ impl Log {
         // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
         let limit = self.view.stable().max(self.committed.lowest());
         self.remove_below(offset.min(limit), &mut lock)?;
-        Ok(self.view.lowest())
+        Ok(self.lowest_offset())
     }
 
     /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing
@@ -367,7 +368,7 @@ impl Log {
         }
         self.check_none_open()?;
         let committing = self.committing.lock();
-        let committed = self.committed.next().max(self.packed_end());
+        let committed = self.committed.next().max(self.packed_end()).max(self.deleted_to());
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }

@@ -18,7 +18,6 @@ use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::{self, WriterLock};
-use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
 
 /// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
@@ -174,7 +173,7 @@ impl LogSet {
         let dir = folder.log_dir(name, id);
         folder.create(&dir)?;
         let config = LogConfig { initial_offset, ..new_log(&self.config) };
-        let listed = (&self.reader.shared, &Numbers::default());
+        let listed = (&self.reader.shared, &LogEntry::default());
         Log::open_listed(dir.fs, &dir.path, config, Some(listed))?.close()
     }
 
@@ -312,7 +311,7 @@ impl LogSet {
         config: LogConfig,
     ) -> Result<Log, LogError> {
         let dir = existing_dir(&self.file().folder, entry)?;
-        Log::open_listed(dir.fs, &dir.path, config, Some((&self.reader.shared, &entry.numbers)))
+        Log::open_listed(dir.fs, &dir.path, config, Some((&self.reader.shared, entry)))
     }
 }
 

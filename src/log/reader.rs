@@ -181,14 +181,14 @@ impl LogReader {
     /// The first offset that is still kept, on the disk or in a server's bucket.
     #[cfg(feature = "text")]
     pub(crate) fn log_start(&self) -> Result<Offset, LogError> {
-        let first_local = self.view.lowest();
+        let first_local = self.view.first_readable();
         self.view.start.as_ref().map_or(Ok(first_local), |start| start.log_start(first_local))
     }
 
-    /// The first offset that is still on the disk. It is the log start offset, unless a server has evicted records.
+    /// The first offset that can be read from the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
-        self.view.lowest()
+        self.view.first_readable()
     }
 
     /// The offset after the last visible record: the [stable offset](crate::log::Log::stable_offset).
@@ -239,7 +239,7 @@ impl LogReader {
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = stable_offset_at_time(&self.view, timestamp_us)?;
-        let first_local = self.view.lowest();
+        let first_local = self.view.first_readable();
         if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_local) {
             start.check_time(first_local, timestamp_us)?;
         }

@@ -33,6 +33,7 @@ mod checkpointing;
 mod compressed_round;
 mod config;
 mod create;
+mod deletion;
 mod fingerprint;
 mod inspect;
 mod log_files;

@@ -233,7 +233,7 @@ impl CommitLog for LocalLog {
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         // A backup takes only committed records, also from a log whose owner commits them itself.
         let wanted = range.clone();
-        let local = self.with_log(move |log| log.committed().frames(wanted)).await;
+        let local = self.with_log(move |log| log.committed().readable_frames(wanted)).await;
         reads::frames(self, range, local).await
     }
 

@@ -44,6 +44,7 @@ pub(crate) use logs::bucket::operator::serve_bucket_request;
 pub(crate) use logs::bucket::served::{BucketAction, BucketSettings, ServedBucket};
 pub(crate) use logs::bucket::task::BucketTask;
 pub use logs::commit_log::CommitLog;
+pub(crate) use logs::deletion::Deletion;
 pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
 pub use logs::packer::Packing;

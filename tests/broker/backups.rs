@@ -18,14 +18,14 @@ const OTHER: &str = "other";
 /// What [`fill`] has committed: the records of both topics, and the group's offset.
 const COMMITTED: &str = "first | first | 1";
 
-fn run(words: &str) -> RunOutput {
+pub(super) fn run(words: &str) -> RunOutput {
     let mut command = Command::new(program());
     RunOutput::of(
         command.args(words.split(' ')).stdin(Stdio::null()).output().expect("proglog runs"),
     )
 }
 
-fn run_in(dir: &Path, words: &str) -> RunOutput {
+pub(super) fn run_in(dir: &Path, words: &str) -> RunOutput {
     run(&format!("-d {} {words}", dir.display()))
 }
 
@@ -89,12 +89,12 @@ impl Source {
     }
 }
 
-fn back_up(from: &Path, to: &Path) -> RunOutput {
+pub(super) fn back_up(from: &Path, to: &Path) -> RunOutput {
     run_in(from, &format!("backup {}", to.display()))
 }
 
 /// Restores a backup into a directory beside it.
-fn restore(backup: &Path) -> PathBuf {
+pub(super) fn restore(backup: &Path) -> PathBuf {
     let dir = backup.with_extension("restored");
     run_in(&dir, &format!("restore {}", backup.display())).success();
     run_in(&dir, "verify --all").success();

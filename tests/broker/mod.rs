@@ -9,6 +9,7 @@
 //! - `replicated_transactions`: transactions through failovers, snapshots, damage and `cluster init`
 //! - `transaction_kills`: transactions with aborts, zombies and delayed requests, while servers are killed
 //! - `backups`: a backup has each transaction whole or not at all, and what is served or restored from it
+//! - `deletions`: the log start offset after DeleteRecords, for every reader and in backups
 //! - `leaders`: what clients are told when their leader stops, or loses its quorum
 //! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `rollbacks`: `--compatible-with`, and what operators are told about a rollback
@@ -41,6 +42,7 @@ mod compressed_fetches;
 mod conformance;
 mod coordinator;
 mod definitions;
+mod deletions;
 mod fetcher;
 mod fetches;
 mod full_groups;

@@ -12,14 +12,14 @@ use crate::kafka::{Commit, Connection, Member, Record, Transactional, code};
 use crate::servers::{NAMES, Servers, proglog};
 
 /// Keeps a busy machine from causing an election, which would close the producer's connection.
-const STEADY: &str = "--election-timeout=4s";
+pub(super) const STEADY: &str = "--election-timeout=4s";
 
-fn others(leader: usize) -> [usize; 2] {
+pub(super) fn others(leader: usize) -> [usize; 2] {
     [1, 2].map(|step| (leader + step) % NAMES.len())
 }
 
 /// The values that one node shows, separated by spaces.
-fn read(servers: &Servers, number: usize) -> String {
+pub(super) fn read(servers: &Servers, number: usize) -> String {
     let command = format!("--log {TOPIC} read");
     let lines = until("a read", || block_on(servers.run(number, &command)).ok());
     Vec::from_iter(lines.lines()).join(" ")
@@ -38,12 +38,27 @@ fn run(producer: &mut Transactional, value: &str, is_commit: bool) -> i64 {
     offset
 }
 
-fn topic_dir(servers: &Servers, number: usize) -> PathBuf {
+pub(super) fn topic_dir(servers: &Servers, number: usize) -> PathBuf {
     let logs = servers.log_dir(number).join("logs").read_dir().expect("a folder");
     let prefix = format!("{TOPIC}@");
     let mut dirs =
         logs.flatten().filter(|it| it.file_name().to_string_lossy().starts_with(&prefix));
     dirs.next().expect("a log").path()
+}
+
+/// Appends until the leader has purged all present entries from its WAL, so that a node that is down needs a snapshot.
+pub(super) fn purge_wal(servers: &Servers, leader: usize) {
+    let wal = servers.log_dir(leader).join("wal");
+    let stores = || {
+        let paths = wal.read_dir().expect("a folder").flatten().map(|entry| entry.path());
+        Vec::from_iter(paths.filter(|path| path.extension().is_some_and(|it| it == "store")))
+    };
+    block_on(servers.append(&[&"x".repeat(4000)]));
+    let before = stores();
+    until("the WAL is purged", || {
+        block_on(servers.append(&[&"x".repeat(4000)]));
+        before.iter().all(|store| !store.exists()).then_some(())
+    });
 }
 
 /// Aborts so many transactions that a node saves them.
@@ -117,18 +132,7 @@ fn a_snapshot_brings_the_saved_aborts_and_the_open_transaction() {
     abort_until_saved(&servers, leader, &mut producer);
     run(&mut producer, "aborted", false);
     producer.send(TOPIC, 0, &["second"]).expect("an append");
-    // The purge of a later segment shows that the leader has taken a checkpoint after all that.
-    let wal = servers.log_dir(leader).join("wal");
-    let stores = || {
-        let paths = wal.read_dir().expect("a folder").flatten().map(|entry| entry.path());
-        Vec::from_iter(paths.filter(|path| path.extension().is_some_and(|it| it == "store")))
-    };
-    block_on(servers.append(&[&"x".repeat(4000)]));
-    let before = stores();
-    until("the WAL is purged", || {
-        block_on(servers.append(&[&"x".repeat(4000)]));
-        before.iter().all(|store| !store.exists()).then_some(())
-    });
+    purge_wal(&servers, leader);
 
     servers.start_one(late);
     assert_eq!(read(&servers, late), "first");

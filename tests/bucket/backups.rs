@@ -58,3 +58,22 @@ fn pruning_removes_truncated_records_but_not_evicted_ones() {
     assert_eq!(kafka.delete_records(TOPIC, 2), Ok(2));
     assert_eq!(lowest_after_pruning(), 2);
 }
+
+#[test]
+fn deleted_records_return_neither_with_an_eviction_nor_with_a_restore() {
+    let mut server = Server::with_evicted();
+    assert_eq!(server.kafka().delete_records(TOPIC, 12), Ok(12));
+    server.flush();
+    assert_eq!(server.document("/v1/logs/t")["first_local_offset"], LOCAL.end);
+    assert_eq!(server.on_server("--log t read").success(), lines(12..15));
+    assert_eq!(server.get("/v1/logs/t/records/11").1["code"], "offset_out_of_range");
+    assert_eq!(server.kafka().offset_at(TOPIC, 0), Ok(12));
+    server.stop();
+    let url = &server.url;
+    server.run(&format!("--dir drill restore {url}")).success();
+    assert_eq!(server.run("--dir drill --log t read").success(), lines(12..15));
+    std::fs::remove_dir_all(server.servers.log_dir(0)).expect("removed");
+    server.on_directory(&format!("restore {url} --take-over --yes")).success();
+    server.start_again();
+    assert_eq!(server.on_server("--log t read").success(), lines(12..15));
+}

@@ -36,7 +36,7 @@ def check_topics_grow_and_lose_old_records() -> None:
         produce("orders", [{"value": b"x" * 1000, "partition": 2}] * 50, batch_num_messages=1)
         lowest = result(admin.delete_records([ck.TopicPartition("orders", 2, 30)])).low_watermark
         info = json.loads(run(f"proglog --log orders~2 info --output json --server {GRPC}"))
-        assert 20 < lowest == info["lowest_offset"] <= 30, (lowest, info)
+        assert lowest == info["lowest_offset"] == 30, (lowest, info)
         assert consume("orders", 1, "mailer")[0].offset() == lowest
         groups = lambda: [group.group_id for group in admin.list_consumer_groups().result(WAIT).valid]  # noqa: E731
         assert groups() == ["mailer"]

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::locks::Mutex;
-use crate::log::{Catalog, CatalogReader, Eviction, LogEntry, LogError, LogId, LogName, LogReader};
+use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
 
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
@@ -45,11 +45,6 @@ impl Directory {
     /// The log of this name, as the catalog has it now.
     pub(super) fn entry(&self, name: &LogName) -> Result<LogEntry, LogError> {
         Ok(self.catalog()?.load()?.get(name)?.clone())
-    }
-
-    /// The evicted records of a log. The default log can be read without a catalog, and then has none.
-    pub(super) fn eviction(&self, log: &LogEntry) -> Eviction {
-        self.entry(&log.name).map(|entry| entry.eviction).unwrap_or_default()
     }
 
     /// A reader of a log, as of its last refresh.

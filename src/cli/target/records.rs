@@ -134,15 +134,20 @@ impl Target {
     pub(crate) fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
         let mut bounds = self.bounds(log, seen)?;
         // The catalog is read last, since a server changes it before it evicts.
-        let (trimmed_to, eviction) = match self {
-            Target::Directory(dir) => (dir.catalog()?.trimmed_to(log)?, dir.eviction(log)),
+        // The default log can be read without a catalog, and then has no evicted records.
+        let (trimmed_to, entry) = match self {
+            Target::Directory(dir) => {
+                (dir.catalog()?.trimmed_to(log)?, dir.entry(&log.name).unwrap_or_default())
+            }
             #[cfg(feature = "program")]
             Target::Server(_) => Default::default(),
         };
         let offsets = &mut bounds.offsets;
         offsets.end = bounds.append_offset;
         // Evicted records aren't removed, so a copy must neither skip nor prune them.
+        let eviction = entry.eviction;
         offsets.start = eviction.log_start(offsets.start.max(trimmed_to).min(offsets.end));
+        bounds.offsets = entry.without_deleted(bounds.offsets);
         Ok(bounds)
     }
 

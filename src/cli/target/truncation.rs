@@ -239,11 +239,10 @@ impl Removal {
         let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         let n_evicted =
             eviction.log_start(first_local).since(entry.eviction.log_start(first_local));
-        Removal {
-            records: self.records + n_evicted,
-            lowest: eviction.log_start(self.lowest),
-            ..self
-        }
+        let lowest = eviction.log_start(self.lowest).max(entry.deleted_to);
+        // Records that were deleted earlier don't count again.
+        let records = (self.records + n_evicted).min(lowest.since(entry.deleted_to));
+        Removal { records, lowest, ..self }
     }
 
     /// The noun for what `records` counts.

@@ -149,6 +149,20 @@ impl Backend for Frontend {
         Box::pin(async { Ok(()) })
     }
 
+    fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
+        Box::pin(async move {
+            let applied = self.table.applied(&log.0, log.1)?;
+            let segments = Frontend::blocking(move || Ok(applied.segments())).await?;
+            let request = Request::DeleteRecords { log: log.clone(), before, segments };
+            match self.decide_here(request).await {
+                Outcome::Trimmed(start) => Ok(start),
+                Outcome::Rejected(rejection) => Err(rejection),
+                // A deletion is idempotent, so the client can safely retry.
+                _ => Err(LogError::NoLeader.into()),
+            }
+        })
+    }
+
     fn evict<'a>(&'a self, term: u64, log: &'a LogRef, before: Offset) -> Reply<'a, ()> {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;

@@ -107,7 +107,7 @@ impl ClusterLog {
 
     /// The log start offset, as far as this node knows.
     fn log_start(&self) -> Offset {
-        self.frontend.member.consensus.replica().log_start(&self.log.name, self.log.extent().lowest)
+        self.frontend.member.consensus.replica().first_readable(&self.log)
     }
 
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
@@ -262,7 +262,7 @@ impl CommitLog for ClusterLog {
     async fn frames(&self, range: Range<Offset>) -> Result<Frames, ServiceError> {
         self.read_barrier(Some(range.start)).await?;
         let wanted = range.clone();
-        let local = self.with_records(move |log| log.frames(wanted)).await;
+        let local = self.with_records(move |log| log.readable_frames(wanted)).await;
         reads::frames(self, range, local).await
     }
 

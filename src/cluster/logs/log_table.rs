@@ -125,6 +125,10 @@ impl ServedLog for NodeLog<'_> {
         self.table.replica().log_start(&self.log.name, extent.lowest)..extent.next
     }
 
+    fn first_readable(&self) -> Offset {
+        self.table.replica().first_readable(&self.log)
+    }
+
     fn first_local(&self) -> Offset {
         self.log.extent().lowest
     }

@@ -127,6 +127,9 @@ impl Decider {
             }
             Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
             Request::Trim { log, before, segments } => self.trim(log, *before, segments),
+            Request::DeleteRecords { log, before, segments } => {
+                self.delete_records(log, *before, segments)
+            }
             Request::Evict { log, before, segments, .. } => self.evict(log, *before, segments),
         };
         decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))

@@ -44,6 +44,12 @@ pub(crate) enum Request {
         before: Offset,
         segments: Vec<SegmentInfo>,
     },
+    /// Like `Trim`, but the log start offset becomes exactly `before`.
+    DeleteRecords {
+        log: LogRef,
+        before: Offset,
+        segments: Vec<SegmentInfo>,
+    },
     /// Like `Trim`, but the records stay in the bucket. It counts only in the writer's `term`.
     Evict {
         term: u64,
@@ -135,6 +141,7 @@ impl Request {
             Request::AsLeader { .. }
             | Request::Transaction { .. }
             | Request::Trim { .. }
+            | Request::DeleteRecords { .. }
             | Request::Evict { .. } => peers::Proposal::default(),
         }
     }
@@ -215,6 +222,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::Transaction(..)
         | Change::SetBucket(_)
         | Change::SetEviction(..)
+        | Change::DeleteRecords(..)
         | Change::ForgetAborts(..) => return None,
     })
 }

@@ -181,6 +181,7 @@ impl Sequencer {
             | Request::AsLeader { .. }
             | Request::Transaction { .. }
             | Request::Evict { .. }
+            | Request::DeleteRecords { .. }
             | Request::Trim { .. } => (0, CURSOR_BYTES),
         };
         // The other requests may be what frees space.

@@ -22,6 +22,7 @@ impl BackupDir {
         ids: &KeptIds,
         state: Option<BucketState>,
     ) -> Result<(), LogError> {
+        self.save_deletions(logs)?;
         self.logs.catalog().file.update(|catalog| {
             for log in logs {
                 catalog.put_entry(log.clone());

@@ -204,7 +204,8 @@ impl LogCopy {
         // These aborts get the highest end, and are never dropped, since later runs may copy more of their records.
         let forgotten = Vec::from_iter(forgotten.map(|it| AbortedRange::of(it, Offset(u64::MAX))));
         let mut merged = own.with_aborts(theirs.saved.iter().chain(&forgotten).copied());
-        if has_gap || own.is_unused() {
+        // The copy may have skipped deleted records, and with them aborts that the source has dropped.
+        if has_gap || own.is_unused() || own.deleted_to >= theirs.complete_from() {
             merged.complete_from_number = own.complete_from_number.max(theirs.complete_from_number);
         }
         if own.is_unused() {

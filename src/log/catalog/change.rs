@@ -70,6 +70,9 @@ pub(crate) enum Change {
     /// Replaces the range of a log's evicted records.
     #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs evict"))]
     SetEviction(LogName, LogId, Eviction),
+    /// Deletes the records of a log below an offset. They have to be durable.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server deletes them"))]
+    DeleteRecords(LogName, LogId, Offset),
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -105,7 +108,7 @@ pub(crate) enum GroupChange {
     },
 }
 
-/// The result of a change of cursors, groups, transactions or the bucket.
+/// The result of a change of cursors, groups, transactions, the bucket or a log's start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Edit {
     SetCursor(LogName, Cursor),
@@ -115,6 +118,7 @@ pub(crate) enum Edit {
     Number(LogName, NumberEdit),
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
+    DeleteRecords(LogName, Offset),
 }
 
 impl GroupChange {
@@ -146,6 +150,7 @@ impl Change {
             Change::Forget(_)
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
+            | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),
             Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),
             Change::All(changes) => changes.iter().try_for_each(Change::validate),

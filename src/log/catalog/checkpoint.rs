@@ -104,6 +104,7 @@ impl Checkpoint {
             codec::write_groups(message, 10, &self.catalog);
             codec::transactions::write_states(message, 11, &self.catalog);
             codec::write_bucket(message, 12, &self.catalog);
+            message.number(13, self.catalog.has_deleted_records.into());
             message.number(14, self.catalog.had_foreign_cursors.into());
         })
     }
@@ -164,7 +165,8 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         catalog: {
             let catalog = codec::read_groups(message, 10, catalog)?;
             let catalog = codec::transactions::read_states(message, 11, catalog)?;
-            let catalog = codec::read_bucket(message, 12, catalog)?;
+            let mut catalog = codec::read_bucket(message, 12, catalog)?;
+            catalog.has_deleted_records = message.flag(13)?;
             Arc::new(codec::read_had_foreign(message, 14, catalog)?)
         },
     })

@@ -34,8 +34,14 @@ const NUMBERS_FIELD: u8 = 14;
 /// The field with a log's evicted records.
 const EVICTION_FIELD: u8 = 15;
 
+/// The field with the offset below which a log's records are deleted.
+const DELETED_FIELD: u8 = 16;
+
 /// The field with the state of the server's bucket.
 const BUCKET_FIELD: u8 = 9;
+
+/// The field that says whether any log has ever had deleted records.
+const HAS_DELETED_FIELD: u8 = 10;
 
 /// The field that says whether any cursor has ever been foreign.
 const HAD_FOREIGN_FIELD: u8 = 11;
@@ -78,6 +84,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
         write_bucket(message, BUCKET_FIELD, catalog);
+        message.number(HAS_DELETED_FIELD, catalog.has_deleted_records.into());
         message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
     })
 }
@@ -167,6 +174,7 @@ pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
             if log.eviction != Eviction::default() {
                 message.message(EVICTION_FIELD, |message| log.eviction.write(message));
             }
+            message.number(DELETED_FIELD, log.deleted_to.0);
         });
     }
 }
@@ -233,7 +241,8 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
-        let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
+        let mut catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
+        catalog.has_deleted_records = message.flag(HAS_DELETED_FIELD)?;
         read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)
     })
 }
@@ -268,6 +277,7 @@ pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>
         log.numbers = numbers.unwrap_or_default();
         let mut log = log.with_cursors(cursors);
         log.eviction = eviction.unwrap_or_default();
+        log.deleted_to = Offset(message.number(DELETED_FIELD)?);
         is_valid.then_some(log).ok_or(MALFORMED)
     })
 }

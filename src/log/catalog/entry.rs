@@ -26,6 +26,8 @@ pub struct LogEntry {
     pub(crate) numbers: Numbers,
     /// The records that are only in the server's bucket.
     pub(crate) eviction: Eviction,
+    /// Kafka's DeleteRecords has deleted the records below this offset. A segment may still hold some of them.
+    pub(crate) deleted_to: Offset,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -46,6 +48,7 @@ impl LogEntry {
         let mut log = LogEntry::new(self.name.clone(), self.id, self.settings);
         log.definition = self.definition.clone();
         log.numbers = self.numbers.clone();
+        log.deleted_to = self.deleted_to;
         cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
         log
     }
@@ -88,6 +91,12 @@ impl LogEntry {
     #[must_use]
     pub fn hold(&self) -> Option<Offset> {
         self.holds.first().map(|(offset, _)| *offset)
+    }
+
+    /// The part of some stored offsets that isn't deleted.
+    #[cfg(feature = "directory")]
+    pub(crate) fn without_deleted(&self, stored: Range<Offset>) -> Range<Offset> {
+        stored.start.max(self.deleted_to.min(stored.end))..stored.end
     }
 
     /// Whether the log is compacted, or has been.

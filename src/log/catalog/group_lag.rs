@@ -139,7 +139,8 @@ impl<'a> Topic<'a> {
             let offsets = offsets_of(log);
             topic.is_readable &= offsets.is_ok();
             let problem = offsets.as_ref().err().map(LogError::to_string);
-            let Range { start: lowest, end: next } = offsets.unwrap_or_default();
+            let Range { start: lowest, end: next } =
+                log.without_deleted(offsets.unwrap_or_default());
             let partition = log.name.partition_number();
             topic.problem = topic.problem.or_else(|| problem.clone());
             let unread =

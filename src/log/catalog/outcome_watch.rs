@@ -134,7 +134,8 @@ impl LogStart for EvictionWatch {
         if first_local == Offset(0) {
             Ok(first_local)
         } else {
-            Ok(self.look()?.log_start(first_local))
+            let entry = self.0.entry()?.unwrap_or_default();
+            Ok(entry.eviction.log_start(first_local).max(entry.deleted_to).min(first_local))
         }
     }
 
@@ -174,19 +175,25 @@ impl OutcomeWatch {
         Ok(raft.is_member()? || raft.has(FileKind::Checkpoint)?)
     }
 
+    /// The log's entry; `None` if no readable catalog lists it.
+    pub(in crate::log) fn entry(&self) -> Result<Option<LogEntry>, LogError> {
+        self.listed.as_ref().map_or(Ok(None), Listed::entry)
+    }
+
     /// The catalog's part for the log; `None` if no readable catalog lists it.
     pub(in crate::log) fn numbers(&self) -> Result<Option<Numbers>, LogError> {
-        let Some(listed) = &self.listed else { return Ok(None) };
-        Ok(listed.entry()?.map(|entry| entry.numbers))
+        Ok(self.entry()?.map(|entry| entry.numbers))
     }
 
     /// Reads the catalog, and then the file.
     pub(in crate::log) fn look(&mut self) -> Result<OutcomeSources, LogError> {
-        let catalog = self.numbers()?;
+        let entry = self.entry()?;
+        let deleted_to = entry.as_ref().map_or(Offset(0), |entry| entry.deleted_to);
+        let catalog = entry.map(|entry| entry.numbers);
         let path = self.dir.path.join(OUTCOMES_FILE);
         let read = || OutcomeSources::of_file(&self.dir);
         let sources = read_cached(&mut self.file, (&self.dir, &path), read)?;
-        let mut sources = OutcomeSources { catalog, ..sources };
+        let mut sources = OutcomeSources { catalog, deleted_to, ..sources };
         let is_ahead =
             |numbers: Option<&Numbers>| numbers.is_some_and(|it| sources.is_ahead_of(it));
         // A server may have saved the file after the catalog was read. Then the catalog has moved on, too.

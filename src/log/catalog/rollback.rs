@@ -11,6 +11,9 @@ impl Catalog {
     /// Describes each newer feature that is in use. The texts name no log, because every caller may see them.
     pub(crate) fn rollback_obstacles(&self) -> Vec<&'static str> {
         let mut obstacles = Vec::new();
+        if self.has_deleted_records {
+            obstacles.push("DeleteRecords has set an exact log start offset");
+        }
         if self.had_foreign_cursors {
             obstacles.push("a cursor was set by a caller who may not use the group of its name");
         }

@@ -30,7 +30,7 @@ use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
 use crate::log::transactions::NumberEdit;
-use crate::log::types::{CatalogError, LogId, LogName};
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// The default limit on the number of named logs.
 pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;
@@ -54,6 +54,8 @@ pub struct Catalog {
     pub(crate) cluster_id: Option<u64>,
     /// The state of the server's bucket, if it has ever written to one.
     pub(crate) bucket: Option<Arc<BucketState>>,
+    /// Whether any log has ever had a `deleted_to`. A WAL or a saved manifest may have it after that log is gone.
+    pub(super) has_deleted_records: bool,
     /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
     pub(crate) had_foreign_cursors: bool,
     /// With the default log.
@@ -87,6 +89,7 @@ impl Catalog {
         let mut catalog = Catalog {
             cluster_id: None,
             bucket: None,
+            has_deleted_records: false,
             had_foreign_cursors: false,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
@@ -178,6 +181,11 @@ impl Catalog {
         first.map(|first| first.definition.time_rules()).unwrap_or_default()
     }
 
+    /// See [`LogEntry::deleted_to`]. It is 0 for a log that doesn't exist.
+    pub(crate) fn deleted_to(&self, name: &LogName) -> Offset {
+        self.logs.get(name).map_or(Offset(0), |log| log.deleted_to)
+    }
+
     /// The stored consumer groups, sorted by name.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (&str, &[u8])> {
         self.groups.iter().map(|(name, state)| (&**name, &**state))
@@ -248,6 +256,10 @@ impl Catalog {
                     *eviction,
                 )?;
                 self.put_eviction(name, *eviction);
+            }
+            Change::DeleteRecords(name, id, before) => {
+                self.find(name, Some(*id))?;
+                self.put_deleted_to(name, *before);
             }
         }
         Ok(Vec::new())
@@ -332,6 +344,7 @@ impl Catalog {
     pub(in crate::log) fn put_entry(&mut self, log: LogEntry) {
         self.unlist_log(&log.name);
         self.n_bytes += log_bytes(&log);
+        self.has_deleted_records |= log.deleted_to > Offset(0);
         self.had_foreign_cursors |= log.cursors().any(|cursor| cursor.is_foreign);
         log.cursors().for_each(|cursor| self.index_cursor(&log.name, &cursor.name));
         log.cursors().for_each(|cursor| self.marks.add(&log.name, cursor));
@@ -351,6 +364,13 @@ impl Catalog {
         if let Some(log) = self.logs.get_mut(name) {
             self.n_bytes = self.n_bytes + definition.n_bytes() - log.definition.n_bytes();
             log.definition = definition;
+        }
+    }
+
+    pub(in crate::log) fn put_deleted_to(&mut self, name: &LogName, offset: Offset) {
+        if let Some(log) = self.logs.get_mut(name) {
+            log.deleted_to = log.deleted_to.max(offset);
+            self.has_deleted_records = true;
         }
     }
 
@@ -410,6 +430,7 @@ impl Catalog {
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),
+            Edit::DeleteRecords(log, before) => self.put_deleted_to(&log, before),
         }
     }
 

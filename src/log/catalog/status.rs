@@ -70,8 +70,8 @@ impl LogSummary {
         let end = segments.last().map_or(Offset(0), |last| last.next_offset);
         let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         LogSummary {
-            lowest: entry.eviction.log_start(first_local),
-            first_local,
+            lowest: entry.without_deleted(entry.eviction.log_start(first_local)..end).start,
+            first_local: entry.without_deleted(first_local..end).start,
             next: end,
             append_offset: end,
             n_segments: segments.len() as u64,

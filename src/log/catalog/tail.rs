@@ -1,6 +1,8 @@
 //! The tail of the catalog's file: the items that a server appends for its changes. They carry results, not requests,
 //! so replaying them applies no rule.
 
+#[cfg(test)]
+mod deletion_tests;
 mod log_edit;
 #[cfg(test)]
 mod transaction_tests;
@@ -18,7 +20,7 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::torn_tail::is_torn;
 use crate::log::transactions::NumberEdit;
-use crate::log::types::{CatalogError, LogError, LogName};
+use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// The field with an edit of a transactional id, or of the numbers of the log that the change names.
 const TRANSACTION_FIELD: u8 = 15;
@@ -69,6 +71,10 @@ impl TailEdit {
                 message.bytes(2, log.as_str().as_bytes());
                 message.message(4, |message| eviction.write(message));
             }
+            TailEdit::State(Edit::DeleteRecords(log, before)) => {
+                message.bytes(2, log.as_str().as_bytes());
+                message.optional_number(5, Some(before.0));
+            }
             TailEdit::Log(edit) => edit.write(message),
         }
     }
@@ -79,6 +85,9 @@ impl TailEdit {
         let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
         if let Some(edit) = read_bucket_edit(log.as_ref(), message)? {
             return Ok(TailEdit::State(edit));
+        }
+        if let Some(before) = message.optional_number(5)? {
+            return Ok(TailEdit::State(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before))));
         }
         let set = message.message(7, codec::read_cursor)?;
         let deleted = message.bytes(8)?.map(text).transpose()?;
@@ -103,6 +112,7 @@ impl TailEdit {
         if let Edit::SetCursor(log, _)
         | Edit::DeleteCursor(log, _)
         | Edit::Number(log, _)
+        | Edit::DeleteRecords(log, _)
         | Edit::SetEviction(log, _) = &edit
         {
             catalog.get(log).map_err(|_| CONTRADICTION)?;
@@ -189,6 +199,9 @@ pub(super) fn apply(
         Change::SetBucket(state) => edits.push(TailEdit::State(Edit::SetBucket(state))),
         Change::SetEviction(name, _, eviction) => {
             edits.push(TailEdit::State(Edit::SetEviction(name, eviction)))
+        }
+        Change::DeleteRecords(name, _, before) => {
+            edits.push(TailEdit::State(Edit::DeleteRecords(name, before)));
         }
         Change::All(_) | Change::Group(..) | Change::Transaction(..) => {}
     }

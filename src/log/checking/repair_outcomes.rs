@@ -63,7 +63,8 @@ pub(super) fn accept_unknown(
     }
     let mut watch = OutcomeWatch::new(dir, None);
     let sources = watch.look()?;
-    let file = sources.file.unwrap_or_default();
+    let mut file = sources.file.unwrap_or_default();
+    file.deleted_to = file.deleted_to.max(sources.deleted_to);
     let mut numbers = sources.catalog.unwrap_or_default();
     // A node's checkpoint is older than its files, and stays as it is.
     if !watch.is_on_node()? {

@@ -29,7 +29,6 @@ pub(in crate::log) const BLOCK_START_BYTES: usize = 8 + 1 + 5 + 2 + 9;
 
 /// The `compacted_to` of a pack that may have gaps, although no pass has compacted it. It isn't 0, so the pack is
 /// copied as a pack. And no record has a successor below offset 1, so it hides no key from the first pass.
-#[cfg(feature = "directory")]
 pub(crate) const ONLY_GAPS: Offset = Offset(1);
 
 const KIND_HEAD: u64 = 1;

@@ -34,6 +34,16 @@ impl CommittedLog {
         crate::log::reading::frames::Frames::read(&self.view, range)
     }
 
+    /// Like [`CommittedLog::frames`] for a client, which gets no deleted records.
+    #[cfg(feature = "program")]
+    pub(crate) fn readable_frames(
+        &self,
+        range: std::ops::Range<Offset>,
+    ) -> Result<crate::log::reading::frames::Frames, LogError> {
+        self.view.check_start(range.start)?;
+        self.frames(range)
+    }
+
     /// Records that belong to no open log, and to which none is added.
     #[cfg(any(feature = "program", feature = "fuzzing"))]
     pub(in crate::log) fn detached(view: View) -> CommittedLog {
@@ -88,6 +98,12 @@ impl CommittedLog {
     /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
+        self.view.first_readable()
+    }
+
+    /// The first offset in the log's files, even if its record is deleted.
+    #[cfg(feature = "program")]
+    pub(crate) fn first_stored(&self) -> Offset {
         self.view.lowest()
     }
 

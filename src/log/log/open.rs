@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover::{self, RecoveryPlan};
@@ -17,7 +17,6 @@ use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::transactions::Numbers;
 use crate::log::types::{
     CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
 };
@@ -58,7 +57,7 @@ impl Log {
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,
-        listed: Option<(&Arc<SharedCatalog>, &Numbers)>,
+        listed: Option<(&Arc<SharedCatalog>, &LogEntry)>,
     ) -> Result<Log, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
@@ -67,9 +66,10 @@ impl Log {
         // Again, since a node may have been created while this waited for the lock.
         RaftDir::reject_member(&dir)?;
         let log = Log::recover(dir, lock, config, Role::Standalone)?;
-        let (catalog, numbers) = listed.unzip();
-        log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), numbers)?;
+        let (catalog, entry) = listed.unzip();
+        log.adopt_catalog(&OutcomeWatch::new(&log.dir, catalog), entry)?;
         log.continue_after_eviction(catalog)?;
+        log.skip_deleted()?;
         Ok(log)
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::tailing_readers::TailingReaders;
-use crate::log::catalog::OutcomeWatch;
+use crate::log::catalog::{LogEntry, OutcomeWatch};
 use crate::log::format::record::Record;
 use crate::log::log::Log;
 use crate::log::reading::outcome_sources::OutcomeSources;
@@ -68,14 +68,15 @@ impl Log {
     pub(super) fn adopt_catalog(
         &self,
         watch: &OutcomeWatch,
-        known: Option<&Numbers>,
+        known: Option<&LogEntry>,
     ) -> Result<(), LogError> {
         let sources = self.view.visibility().sources();
-        let numbers = match known.filter(|known| !sources.is_ahead_of(known)) {
+        let entry = match known.filter(|known| !sources.is_ahead_of(&known.numbers)) {
             Some(known) => Some(known.clone()),
-            None => watch.numbers()?,
+            None => watch.entry()?,
         };
-        let Some(numbers) = numbers else { return Ok(()) };
+        let Some(LogEntry { numbers, deleted_to, .. }) = entry else { return Ok(()) };
+        self.hide_before(deleted_to);
         if sources.is_ahead_of(&numbers) {
             self.view.visibility().update(OutcomeSources::note_replaced_catalog);
         }
@@ -101,18 +102,21 @@ impl Log {
         self.view.visibility().sources().file.is_some()
     }
 
-    /// Saves the file `outcomes` durably, and returns the aborts that the catalog may forget. A log that has never been
-    /// in a transaction gets no file. After a failure the log still accepts appends.
+    /// Saves the file `outcomes` durably, and returns the aborts that the catalog may forget. A log without
+    /// transactions and deleted records gets no file. After a failure the log still accepts appends.
     ///
     /// The aborts of removed records are dropped, except from `kept_from` on: those records may be in a bucket.
     pub(crate) fn save_outcomes(&self, kept_from: Option<Offset>) -> Result<Vec<u64>, LogError> {
         let _saving = self.saving.lock();
         let sources = self.view.visibility().sources();
+        let deleted_to = self.deleted_to();
+        let folded = self.fold(&sources, kept_from)?;
+        let folded = folded.or_else(|| (deleted_to > Offset(0)).then(Outcomes::default));
         // A backup's file is ahead of its catalog, and has to stay so until the backup is settled.
-        let Some(folded) = self.fold(&sources, kept_from)?.filter(|folded| !folded.is_backup())
-        else {
+        let Some(folded) = folded.filter(|folded| !folded.is_backup()) else {
             return Ok(Vec::new());
         };
+        let folded = Outcomes { deleted_to, ..folded };
         let saved = Vec::from_iter(sources.catalog.iter().flat_map(Numbers::unsaved_aborts));
         // A file that has the aborts already is written again, since a killed process may not have synced its name.
         if !saved.is_empty() || sources.file.as_ref() != Some(&folded) {
@@ -152,7 +156,8 @@ impl Log {
         let lowest = self.view.lowest();
         let offsets = kept_from.map_or(lowest, |kept| kept.min(lowest))..writer.highest_end();
         drop(writer);
-        Ok(Some(outcomes.folded(offsets)))
+        // A copy of the log learns of deleted records from its own version of the catalog.
+        Ok(Some(Outcomes { deleted_to: Offset(0), ..outcomes.folded(offsets) }))
     }
 
     /// Rejects a log that has an open transaction.

@@ -20,17 +20,19 @@ enum Removal {
 
 impl Log {
     /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
+    /// Returns the first offset that is still stored.
     #[cfg(feature = "directory")]
     pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
         // This comes first, since a full disk has no space for the next segment.
-        let lowest = self.truncate_before(offset)?;
-        if lowest == offset || offset.min(self.stable_offset()) < self.next_offset() {
-            return Ok(lowest);
+        self.truncate_before(offset)?;
+        if self.first_stored() == offset || offset.min(self.stable_offset()) < self.next_offset() {
+            return Ok(self.first_stored());
         }
         match self.seal() {
-            Err(error) if error.is_full_disk() => Ok(lowest),
-            sealed => sealed.and_then(|()| self.truncate_before(offset)),
+            Err(error) if error.is_full_disk() => {}
+            sealed => _ = sealed.and_then(|()| self.truncate_before(offset))?,
         }
+        Ok(self.first_stored())
     }
 
     /// Removes the segments that lie wholly below `offset`, but never the active one.

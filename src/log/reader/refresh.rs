@@ -25,7 +25,7 @@ impl LogReader {
     /// An I/O error. The next call retries.
     pub fn refresh(&self) -> Result<bool, LogError> {
         let mut last = self.last.lock();
-        let offsets = || (self.view.offsets(), self.view.stable());
+        let offsets = || (self.view.first_readable(), self.view.next(), self.view.stable());
         let before = offsets();
         self.refresh_segments(&mut last)?;
         self.refresh_outcomes(last.state.has_outcomes)?;

@@ -49,11 +49,12 @@ impl Checksums {
 
 impl Ends {
     pub(in crate::log) fn of(view: &Arc<View>) -> Result<Ends, LogError> {
+        let readable = || view.first_readable()..view.next();
         loop {
-            let offsets = view.offsets();
+            let offsets = readable();
             match Ends::between(view, &offsets) {
                 // The log was truncated meanwhile, at either end.
-                Err(LogError::OutOfRange { .. }) if view.offsets() != offsets => {}
+                Err(LogError::OutOfRange { .. }) if readable() != offsets => {}
                 ends => return ends,
             }
         }

@@ -11,6 +11,8 @@ pub(in crate::log) struct OutcomeSources {
     pub(in crate::log) file: Option<Outcomes>,
     /// The catalog's part; `None` if no readable catalog lists the log.
     pub(in crate::log) catalog: Option<Numbers>,
+    /// The offset below which the catalog says that records are deleted.
+    pub(in crate::log) deleted_to: Offset,
     /// Why the file can't be used, whatever the catalog says from now on.
     pub(in crate::log) flaw: Option<&'static str>,
 }
@@ -49,6 +51,11 @@ impl OutcomeSources {
                 None => (!Outcomes::default().covers(catalog)).then_some("it is missing"),
             }
         })
+    }
+
+    /// The offset below which the file says that records are deleted.
+    pub(in crate::log) fn saved_deleted_to(&self) -> Offset {
+        self.file.as_ref().map_or(Offset(0), |file| file.deleted_to)
     }
 
     /// Both together. After damage no number counts as decided.

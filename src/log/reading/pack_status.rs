@@ -56,7 +56,7 @@ impl PackStatus {
         let mut status = PackStatus { clean_to, ..PackStatus::default() };
         let active = segments.last().map(|active| active.base);
         for segment in segments.iter() {
-            status.add(segment, Some(segment.base) == active, view.lowest().max(start));
+            status.add(segment, Some(segment.base) == active, view.first_readable().max(start));
         }
         status
     }

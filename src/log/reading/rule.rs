@@ -1,4 +1,4 @@
-//! The one rule for reading a log that has transactions: skip aborted records, and stop at the stable offset.
+//! The one rule for reading a log: begin after the deleted records, skip aborted ones, and stop at the stable offset.
 //!
 //! Everything that users read passes it. Recovery, copies, producer tables and lookups of timestamps read raw.
 
@@ -21,11 +21,26 @@ pub(super) enum Ruling {
 }
 
 impl View {
+    /// The first offset on the disk that isn't deleted.
+    pub(in crate::log) fn first_readable(&self) -> Offset {
+        self.visibility().deleted_to().min(self.next()).max(self.lowest())
+    }
+
+    /// Fails unless a reader may begin at this offset.
+    pub(in crate::log) fn check_start(&self, offset: Offset) -> Result<(), LogError> {
+        let lowest = self.first_readable();
+        let next = self.next();
+        if (lowest..=next).contains(&offset) {
+            return Ok(());
+        }
+        Err(self.unless_evicted(LogError::OutOfRange { offset, lowest, next }))
+    }
+
     /// The stable offset: the end of the records that readers may get.
     pub(in crate::log) fn stable(&self) -> Offset {
         let next = self.next();
         let limit = self.visibility().limit();
-        if limit < next { limit.max(self.lowest()).min(next) } else { next }
+        if limit < next { limit.max(self.first_readable()).min(next) } else { next }
     }
 
     pub(in crate::log) fn outcomes(&self) -> Arc<Outcomes> {
@@ -74,9 +89,14 @@ impl View {
         loop {
             let stable = self.stable();
             if offset >= stable {
-                return Err(LogError::OutOfRange { offset, lowest: self.lowest(), next: stable });
+                return Err(LogError::OutOfRange {
+                    offset,
+                    lowest: self.first_readable(),
+                    next: stable,
+                });
             }
-            match self.with_record(offset, |record| self.copy_if_shown(record)) {
+            let read = |()| self.with_record(offset, |record| self.copy_if_shown(record));
+            match self.check_start(offset).and_then(read) {
                 Ok(Ok(Some(record))) => return Ok(record),
                 Ok(Ok(None)) => {}
                 Err(LogError::OutOfRange { lowest, .. }) => {

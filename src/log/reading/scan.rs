@@ -24,7 +24,7 @@ use crate::log::types::{LogError, Offset, Position};
 /// transactions are skipped, and those from the stable offset on aren't visible yet.
 #[derive(Debug)]
 pub struct Scan {
-    view: Arc<View>,
+    pub(super) view: Arc<View>,
     /// The offset of the next record.
     at: Offset,
     current: Option<ScanPosition>,
@@ -251,6 +251,9 @@ impl Scan {
             }
             if self.at >= next {
                 return Ok(false);
+            }
+            if !self.gate.is_raw && self.at < self.view.first_readable() {
+                self.view.check_start(self.at)?;
             }
             if self.at < self.view.lowest() {
                 return Err(self.view.out_of_range(self.at));

@@ -1,18 +1,20 @@
 //! Finds the first record of a given time.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use super::scan::Scan;
 use super::view::View;
 use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Offset};
+#[cfg(feature = "program")]
+use crate::log::{format::record::RecordRef, transactions::Fate};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
 /// record without a timestamp counts as older than any time. In place of an unreadable record the next readable one is
 /// compared; the unreadable one then counts as new enough if that one is.
 fn offset_at_time(view: &Arc<View>, timestamp_us: u64) -> Result<Offset, LogError> {
-    let Range { start: Offset(mut low), end: Offset(mut high) } = view.offsets();
+    let Offset(mut low) = view.first_readable();
+    let Offset(mut high) = view.next();
     while low < high {
         let middle = low + (high - low) / 2;
         match readable_time(view, Offset(middle), Offset(high)) {
@@ -34,6 +36,29 @@ pub(in crate::log) fn stable_offset_at_time(
     timestamp_us: u64,
 ) -> Result<Offset, LogError> {
     Ok(offset_at_time(view, timestamp_us)?.min(view.stable()))
+}
+
+#[cfg(feature = "program")]
+impl Scan {
+    /// Returns the first result of `find` for the rest of the log from a time on. That includes the records from the
+    /// stable offset on, unless they are known to be aborted.
+    pub(crate) fn find_from_time<T>(
+        &self,
+        timestamp_us: u64,
+        find: impl Fn(&RecordRef<'_>) -> Option<T>,
+    ) -> Result<Option<T>, LogError> {
+        let outcomes = self.view.outcomes();
+        let from = offset_at_time(&self.view, timestamp_us)?.max(self.position());
+        let mut scan = Scan::new(&self.view, from)?;
+        while let Some(record) = scan.next_record().transpose()? {
+            if outcomes.fate(record.transaction()) != Fate::Aborted
+                && let Some(found) = find(&record)
+            {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
 }
 
 /// The first offset from `offset` on that compaction hasn't removed.

@@ -4,7 +4,7 @@
 //! it: the list of segments is replaced as a whole, and the offsets are atomic. The log of a cluster node has two
 //! views: consensus sees all records, and users see those that are committed ([`View::committed`]).
 //!
-//! The methods in this file ignore transactions. Those in `rule.rs` keep the rule for reading.
+//! The methods in this file ignore transactions and deletions. Those in `rule.rs` keep the rule for reading.
 //!
 //! Invariant: `next` is raised only after the list holds the segments of the new records, and `lowest` is raised before
 //! a segment leaves the list. So a reader that loads `next` first and the list second finds every offset in between, or
@@ -312,7 +312,14 @@ impl View {
     }
 
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {
-        let error = LogError::OutOfRange { offset, lowest: self.lowest(), next: self.next() };
+        self.unless_evicted(LogError::OutOfRange {
+            offset,
+            lowest: self.lowest(),
+            next: self.next(),
+        })
+    }
+
+    pub(super) fn unless_evicted(&self, error: LogError) -> LogError {
         match &self.start {
             Some(start) => start.explain(error),
             None => error,

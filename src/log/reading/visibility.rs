@@ -26,6 +26,8 @@ pub(in crate::log) struct Visibility {
     limit: AtomicU64,
     /// The outcomes may lack aborts of the records below this offset.
     complete_from: AtomicU64,
+    /// The records below this offset are deleted.
+    deleted_to: AtomicU64,
     is_damaged: AtomicBool,
 }
 
@@ -90,6 +92,7 @@ impl Visibility {
             outcomes: ArcSwap::default(),
             limit: AtomicU64::new(u64::MAX),
             complete_from: AtomicU64::new(0),
+            deleted_to: AtomicU64::new(0),
             is_damaged: AtomicBool::new(false),
         }
     }
@@ -100,6 +103,10 @@ impl Visibility {
 
     pub(super) fn complete_from(&self) -> Offset {
         Offset(self.complete_from.load(Ordering::Acquire))
+    }
+
+    pub(in crate::log) fn deleted_to(&self) -> Offset {
+        Offset(self.deleted_to.load(Ordering::Acquire))
     }
 
     pub(in crate::log) fn outcomes(&self) -> Arc<Outcomes> {
@@ -187,6 +194,8 @@ impl Visibility {
     }
 
     fn publish(&self, inputs: &mut Inputs) {
+        let deleted_to = inputs.sources.deleted_to.max(inputs.sources.saved_deleted_to());
+        self.deleted_to.store(deleted_to.0, Ordering::Release);
         let outcomes = inputs.sources.outcomes();
         self.complete_from.store(outcomes.complete_from().0, Ordering::Release);
         self.is_damaged.store(inputs.sources.damage().is_some(), Ordering::Release);

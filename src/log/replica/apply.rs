@@ -98,6 +98,11 @@ impl Replica {
                 log.follow(log.files().log(), &self.numbers(&log.name));
                 changed(*id);
             }
+            if let Command::DeleteRecords(before) = command
+                && let Some(log) = self.log(*id)
+            {
+                self.hide_deleted(&log, *before);
+            }
         }
         n_edits
     }
@@ -153,6 +158,7 @@ impl Replica {
             | Command::Number(_)
             | Command::SetBucket(_)
             | Command::SetEviction(_)
+            | Command::DeleteRecords(_)
             | Command::SetTransaction(..) => {}
         }
         Ok(())

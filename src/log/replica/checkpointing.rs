@@ -108,6 +108,7 @@ impl Replica {
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
         let removed = logs.iter().try_for_each(|(log, stored)| self.remove_trimmed(log, stored));
         self.save_producers(unsaved);
+        self.save_deletions();
         removed
     }
 

@@ -111,7 +111,7 @@ fn lock_standalone(root: &LogDir) -> Result<WriterLock, LogError> {
 /// returns its end.
 fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     log.refusal().map_or(Ok(()), Err)?;
-    let mut scan = log.scan_raw(log.lowest_offset())?;
+    let mut scan = log.scan_raw(log.first_stored())?;
     while let Some(record) = scan.next_record() {
         let bytes = record?.frame_bytes;
         if bytes > MAX_FRAME_BYTES {
@@ -121,7 +121,7 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     log.close()?;
     // Sync all files, because the log may have been written by a program that never syncs, such as the Go original.
     log.sync_all_files()?;
-    stored_end(log, log.lowest_offset(), log.next_offset())
+    stored_end(log, log.first_stored(), log.next_offset())
 }
 
 /// Describes the log for a checkpoint, as if it ended at `next`: its offsets, and the segment and the byte position at

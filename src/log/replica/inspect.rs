@@ -18,7 +18,7 @@ use crate::log::reading::scan::Scan;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{EntryId, LogError, LogId};
+use crate::log::types::{EntryId, LogError, LogId, LogName};
 use crate::log::writing::received::ReceivedBatch;
 
 impl MemberLog {
@@ -147,7 +147,8 @@ fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     let checkpoint = check(dir)?.0;
     let wal = MemberLog::summary_of(&dir.wal())?;
     let extent = checkpoint.logs[&LogId::default()].extent;
-    let summary = Summary { lowest_offset: extent.lowest, next_offset: extent.next, ..wal.clone() };
+    let lowest_offset = extent.lowest.max(checkpoint.catalog.deleted_to(&LogName::default()));
+    let summary = Summary { lowest_offset, next_offset: extent.next, ..wal.clone() };
     if wal.last.is_none_or(|last| last.index < checkpoint.next_index()) {
         return Ok(Summary { last: checkpoint.last, ..summary });
     }
@@ -191,7 +192,9 @@ fn after_replay(
                     let batch = ReceivedBatch::copied(&frames, None)?;
                     summary.next_offset = batch.first_offset.plus(batch.size.n_records);
                 }
-                Command::Trim(lowest) => summary.lowest_offset = summary.lowest_offset.max(lowest),
+                Command::Trim(lowest) | Command::DeleteRecords(lowest) => {
+                    summary.lowest_offset = summary.lowest_offset.max(lowest)
+                }
                 _ => {}
             }
         }

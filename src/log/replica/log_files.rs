@@ -53,6 +53,7 @@ impl Replica {
         }
         opened.commit(next);
         opened.raise_log_start(extent.lowest);
+        opened.hide_before(self.catalog().deleted_to(&log.name));
         Ok(Arc::new(opened))
     }
 

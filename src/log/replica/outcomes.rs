@@ -147,6 +147,7 @@ fn rewound(outcomes: &Outcomes, numbers: &Numbers, extent: Extent) -> Outcomes {
         complete_from_number: outcomes.complete_from_number.min(numbers.next()),
         numbers: numbers.clone(),
         is_backup: false,
+        deleted_to: outcomes.deleted_to.min(extent.next),
     };
     rewound.folded(extent.lowest..extent.next)
 }

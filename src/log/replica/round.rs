@@ -51,6 +51,8 @@ pub(crate) enum Command<'a> {
     SetBucket(Arc<BucketState>),
     /// Replaces the range of the log's evicted records.
     SetEviction(Eviction),
+    /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
+    DeleteRecords(Offset),
 }
 
 impl<'a> Round<'a> {
@@ -106,6 +108,7 @@ impl<'a> Command<'a> {
             Edit::Number(log, edit) => (log, Command::Number(edit)),
             Edit::SetBucket(state) => (LogName::default(), Command::SetBucket(state)),
             Edit::SetEviction(log, eviction) => (log, Command::SetEviction(eviction)),
+            Edit::DeleteRecords(log, before) => (log, Command::DeleteRecords(before)),
             Edit::SetTransaction(id, state) => {
                 (LogName::default(), Command::SetTransaction(id, state))
             }
@@ -121,6 +124,7 @@ impl<'a> Command<'a> {
             Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
+            Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Append(_)
             | Command::Trim(_)
@@ -170,6 +174,7 @@ impl<'a> Command<'a> {
             Command::SetEviction(eviction) => {
                 message.message(14, |message| eviction.write(message))
             }
+            Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
         }
     }
 
@@ -198,6 +203,7 @@ impl<'a> Command<'a> {
                 .message(13, BucketState::read)?
                 .map(|state| Command::SetBucket(Arc::new(state))),
             message.message(14, Eviction::read)?.map(Command::SetEviction),
+            message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

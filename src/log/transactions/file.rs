@@ -25,6 +25,7 @@ impl Outcomes {
             message.number(5, self.complete_from.0);
             message.number(6, self.complete_from_number);
             message.number(7, self.is_backup.into());
+            message.number(8, self.deleted_to.0);
         })
     }
 
@@ -56,6 +57,22 @@ impl Outcomes {
         })
     }
 
+    /// Makes a log's file say that the records below `deleted_to` are deleted, unless it says so already. Nobody else
+    /// may save the file meanwhile.
+    pub(in crate::log) fn save_deleted_to(
+        dir: &LogDir,
+        deleted_to: Offset,
+    ) -> Result<(), LogError> {
+        if deleted_to == Offset(0) {
+            return Ok(());
+        }
+        let file = Outcomes::load(dir)?.unwrap_or_default();
+        if file.deleted_to >= deleted_to {
+            return Ok(());
+        }
+        Outcomes { deleted_to, ..file }.save(dir)
+    }
+
     /// Replaces a log's file, atomically and durably.
     pub(in crate::log) fn save(&self, dir: &LogDir) -> Result<(), LogError> {
         let bytes = self.encode()?;
@@ -78,6 +95,7 @@ fn decode(bytes: &[u8]) -> Result<Outcomes, DecodeError> {
             complete_from: Offset(message.number(5)?),
             complete_from_number: message.number(6)?,
             is_backup: message.flag(7)?,
+            deleted_to: Offset(message.number(8)?),
         })
     })
 }

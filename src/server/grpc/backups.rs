@@ -57,6 +57,7 @@ fn parts(stable: Option<Offset>, log: LogEntry) -> impl Iterator<Item = extended
         log: log.name.to_string(),
         log_id: log.id.to_string(),
         stable_offset: stable.unwrap_or_default().0,
+        deleted_to: log.deleted_to.0,
         next_number: numbers.next(),
         open_numbers: numbers.open().map(|(number, end)| (number, end.0)).collect(),
         unsaved_aborts: numbers.unsaved_aborts().collect(),

@@ -4,6 +4,7 @@
 //! changed the state publishes it here.
 //! A tailing reader waits on that state alone, so it keeps no file open.
 
+mod deletion;
 mod removal;
 pub(in crate::service) mod transactions;
 
@@ -91,6 +92,8 @@ pub(super) struct LogState {
     /// The offset up to which readers may read.
     pub(super) stable: Offset,
     limits: StableLimits,
+    /// The records below this offset are deleted.
+    deleted_to: Offset,
     /// Why the log itself rejects appends, if it does.
     pub(super) refusal: Option<ServiceError>,
     /// Why no record will follow: the server stops, or the log is deleted.
@@ -132,6 +135,7 @@ impl Slot {
             next,
             stable: next,
             limits: StableLimits::default(),
+            deleted_to: Offset(0),
             refusal: None,
             end: None,
             files: Files::Closed(segments.clone()),
@@ -214,6 +218,7 @@ impl Slot {
         }
         self.state.send_modify(|now| {
             now.next = log.next_offset();
+            now.deleted_to = now.deleted_to.max(log.deleted_to());
             now.refusal = refusal;
             now.files = Files::Open(Arc::clone(&log));
             now.follow(self.numbers().as_ref());
@@ -310,7 +315,7 @@ impl Slot {
         let (lowest, next, committed) = match &now.files {
             Files::Open(log) => {
                 let committed = log.committed_offset().min(log.durable_offset());
-                let lowest = log.lowest_offset();
+                let lowest = log.first_stored();
                 let stable = log.stable_offset();
                 (lowest, stable, committed.min(stable))
             }
@@ -322,7 +327,7 @@ impl Slot {
         let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
         let durability = now.durability;
         let max_record_bytes = now.max_record_bytes;
-        let lowest = self.log_start(lowest);
+        let lowest = self.log_start(lowest).max(now.deleted_to.min(next));
         LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
     }
 
@@ -330,7 +335,7 @@ impl Slot {
     fn first_local(&self) -> Offset {
         let now = self.state.borrow();
         match &now.files {
-            Files::Open(log) => log.lowest_offset(),
+            Files::Open(log) => log.first_stored(),
             Files::Closed(segments) => segments.first().map_or(now.next, |first| first.base_offset),
         }
     }
@@ -348,7 +353,11 @@ impl Slot {
 
 impl ServedLog for Arc<Slot> {
     fn offsets(&self) -> Range<Offset> {
-        self.info().lowest..self.append_offset()
+        self.log_start(Slot::first_local(self))..self.append_offset()
+    }
+
+    fn first_readable(&self) -> Offset {
+        self.info().lowest
     }
 
     fn first_local(&self) -> Offset {

@@ -37,7 +37,7 @@ impl CatalogBallast {
 
     fn may_free_space(&self, change: &Change) -> bool {
         match change {
-            Change::SetBucket(_) | Change::SetEviction(..) => true,
+            Change::SetBucket(_) | Change::SetEviction(..) | Change::DeleteRecords(..) => true,
             Change::Transaction(
                 _,
                 TransactionChange::End { .. } | TransactionChange::Abort { .. },

@@ -2,7 +2,6 @@
 
 mod transactions;
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::{RwLock, Semaphore};
@@ -84,8 +83,10 @@ impl Direct {
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let mut ends = Vec::with_capacity(updates.len());
         for (name, id, update) in &updates {
-            let Range { start: lowest, end: next } = self.slot(name, *id).await?.offsets();
+            let slot = self.slot(name, *id).await?;
+            let next = slot.append_offset();
             if update.offset > next {
+                let lowest = slot.first_readable();
                 return Err(ServiceError::OutOfRange { offset: update.offset, lowest, next });
             }
             self.sync_before(name, *id, update.offset).await?;
@@ -207,6 +208,17 @@ impl Backend for Direct {
                 // A damaged log has been read-only since it was opened, so this server has nothing to sync.
                 Ok(_) | Err(ServiceError::Damaged(_)) => Ok(()),
                 Err(error) => Err(error),
+            }
+        })
+    }
+
+    fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
+        Box::pin(async move {
+            let slot = self.slot(&log.0, log.1).await?;
+            if self.may_write_new_formats() {
+                self.with_slots(move |_| slot.delete_records(before)).await
+            } else {
+                self.with_slots(move |_| slot.trim(before)).await
             }
         })
     }

@@ -71,6 +71,7 @@ impl Slots {
                 &directory.producer_budget,
             );
             slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
+            slot.hide_before(entry.deleted_to);
             slot.follow_catalog();
             Arc::new(slot)
         });

@@ -80,6 +80,10 @@ pub(crate) trait Backend: Send + Sync {
     /// Makes the records before `offset` durable, so that no power cut leaves a cursor there beyond the end of its log.
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
 
+    /// Raises a log's start offset to `before` durably, as far as holds and open transactions allow, and returns the
+    /// new one. While no new formats may be written, it only removes whole segments. Needs this server to lead.
+    fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset>;
+
     /// Evicts the segments that lie wholly below an offset, whatever cursors hold. The catalog gets the log's start
     /// first. Fails with `no_leader` unless this server still leads in `term`.
     fn evict<'a>(&'a self, term: u64, log: &'a LogRef, before: Offset) -> Reply<'a, ()>;
@@ -169,8 +173,11 @@ pub(crate) trait LogTable: Send + Sync {
 
 /// This server's copy of one log, open or not.
 pub(crate) trait ServedLog: RetainedLog + Sync {
-    /// The offsets from the log start to the end, those behind an open transaction included.
+    /// The offsets that the disk or the bucket holds, including deleted records and those behind an open transaction.
     fn offsets(&self) -> Range<Offset>;
+
+    /// The log start offset, as clients see it: the first of those offsets that isn't deleted.
+    fn first_readable(&self) -> Offset;
 
     /// The first offset on the disk. It is above the log start offset if records were evicted.
     fn first_local(&self) -> Offset;

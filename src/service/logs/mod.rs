@@ -3,6 +3,7 @@
 //! - `service`, `reads`, `retention`, `stats`: the calls about logs and cursors, reads, retention and metrics
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `expiry`: warns of records that arrive older than the retention
+//! - `deletion`: how far Kafka's DeleteRecords goes
 //! - `packer`: compression and compaction
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `cut`: one version of the catalog, for backups
@@ -22,6 +23,7 @@ mod catalog_space;
 mod cold_reads;
 pub(super) mod commit_log;
 mod cut;
+pub(super) mod deletion;
 mod expiry;
 pub(super) mod groups;
 pub(super) mod handle;

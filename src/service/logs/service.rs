@@ -269,11 +269,11 @@ pub(super) fn summary(
             let problem = log.problem().map(|problem| problem.to_string());
             let summary =
                 LogSummary::of(entry, &log.segments(), problem).with_waiting_retention(catalog);
-            let offsets = log.offsets();
+            let lowest = log.first_readable();
             let summary = LogSummary {
-                lowest: offsets.start,
-                first_local: log.first_local(),
-                append_offset: offsets.end,
+                lowest,
+                first_local: log.first_local().max(lowest),
+                append_offset: log.offsets().end,
                 ..summary
             };
             // The stable offset is read last, so that a concurrent append doesn't look like an open transaction.

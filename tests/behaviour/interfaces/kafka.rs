@@ -71,6 +71,7 @@ impl Interface for Kafka {
         &[
             (Feature::ExpectedOffsets, "Produce has no expected offset"),
             (Feature::SingleReads, "a fetch at the next offset is empty"),
+            (Feature::CoarseTruncation, "DeleteRecords is exact; see tests/broker"),
             (Feature::Paging, "Metadata has all topics"),
             (Feature::ChangingSettings, "AlterConfigs isn't offered"),
             (Feature::LogIds, "the versions that are offered have no topic ids"),

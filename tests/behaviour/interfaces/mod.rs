@@ -40,6 +40,8 @@ pub(crate) enum Feature {
     Truncation,
     /// Truncation, retention and holds that go by whole segments, and by their size on the disk.
     Segments,
+    /// Truncation that stops at the start of a segment.
+    CoarseTruncation,
     Paging,
     ChangingSettings,
     LogIds,

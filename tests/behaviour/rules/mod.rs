@@ -116,7 +116,7 @@ rules! {
         records::a_record_that_is_not_there_yet_is_waited_for;
         records::a_tailing_reader_gets_each_record_once;
         records::removed_records_are_out_of_range_and_the_rest_is_there;
-        records::truncation_removes_whole_segments_up_to_the_end: Truncation, Segments;
+        records::truncation_removes_whole_segments_up_to_the_end: Truncation, Segments, CoarseTruncation;
 
         cursors::a_cursor_is_set_moved_and_listed: Catalog;
         cursors::the_lag_is_the_distance_to_the_end: Catalog;

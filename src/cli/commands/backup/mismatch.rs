@@ -66,6 +66,16 @@ pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     mismatch(log, beyond, &reason)
 }
 
+/// The source has the offsets `deleted`, which the backup hides because its source had deleted them.
+pub(super) fn undeleted(log: &LogName, deleted: &Range<Offset>) -> Failure {
+    let reason = format!(
+        "the source has {}, which an earlier run has found deleted. The source is the directory of a node that lags, \
+         or was restored from an older backup",
+        describe(deleted)
+    );
+    mismatch(log, deleted, &reason)
+}
+
 /// The source and the backup disagree about a transaction.
 pub(super) fn other_transactions(
     log: &LogName,

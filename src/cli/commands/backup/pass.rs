@@ -10,6 +10,7 @@
 mod check;
 mod copy;
 mod cut;
+mod deletion;
 mod history;
 
 use std::collections::BTreeSet;
@@ -52,13 +53,21 @@ pub(super) struct Finished {
     has_stopped: bool,
     /// Whether the copy has to be packed once the backup's catalog has its transactions.
     needs_packing: bool,
+    /// Whether the copy lacks records that a cursor of the cut has yet to read, since they were deleted after the cut.
+    has_passed_cursor: bool,
 }
 
 impl Finished {
     fn unchanged(log: &LogEntry) -> Finished {
         let mut entry = log.clone();
         entry.numbers = log.numbers.without_aborts();
-        Finished { entry, compacted_to: Offset(0), has_stopped: false, needs_packing: false }
+        Finished {
+            entry,
+            compacted_to: Offset(0),
+            has_stopped: false,
+            needs_packing: false,
+            has_passed_cursor: false,
+        }
     }
 }
 
@@ -93,7 +102,7 @@ impl BackupPass<'_> {
     pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         for n_attempts in 1.. {
             let earlier = mem::take(outcome).logs;
-            let overtaken = self.attempt(is_first, n_attempts == 1, outcome)?;
+            let overtaken = self.attempt(is_first, n_attempts, outcome)?;
             outcome.add_earlier(earlier);
             match overtaken {
                 Some(_) if n_attempts < MAX_ATTEMPTS => continue,
@@ -105,13 +114,15 @@ impl BackupPass<'_> {
         Ok(())
     }
 
-    /// Copies one cut. If compaction has overtaken a log, leaves the backup at its previous cut, and returns that log.
+    /// Copies one cut. If compaction or a deletion has overtaken a log, leaves the backup at its previous cut, and
+    /// returns that log.
     fn attempt(
         &self,
         is_first: bool,
-        is_first_attempt: bool,
+        n_attempts: usize,
         outcome: &mut Outcome,
     ) -> Result<Option<LogName>, Failure> {
+        let is_first_attempt = n_attempts == 1;
         let catalog = self.own(self.backup.catalog())?;
         let only = self.options.only.as_ref();
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
@@ -136,6 +147,12 @@ impl BackupPass<'_> {
         let cut = &cut.unwrap_or_default();
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
+        }
+        if let Some(log) = finished.iter().find(|log| log.has_passed_cursor) {
+            if n_attempts < MAX_ATTEMPTS {
+                return Ok(Some(log.entry.name.clone()));
+            }
+            deletion::warn_of_passed_cursor(&log.entry.name);
         }
         self.write_cut(cut, &finished)?;
         if has_transactions {

@@ -8,6 +8,8 @@ use crate::bucket::Verified;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{binary_bytes, print_json, print_result, print_table};
+use crate::log::LogName;
+use crate::log::bucket::BucketCopy;
 use crate::service::BucketStatus;
 use crate::text::printable::printable;
 use crate::text::time::display_time;
@@ -63,8 +65,7 @@ pub(super) fn verified(
     out: &mut impl Write,
 ) -> io::Result<Exit> {
     let Verified { root, manifest, catalog, damage } = verified;
-    let logs =
-        Vec::from_iter(catalog.logs().map(|log| (log.name.to_string(), &manifest.logs[&log.id])));
+    let logs = Vec::from_iter(catalog.logs().map(|log| (&log.name, &manifest.logs[&log.id])));
     let behind = logs.iter().filter(|(_, log)| log.is_behind).map(|(name, _)| {
         format!("the log {name} lacks its newest records; `proglog bucket status` says why")
     });
@@ -85,14 +86,20 @@ pub(super) fn verified(
     saved.dedup();
     let saved = Vec::from_iter(saved.into_iter().map(display_time));
     let time = display_time(manifest.cut_us);
+    let lowest = |name: &LogName, copy: &BucketCopy| copy.start.max(catalog.deleted_to(name));
     if context.is_json() {
-        let logs = logs.iter().map(|(name, log)| json!({"log": name, "lowest_offset": log.copy.start.0, "next_offset": log.copy.end.0}));
+        let logs = logs.iter().map(|(name, log)| json!({"log": name.as_str(), "lowest_offset": lowest(name, &log.copy).0, "next_offset": log.copy.end.0}));
         let document = json!({"time": time, "logs": Vec::from_iter(logs), "saved": saved, "problems": problems});
         return print_json(out, &document).map(|()| exit);
     }
     let rows = logs.iter().map(|(name, log)| {
         let packed_bytes = binary_bytes(log.copy.packs.iter().map(|pack| pack.info.n_bytes).sum());
-        [name.clone(), log.copy.start.to_string(), log.copy.end.to_string(), packed_bytes]
+        [
+            name.to_string(),
+            lowest(name, &log.copy).to_string(),
+            log.copy.end.to_string(),
+            packed_bytes,
+        ]
     });
     print_table(out, ["LOG", " LOWEST", " NEXT", " IN PACKS"], rows)?;
     saved.iter().try_for_each(|time| writeln!(out, "saved: {time}"))?;

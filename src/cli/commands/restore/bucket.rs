@@ -166,7 +166,7 @@ fn report(restore: &Restore, context: &Context, out: &mut impl Write) -> anyhow:
     let time = display_time(restore.manifest.cut_us);
     let logs = restore.logs.iter().map(|log| {
         let copy = restore.copy_of(log);
-        json!({"log": log.name.as_str(), "lowest_offset": copy.start.0, "next_offset": copy.end.0})
+        json!({"log": log.name.as_str(), "lowest_offset": copy.start.max(log.deleted_to).0, "next_offset": copy.end.0})
     });
     let mut text = format!("restored {} as of {time}", counted(restore.logs.len() as u64, "log"));
     text.extend(problems.iter().map(|problem| format!("\nproblem: {problem}")));

@@ -64,6 +64,7 @@ impl Decider {
             Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
             Change::SetBucket(state) => (LogId::default(), Command::SetBucket(state)),
             Change::SetEviction(_, id, eviction) => (id, Command::SetEviction(eviction)),
+            Change::DeleteRecords(_, id, before) => (id, Command::DeleteRecords(before)),
             Change::All(_) | Change::Group(..) => unreachable!("these have returned above"),
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(

@@ -2,8 +2,8 @@
 
 use super::Decider;
 use crate::cluster::peers::protocol::{
-    BUCKET_PROTOCOL, COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL,
-    TRANSACTIONS_PROTOCOL,
+    BUCKET_PROTOCOL, COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, LOG_START_PROTOCOL,
+    TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
 };
 
 impl Decider {
@@ -43,6 +43,11 @@ impl Decider {
     pub(super) fn may_use_bucket(&mut self) -> bool {
         self.catalog.bucket.is_some()
             || self.do_all_speak(BUCKET_PROTOCOL, "nothing is uploaded to the bucket")
+    }
+
+    /// Whether a log may get a start offset of its own, at which a node of protocol 7 would stop.
+    pub(super) fn may_delete_exactly(&mut self) -> bool {
+        self.do_all_speak(LOG_START_PROTOCOL, "DeleteRecords removes only whole segments")
     }
 
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.

@@ -5,7 +5,7 @@ use super::Decider;
 use crate::cluster::member::outcome::Outcome;
 use crate::log::replica::{Command, Extent};
 use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo};
-use crate::service::{LogRef, kept_for_hold};
+use crate::service::{Deletion, LogRef, kept_for_hold};
 
 impl Decider {
     pub(super) fn trim(
@@ -19,11 +19,47 @@ impl Decider {
         self.check_range(*id, before)?;
         let before = entry.numbers.stable_limit().map_or(before, |limit| limit.min(before));
         let before = kept_for_hold(name, segments, before, entry.hold(), self.limits.hold_bytes);
+        self.remove_segments(log, before, segments)
+    }
+
+    pub(super) fn delete_records(
+        &mut self,
+        log: &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        if !self.may_delete_exactly() {
+            return self.trim(log, before, segments);
+        }
+        let (name, id) = log;
+        let entry = self.catalog.find(name, Some(*id))?.clone();
+        self.check_range(*id, before)?;
+        let extent = self.tail(*id).extent;
+        let before = before.min(extent.stable_offset(entry.numbers.stable_limit()));
+        let held = kept_for_hold(name, segments, before, entry.hold(), self.limits.hold_bytes);
+        let deletion = Deletion::plan(segments, before, entry.hold(), held);
+        if deletion.start > entry.eviction.log_start(extent.lowest).max(entry.deleted_to) {
+            self.change(&Change::DeleteRecords(name.clone(), *id, deletion.start))?;
+        }
+        self.remove_segments(log, deletion.remove_before, segments)
+    }
+
+    /// Removes the evicted records and the whole segments below an offset.
+    fn remove_segments(
+        &mut self,
+        log: &LogRef,
+        before: Offset,
+        segments: &[SegmentInfo],
+    ) -> Result<Outcome, LogError> {
+        let (name, id) = log;
+        let entry = self.catalog.find(name, Some(*id))?.clone();
         let first_local = self.tail(*id).extent.lowest;
         let end = end_of_segments(segments, before).max(first_local);
         let eviction = entry.eviction_after_truncation(before, first_local..end);
         self.remove_local(log, eviction, end)?;
-        Ok(Outcome::Trimmed(eviction.unwrap_or(entry.eviction).log_start(end)))
+        Ok(Outcome::Trimmed(
+            eviction.unwrap_or(entry.eviction).log_start(end).max(entry.deleted_to),
+        ))
     }
 
     pub(super) fn evict(

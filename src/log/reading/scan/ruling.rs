@@ -13,6 +13,7 @@ use crate::log::types::{LogError, Offset, Position};
 impl Scan {
     /// A scan that keeps the rule for reading. `from` may be at most the log's end.
     pub(in crate::log) fn stable(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
+        view.check_start(from)?;
         Ok(Scan { gate: Gate { is_raw: false, ..Gate::RAW }, ..Scan::new(view, from)? })
     }
 

@@ -182,6 +182,7 @@ fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
             unreachable!("the model has neither definitions nor transactions")
         }
         Command::SetBucket(_) | Command::SetEviction(_) => unreachable!("the model has no bucket"),
+        Command::DeleteRecords(_) => unreachable!("the model only trims"),
         Command::Delete => drop(model.remove(&id)),
         Command::SetCursor(cursor) => log.cursor = Some(cursor.offset.0),
         Command::DeleteCursor(_) => log.cursor = None,

@@ -7,6 +7,7 @@
 //! - `topics`: rounds that change all logs of a topic
 //! - `transactions`: the outcomes through saves, compaction and snapshots
 //! - `bucket`: the catalog's fields for a bucket
+//! - `deletion`: the bytes of DeleteRecords
 //! - `compressed`: compressed rounds
 //! - `golden`: the bytes
 //!
@@ -17,6 +18,7 @@ mod bucket;
 #[cfg(feature = "zstd")]
 mod compressed;
 mod crashes;
+mod deletion;
 #[path = "../../../../tests/support/disk_call.rs"]
 #[allow(dead_code, reason = "shared with other tests")]
 mod disk_call;

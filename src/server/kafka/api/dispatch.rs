@@ -1,8 +1,8 @@
 //! Passes each request to its handler.
 
 use super::{
-    acls, cluster, configs, fetch, group_admin, list_offsets, membership, metadata, offsets,
-    reassignments, topics, transaction_admin, transactions,
+    acls, cluster, configs, delete_records, fetch, group_admin, list_offsets, membership, metadata,
+    offsets, reassignments, topics, transaction_admin, transactions,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::watched::Watched;
@@ -64,7 +64,7 @@ pub(in crate::server::kafka) async fn respond(
             topics::grow(call, topics, validate_only, out).await
         }
         Other::DeleteTopics(topics) => topics::delete(call, topics, out).await,
-        Other::DeleteRecords(topics) => topics::delete_records(call, topics, out).await,
+        Other::DeleteRecords(topics) => delete_records::delete(call, topics, out).await,
         Other::DescribeAcls => acls::describe(call, out),
         Other::CreateAcls { n_rules } => acls::create(call, n_rules, out),
         Other::DeleteAcls { n_filters } => acls::delete(call, n_filters, out),

@@ -5,6 +5,7 @@ mod cleanup_policy;
 mod cluster;
 mod configs;
 pub(super) mod copied_settings;
+mod delete_records;
 mod dispatch;
 pub(super) mod fetch;
 mod group_admin;

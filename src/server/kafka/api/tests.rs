@@ -103,6 +103,14 @@ impl Backend for Counting {
         self.backend.sync_before(name, id, offset)
     }
 
+    fn delete_records<'a>(
+        &'a self,
+        log: &'a (LogName, LogId),
+        before: Offset,
+    ) -> Reply<'a, Offset> {
+        self.backend.delete_records(log, before)
+    }
+
     fn evict<'a>(&'a self, term: u64, log: &'a (LogName, LogId), before: Offset) -> Reply<'a, ()> {
         self.backend.evict(term, log, before)
     }

@@ -1,15 +1,14 @@
-//! CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords.
+//! CreateTopics, CreatePartitions and DeleteTopics.
 
 use std::collections::BTreeSet;
 
-use super::cleanup_policy::CleanupPolicy;
 use super::nodes::Nodes;
 use super::replicas;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topic_settings::TopicSettings;
 use crate::log::{
-    Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, Offset,
-    SettingsChange, TopicAction, TopicChange,
+    Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, SettingsChange,
+    TopicAction, TopicChange,
 };
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions};
@@ -17,7 +16,7 @@ use crate::server::kafka::failure::of_controller;
 use crate::service::UPGRADE_NEEDED;
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::reader::{Topics, repeated};
+use crate::wire::kafka::reader::repeated;
 use crate::wire::kafka::request::{NewTopic, TopicRef};
 use crate::wire::kafka::writer::Writer;
 
@@ -192,49 +191,4 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
         out.since(6, |out| out.uuid(id)).outcome(Resource::Topic(name), &deleted);
         out.since(5, |out| out.message(&deleted)).end();
     }
-}
-
-/// Serves DeleteRecords. Only whole segments are removed, so the response has the lowest offset that is really kept,
-/// which may be lower than the requested one.
-pub(super) async fn delete_records(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mut Writer) {
-    out.throttle(0).count(topics.len());
-    for (name, partitions) in topics {
-        let topic = truncatable_topic(call, &name).await;
-        out.string(&name).count(partitions.len());
-        let mut n_removed = 0;
-        for (index, offset) in partitions {
-            let lowest = async {
-                let log = call.partition(&topic, index).await?;
-                let before = match offset {
-                    -1 => log.latest_info().await?.next,
-                    _ => Offset(u64::try_from(offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?),
-                };
-                let old_start = log.info().lowest;
-                let start = log.truncate_before(before).await?;
-                n_removed += start.since(old_start);
-                Ok::<_, Failure>(start.0.cast_signed())
-            };
-            let lowest = lowest.await;
-            out.i32(index)
-                .i64(*lowest.as_ref().unwrap_or(&-1))
-                .outcome(Resource::Partition(&name, index), &lowest)
-                .end();
-        }
-        call.summarize(Event::records_deleted(&name), n_removed);
-        out.end();
-    }
-}
-
-/// Checks that records may be deleted from a topic. As in Kafka, they may not if its policy is only `compact`. Such a
-/// topic holds the latest value of each key, all of which a tool's "clear messages" button would wipe out.
-async fn truncatable_topic(call: &Call<'_>, name: &str) -> Result<LogName, Failure> {
-    let topic = call.led_topic(name, Action::Admin)?;
-    let catalog = call.catalog().await?;
-    if catalog.get(&topic).is_ok_and(|log| !CleanupPolicy::of(&log.settings).delete) {
-        return Err(code::POLICY_VIOLATION.because(
-            "records can't be deleted from a topic with cleanup.policy=compact: \
-             set cleanup.policy=compact,delete first",
-        ));
-    }
-    Ok(topic)
 }

@@ -12,10 +12,7 @@ use crate::service::{Evicted, LogInfo};
 impl Slot {
     /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
     /// offset empties the log. Returns the new log start offset.
-    pub(in crate::service::local) fn trim(
-        self: &Arc<Self>,
-        offset: Offset,
-    ) -> Result<Offset, LogError> {
+    pub(in crate::service) fn trim(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
         let _removing = self.removing.lock();
         let LogInfo { lowest, next: stable, .. } = self.info();
         let before = match &self.owner {
@@ -24,16 +21,22 @@ impl Slot {
             }
             _ => offset,
         };
-        if before < offset && before <= lowest {
+        if before < offset && before <= self.log_start(self.first_local()) {
             return Ok(lowest);
         }
+        self.remove_segments(before)?;
+        Ok(self.info().lowest)
+    }
+
+    /// Removes the evicted records and the whole segments below an offset. The caller holds `removing`.
+    pub(super) fn remove_segments(self: &Arc<Self>, before: Offset) -> Result<(), LogError> {
         self.changing(|log| {
             if let Some(entry) = self.entry().filter(|_| before <= log.next_offset()) {
                 let end =
                     if before == log.next_offset() { before } else { end_of_segments(log, before) };
                 self.store(
                     &entry,
-                    entry.eviction_after_truncation(before, log.lowest_offset()..end),
+                    entry.eviction_after_truncation(before, log.first_stored()..end),
                 )?;
             }
             self.producers.save_before_trim(log, before);
@@ -41,8 +44,7 @@ impl Slot {
             // On a full disk, the save succeeds only now.
             self.producers.save_before_trim(log, before);
             Ok(())
-        })?;
-        Ok(self.info().lowest)
+        })
     }
 
     /// Evicts the sealed segments that lie wholly below `before`.
@@ -57,7 +59,7 @@ impl Slot {
             let end = end_of_segments(log, before.min(log.stable_offset()));
             let eviction = entry
                 .eviction
-                .extended(log.lowest_offset()..end, log.last_timestamp_us().unwrap_or(0));
+                .extended(log.first_stored()..end, log.last_timestamp_us().unwrap_or(0));
             self.store(&entry, Some(eviction))?;
             self.producers.save_before_trim(log, end);
             log.truncate_before(end).map(drop)
@@ -114,5 +116,5 @@ impl Slot {
 /// The end of the last sealed segment that lies wholly below an offset, or else the log's first local offset.
 fn end_of_segments(log: &Log, before: Offset) -> Offset {
     let bases = log.segments().into_iter().map(|segment| segment.base_offset);
-    bases.take_while(|base| *base <= before).last().unwrap_or_default().max(log.lowest_offset())
+    bases.take_while(|base| *base <= before).last().unwrap_or_default().max(log.first_stored())
 }

@@ -108,13 +108,13 @@ impl Slot {
     /// Saves the outcomes of a log that is about to be closed, so that its directory can be read without the catalog.
     pub(super) fn save_outcomes_before_close(&self, log: &Log) {
         // A deleted log has no numbers.
-        if self.numbers().is_some_and(|numbers| !numbers.is_unused()) {
+        if self.numbers().is_some_and(|it| !it.is_unused() || log.deleted_to() > Offset(0)) {
             self.warn_if_unsaved(self.save(log));
         }
     }
 
     /// The catalog forgets an abort only once the file has it.
-    fn save(&self, log: &Log) -> Result<(), LogError> {
+    pub(super) fn save(&self, log: &Log) -> Result<(), LogError> {
         // A file with an outcome that a power cut can still take from the catalog would make the log count as damaged.
         let Some(owner) = self.owner.as_ref().filter(|owner| owner.is_catalog_durable()) else {
             return Ok(());

@@ -47,7 +47,10 @@ impl Evicted {
         served: Option<&Arc<ServedBucket>>,
     ) -> Option<Evicted> {
         let eviction = catalog.eviction(name);
-        let offsets = eviction.log_start(first_local)..first_local;
+        if !eviction.has_records() {
+            return None;
+        }
+        let offsets = eviction.log_start(first_local).max(catalog.deleted_to(name))..first_local;
         (!offsets.is_empty()).then(|| Evicted {
             offsets,
             last_timestamp_us: eviction.last_timestamp_us,

@@ -84,7 +84,7 @@ pub(super) fn survey(
     let log = table.log(entry)?;
     let Copied { packed_to, end: copied, last_tag: tag } = copied;
     let survey = with_records(&*log, |records| {
-        let first_local = records.lowest_offset();
+        let first_local = records.first_stored();
         let is_other =
             |found: Frames| found.previous_tag.zip(tag).is_some_and(|(found, tag)| found != tag);
         if copied > records.append_offset()
@@ -145,7 +145,7 @@ fn read(log: &dyn ServedLog, range: Range<Offset>) -> Result<Frames, LogError> {
     with_records(log, |records| {
         let frames = records.frames(range.clone())?;
         // A node's packs leave out the records that its cluster has just truncated.
-        records.scan(range.start).map(|_| frames)
+        records.frames(range.start..range.start).map(|_| frames)
     })
 }
 

@@ -41,7 +41,10 @@ impl BackupPass<'_> {
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
         self.check_outcomes(log, &copy, &outcomes)?;
-        self.check_gap(log, copied.end..lowest)?;
+        if lowest < copy.deleted_to() {
+            return Err(mismatch::undeleted(&log.name, &(lowest..copy.deleted_to())));
+        }
+        self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?..lowest)?;
         let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
         if is_compacted && lowest < copied.end {
             self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;

@@ -66,9 +66,11 @@ impl BackupPass<'_> {
             }
         };
         self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
+        self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
         report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
         finished.entry = finished.entry.with_cursors(cursors);
+        let offsets = finished.entry.without_deleted(offsets);
         outcome.logs.push(Copied { offsets: Some(offsets), ..report });
         Ok(Some(finished))
     }
@@ -134,8 +136,9 @@ impl BackupPass<'_> {
         let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
         let mut extended_at = None;
         loop {
-            let next = copy.offsets().end;
+            let next = self.end_of_deleted(log, copy.offsets().end..bounds.offsets.start)?;
             self.check_gap(log, next..bounds.offsets.start)?;
+            self.own(self.backup.skip_deleted(&log.name, copy, next))?;
             self.merge_outcomes(log, copy, &outcomes)?;
             self.own(copy.mark_lost(bounds.offsets.start))?;
             report.n_lost += copy.offsets().end.since(next);
