@@ -7,7 +7,7 @@ use bytes::Buf;
 use super::{ID, visible};
 use crate::broker::batches::zstd;
 use crate::broker::fetcher::{self, Fetcher, batch_of, compressible, n_cached_records};
-use crate::broker::support::{Broker, TOPIC};
+use crate::broker::support::{Broker, GROUP, TOPIC, block_on};
 use crate::kafka::{
     Batch, CONTROL, Connection, EARLIEST, Fields, LATEST, Outcome, Record, TRANSACTIONAL,
     Transactional, api, code, decode,
@@ -66,7 +66,11 @@ fn fetch(address: &str, isolation: i8, offset: i64) -> Outcome<Seen> {
 }
 
 fn stable_offset(address: &str) -> i64 {
-    let body = Fields::default().i32(-1).i8(READ_COMMITTED).partition(TOPIC, 0).i64(LATEST);
+    offset_at(address, READ_COMMITTED, LATEST)
+}
+
+fn offset_at(address: &str, isolation: i8, timestamp: i64) -> i64 {
+    let body = Fields::default().i32(-1).i8(isolation).partition(TOPIC, 0).i64(timestamp);
     let mut response = Connection::to(address).call(api::LIST_OFFSETS, 2, &body);
     response.skip_throttle_time().skip_partition().outcome().expect("an offset");
     response.skip(8).i64()
@@ -214,7 +218,7 @@ fn a_cluster_treats_consumers_as_a_standalone_server_does() {
 }
 
 #[test]
-fn a_search_by_time_finds_neither_aborted_nor_open_records() {
+fn a_search_by_time_finds_open_records_but_no_aborted_ones() {
     const MAX_TIMESTAMP: i64 = -3;
     let broker = Broker::start();
     let mut producer = Transactional::start(broker.address(), ID);
@@ -223,7 +227,44 @@ fn a_search_by_time_finds_neither_aborted_nor_open_records() {
     append(broker.address(), "a");
     producer.send_records(TOPIC, 0, &at(9000)).expect("stored");
     let found = [500, 2000, MAX_TIMESTAMP].map(|time| broker.connect().offset_at(TOPIC, time));
-    assert_eq!(found, [Ok(1), Ok(-1), Ok(1)]);
+    assert_eq!(found, [Ok(1), Ok(2), Ok(1)]);
+}
+
+#[test]
+fn no_search_by_time_passes_records_that_a_transaction_holds_back() {
+    let broker = Broker::start();
+    let at = |timestamp| [Record { timestamp, ..Record::of(b"x") }];
+    let [mut open, mut aborted] =
+        [ID, "other"].map(|id| Transactional::start(broker.address(), id));
+    append(broker.address(), "a");
+    open.send_records(TOPIC, 0, &at(3000)).expect("stored");
+    aborted.send_records(TOPIC, 0, &at(5000)).and_then(|_| aborted.abort()).expect("aborted");
+    broker.connect().produce(TOPIC, &Batch::of(&at(7000)).encode()).expect("stored");
+    for isolation in [READ_UNCOMMITTED, READ_COMMITTED] {
+        let found =
+            [1000, 2000, 4000, 7000, 7001].map(|it| offset_at(broker.address(), isolation, it));
+        assert_eq!(found, [0, 1, 3, 3, -1]);
+    }
+
+    // The other interfaces begin at the stable offset.
+    let time = "@1970-01-01T00:00:04Z";
+    let run = |words: String| block_on(broker.0.run(0, &words)).expect(&words);
+    run(format!("groups reset {GROUP} --topic {TOPIC} --to {time} --yes"));
+    run(format!("--log {TOPIC} cursors set set {time}"));
+    run(format!("--log {TOPIC} read --cursor read --offset {time}"));
+    for name in [GROUP, "set", "read"] {
+        assert_eq!(
+            broker.connect().committed(name, TOPIC, 0).expect("an offset").offset,
+            1,
+            "{name}"
+        );
+    }
+    for (kind, position) in [("logs", r#""next_offset":1"#), ("topics", ".0-1.")] {
+        let path = format!("GET /v1/{kind}/{TOPIC}/records?offset={time}");
+        let response = block_on(broker.0.call(0, &path, "Accept: application/json\r\n", ""));
+        let (_, page) = response.expect("a response");
+        assert!(page.contains(position), "{page}");
+    }
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! ListOffsets. It finds the start or the end of a partition, the first record at or after a given time, or the record
-//! with the greatest timestamp. A search finds only records that a consumer can read, at either isolation level.
+//! with the greatest timestamp. A search by time gives the same result at both isolation levels.
 
 use std::ops::{ControlFlow, Range};
 
-use crate::log::Offset;
+use crate::log::{Offset, RecordRef};
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
@@ -89,7 +89,7 @@ async fn find(
             return Err(code::UNSUPPORTED_VERSION
                 .because("a negative timestamp must be one of the special values -1 to -5"));
         }
-        _ => search(log, timestamp, budget).await,
+        _ => search_to_end(log, timestamp, budget).await,
     };
     found.map_err(|error| match error {
         // Retention has removed the records during the search. This code makes the client ask again.
@@ -98,7 +98,36 @@ async fn find(
     })
 }
 
-/// Finds the first record whose producer's timestamp is `timestamp` or later.
+/// Like [`search`], but continues among the records that an open transaction holds back. A client that finds no
+/// record starts at the end, which lies beyond them, at the latest once that transaction has ended.
+async fn search_to_end(
+    log: &LogHandle,
+    timestamp: i64,
+    budget: &ResponseBudget,
+) -> Result<Found, ServiceError> {
+    let stable = log.info().next;
+    let found = search(log, timestamp, budget).await?;
+    if found != NOT_FOUND || stable >= log.append_offset() {
+        return Ok(found);
+    }
+    let if_late = move |record: &RecordRef<'_>| {
+        let time = FetchedRecord::of(record).timestamp();
+        (time >= timestamp).then_some((time, record.offset.0.cast_signed()))
+    };
+    let timestamp_us = timestamp.cast_unsigned().saturating_mul(1000);
+    let read = move || async move {
+        Ok::<_, ServiceError>(
+            log.with_scan(stable, move |scan| scan.find_from_time(timestamp_us, if_late)).await,
+        )
+    };
+    Ok(match budget.read(None, read, |_| 0).await?.0 {
+        Some(found) => found.unwrap_or(NOT_FOUND),
+        // These records can't be read here. A consumer that starts before them misses none, and its fetch says why.
+        None => (timestamp, stable.0.cast_signed()),
+    })
+}
+
+/// Finds the first readable record whose producer's timestamp is `timestamp` or later.
 ///
 /// The log can only search its own timestamps, which may differ from the producers': they never decrease, and a record
 /// without a timestamp gets the time of its append. So that search only gives the offset at which to begin, and the
