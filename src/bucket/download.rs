@@ -5,9 +5,9 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt, stream};
 
 use super::client::{Bucket, VersionedRoot};
-use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, Root, StoredPack};
+use super::states;
+use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, StoredPack};
 use crate::log::{Catalog, LogError, LogId, ObjectId};
-use crate::text::time::display_time;
 
 /// How many packs, and how many increments, are downloaded at a time. Each may have 64 MiB.
 const N_CONCURRENT: usize = 4;
@@ -22,26 +22,9 @@ pub(super) async fn root(bucket: &Bucket) -> Result<VersionedRoot, LogError> {
     Err(LogError::BucketRejected { reason })
 }
 
-/// The current manifest, or the newest one up to a time.
-pub(super) fn choose(root: &Root, at_us: Option<u64>) -> Result<ObjectId, LogError> {
-    let Some(at_us) = at_us else { return Ok(root.current.id) };
-    root.at(at_us).map(|manifest| manifest.id).ok_or_else(|| {
-        let oldest =
-            root.manifests().map(|manifest| manifest.cut_us).filter(|time| *time > 0).min();
-        let oldest = oldest
-            .map_or_else(String::new, |time| format!(": the oldest is of {}", display_time(time)));
-        LogError::BucketRejected {
-            reason: format!("the bucket has no backup as old as {}{oldest}", display_time(at_us)),
-        }
-    })
-}
-
 /// The catalog of a manifest. There is none before the first upload of all logs has finished.
 pub(super) fn catalog(bucket: &Bucket, manifest: &Manifest) -> Result<Arc<Catalog>, LogError> {
-    manifest.catalog.clone().ok_or_else(|| LogError::BucketDamaged {
-        path: Key::Manifest(manifest.id).path(&bucket.url),
-        reason: "the first upload of all logs hasn't finished",
-    })
+    manifest.catalog.clone().ok_or_else(|| states::unfinished(bucket, manifest.id))
 }
 
 /// Runs downloads as tasks, so that they go on while the caller works on the previous one.

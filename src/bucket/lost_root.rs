@@ -4,6 +4,7 @@
 
 use super::client::Bucket;
 use super::conditions::CHECK_TEXT;
+use super::states;
 use super::store::Condition;
 use crate::log::bucket::{Committed, Key, Root};
 use crate::log::{BucketState, LogError, ObjectId};
@@ -33,7 +34,14 @@ impl Bucket {
         };
         self.check_conditions(id.cycle).await?;
         let current = Committed { id, cut_us, saved_us: 0 };
-        self.swap_root(&Root { current, saved: Vec::new() }, condition).await?;
+        let mut root = Root { current, saved: Vec::new() };
+        // The manifest may belong to an unfinished cut, and then an older one has the newest state.
+        let state = if cut_us > 0 { states::choose(self, &root, None).await? } else { id };
+        if state != id {
+            root.current.cut_us = 0;
+            root.saved.push(Committed { id: state, ..current });
+        }
+        self.swap_root(&root, condition).await?;
         tracing::warn!("the root of {} was written again, without its earlier states", self.url);
         Ok(())
     }

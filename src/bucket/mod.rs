@@ -9,6 +9,7 @@
 //! - `takeover`, `lost_root`: what a takeover checks first, and how it writes a lost root again
 //! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
 //! - `sweep`: deletes what no manifest needs
+//! - `states`: chooses the manifest to restore
 //! - `download`, `restore`, `verify`: read a whole backup
 //!
 //! Invariant: only the root is ever replaced, by compare-and-swap. All other objects are immutable, and no name is used
@@ -26,6 +27,7 @@ mod piece_cache;
 mod piece_file;
 mod restore;
 mod s3;
+mod states;
 mod store;
 mod sweep;
 mod takeover;

@@ -21,10 +21,11 @@ use futures_util::StreamExt;
 
 use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
+use super::states;
 use super::takeover::{Inventory, LostObject};
 use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::{self, BackupDir};
-use crate::log::bucket::{BucketCopy, Committed, Key, Manifest};
+use crate::log::bucket::{BucketCopy, Committed, Key, Manifest, Save};
 use crate::log::fs::FileSystem;
 use crate::log::{
     BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogEntry, LogError, LogId,
@@ -78,7 +79,7 @@ impl Restore {
             inventory = Some(Inventory::list(&bucket, root.root.current.id.cycle).await?);
             root = download::root(&bucket).await?;
         }
-        let chosen = download::choose(&root.root, at_us)?;
+        let chosen = states::choose(&bucket, &root.root, at_us).await?;
         let begun =
             backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
         let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
@@ -221,9 +222,10 @@ impl Restore {
         manifest.logs.values_mut().for_each(|log| log.replacement = None);
         self.bucket.put(Key::Manifest(id), manifest.encode()?).await?;
         let current = Committed { id, cut_us: manifest.cut_us, saved_us: 0 };
-        self.bucket
-            .replace_root(Some(old), &old.root.followed_by(current, true, Duration::MAX, now_us()))
-            .await?;
+        let now_us = now_us();
+        let root = old.root.without_clock_jump(Duration::ZERO, now_us);
+        let root = root.followed_by(current, Save::Always, Duration::MAX, now_us);
+        self.bucket.replace_root(Some(old), &root).await?;
         Ok(id)
     }
 

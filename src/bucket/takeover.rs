@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::client::Bucket;
-use super::download;
+use super::{download, states};
 use crate::log::bucket::{Key, Manifest};
 use crate::log::{LogEntry, LogError, ObjectId};
 use crate::text::time::display_time;
@@ -120,5 +120,6 @@ pub(crate) async fn preview_going_back(
     at_us: u64,
 ) -> Result<Vec<String>, LogError> {
     let root = download::root(bucket).await?.root;
-    preview_takeover(bucket, root.current.id, Some(download::choose(&root, Some(at_us))?)).await
+    let chosen = states::choose(bucket, &root, Some(at_us)).await?;
+    preview_takeover(bucket, root.current.id, Some(chosen)).await
 }

@@ -7,6 +7,7 @@ use futures_util::StreamExt;
 
 use super::client::Bucket;
 use super::download::{self, IncrementPack};
+use super::states;
 use crate::log::bucket::{Manifest, PackReader, Root};
 use crate::log::{Catalog, LogError, LogId, Offset};
 
@@ -27,7 +28,7 @@ pub(crate) async fn verify(
     progress: &dyn Fn(u64),
 ) -> Result<Verified, LogError> {
     let root = download::root(bucket).await?.root;
-    let manifest = bucket.manifest(download::choose(&root, at_us)?).await?;
+    let manifest = bucket.manifest(states::choose(bucket, &root, at_us).await?).await?;
     let catalog = download::catalog(bucket, &manifest)?;
     let mut damage = Vec::new();
     for (id, log) in &manifest.logs {

@@ -17,7 +17,7 @@ use super::peers::protocol::{INCOMPATIBLE, TOPICS_PROTOCOL, WAL_PROTOCOL, is_com
 use super::raft::{ChangeError, boundary_checkpoint};
 use super::requests::forwarded;
 use super::runtime::machine::{now_us, spawn_blocking};
-use crate::cluster::requests::bucket;
+use crate::cluster::requests::{bucket, truncation};
 use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{Log, LogError, LogId, Offset};
 use crate::service::{Record, ServiceError};
@@ -354,8 +354,9 @@ impl Peers for PeersService {
         let peers::TruncateRequest { route, offset, log } = request.into_inner();
         let log =
             to_log(log).ok_or_else(|| Status::invalid_argument("the log's name isn't valid"))?;
+        let member = self.member(route)?;
         let (lowest, rejection) =
-            match self.member(route)?.truncate_before(log, Offset(offset)).await {
+            match truncation::truncate_as_leader(&self.state, member, log, Offset(offset)).await {
                 Ok(lowest) => (lowest, None),
                 Err(error @ ServiceError::Failed(LogError::Catalog(_))) => {
                     (Offset(0), Some(to_rejection(&error)))

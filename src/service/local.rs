@@ -261,7 +261,7 @@ impl CommitLog for LocalLog {
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         let slot = Arc::clone(&self.slot);
-        blocking(move || slot.trim(offset)).await
+        blocking(move || slot.truncate(offset)).await
     }
 
     async fn refused(&self) -> ServiceError {

@@ -316,7 +316,9 @@ impl CommitLog for ClusterLog {
             return Err(ServiceError::OutOfRange { offset, lowest: self.log_start(), next });
         }
         let leader = member.consensus.leader().ok_or_else(no_leader)?;
-        let lowest = truncation::truncate_at(member, leader, &self.log, offset).await?;
+        let lowest =
+            truncation::truncate_at(&self.frontend.state, member, leader, &self.log, offset)
+                .await?;
         // The client's next request to this node must see the truncation.
         self.frontend.wait_for_read_index().await?;
         Ok(lowest)

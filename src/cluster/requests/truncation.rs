@@ -1,23 +1,40 @@
 //! Forwards the truncation of a log to the leader, which chooses by its own segments.
 
 use crate::cluster::member::local_member::Member;
+use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader};
 use crate::cluster::member::request::from_log;
 use crate::cluster::peers::channels::Lane;
 use crate::log::Offset;
 use crate::log::replica::AppliedLog;
-use crate::service::ServiceError;
+use crate::service::{LogRef, ServiceError};
 use crate::wire::peers::TruncateRequest;
+
+/// Truncates a log at an operator's request, for which the bucket saves its last state.
+pub(crate) async fn truncate_as_leader(
+    state: &NodeState,
+    member: &Member,
+    log: LogRef,
+    offset: Offset,
+) -> Result<Offset, ServiceError> {
+    let truncated = member.truncate_before(log, offset).await;
+    // A truncation that has timed out may have taken effect, too.
+    if let Some(served) = state.bucket.get() {
+        served.note_truncation();
+    }
+    truncated
+}
 
 /// Asks the leader to truncate a log, and returns the new lowest offset.
 pub(crate) async fn truncate_at(
+    state: &NodeState,
     member: &Member,
     leader: u64,
     log: &AppliedLog,
     offset: Offset,
 ) -> Result<Offset, ServiceError> {
     if leader == member.id() {
-        return member.truncate_before((log.name.clone(), log.id), offset).await;
+        return truncate_as_leader(state, member, (log.name.clone(), log.id), offset).await;
     }
     let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
     let route = Some(member.links.route_about(log.id, leader));

@@ -26,7 +26,7 @@ pub(crate) use memory_file::PackBytes;
 pub(crate) use pack_builder::PackBuilder;
 pub(crate) use pack_info::{PackInfo, StoredPack};
 pub(crate) use pack_reader::{PackReader, damaged_pack};
-pub(crate) use root::{Committed, Root};
+pub(crate) use root::{Committed, Root, Save};
 
 #[cfg(test)]
 #[cfg(feature = "program")]

@@ -1,5 +1,8 @@
 //! The root of a bucket, which names the current manifest and the saved older ones. It is the only object that is
 //! ever replaced.
+//!
+//! A *state* is a manifest that has finished a cut, and only a state can be restored. The other manifests of a cut mix
+//! the previous catalog with newer records, so the root keeps the newest state for as long as one of them is current.
 
 use std::time::Duration;
 
@@ -10,17 +13,60 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::types::LogError;
 
+const SECOND_US: u64 = 1_000_000;
+
 /// The time between two saved manifests: an hour.
-const SAVE_INTERVAL_US: u64 = 3600 * 1_000_000;
+const SAVE_INTERVAL_US: u64 = 3600 * SECOND_US;
+
+const MAX_EXTRA_STATES: usize = 24;
+
+/// The microseconds of `saved_us` that mark an extra state. Version 0.1.3 would reject a root with a new field.
+const EXTRA_MARK_US: u64 = SECOND_US - 1;
+
+/// A smaller difference between the clock and the measured time is no jump, so a quick restart counts as time.
+const MIN_JUMP_US: u64 = 60 * SECOND_US;
+
+/// What a new root saves of the one that it replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Save {
+    /// The newest state, if an hour has passed since the last one.
+    Hourly,
+    /// The newest state. Unless an hourly one is due, it becomes an *extra* state, of which only the last 24 are kept.
+    Extra,
+    /// The newest state and the current manifest.
+    Always,
+}
 
 /// A manifest that is or was the current one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Committed {
     pub(crate) id: ObjectId,
-    /// The time of the manifest's cut in Unix microseconds; 0 if it is from before the first cut.
+    /// The time of the manifest's cut in Unix microseconds; 0 if it is no state.
     pub(crate) cut_us: u64,
-    /// When the manifest was saved; 0 for the current one.
+    /// When the manifest was saved, or 0 if it is only kept as the newest state. For the current manifest, when it was
+    /// committed; version 0.1.3 wrote 0.
     pub(crate) saved_us: u64,
+}
+
+impl Committed {
+    const fn is_state(&self) -> bool {
+        self.cut_us > 0
+    }
+
+    const fn is_extra(&self) -> bool {
+        self.saved_us % SECOND_US == EXTRA_MARK_US
+    }
+
+    const fn save(&mut self, now_us: u64) {
+        self.saved_us = now_us;
+        if self.is_extra() {
+            self.saved_us -= 1;
+        }
+    }
+
+    const fn save_as_extra(&mut self, now_us: u64) {
+        self.saved_us = (now_us - now_us % SECOND_US).saturating_add(EXTRA_MARK_US);
+    }
 }
 
 /// The content of the root.
@@ -32,8 +78,13 @@ pub(crate) struct Root {
 }
 
 impl Root {
+    /// The root of a new backup.
+    pub(crate) const fn first(current: Committed, now_us: u64) -> Root {
+        Root { current: Committed { saved_us: now_us, ..current }, saved: Vec::new() }
+    }
+
     /// The saved manifests, and then the current one.
-    pub(crate) fn manifests(&self) -> impl Iterator<Item = &Committed> {
+    pub(crate) fn manifests(&self) -> impl DoubleEndedIterator<Item = &Committed> {
         self.saved.iter().chain([&self.current])
     }
 
@@ -47,22 +98,86 @@ impl Root {
         self.manifests().filter(|it| (1..=time_us).contains(&it.cut_us)).max_by_key(|it| it.cut_us)
     }
 
-    /// The root that follows this one. It saves the manifest that it replaces if that is due, or if it `must_save`,
-    /// and drops those that were saved longer ago than `keep`.
+    /// The state that was committed last.
+    pub(crate) fn newest_state(&self) -> Option<&Committed> {
+        self.manifests().rfind(|it| it.is_state())
+    }
+
+    /// Whether a state's entry is of a kind that version 0.1.3 never wrote. That version listed unfinished cuts as states.
+    pub(crate) fn is_certain_state(&self, state: &Committed) -> bool {
+        if *state == self.current {
+            state.saved_us > 0
+        } else {
+            state.saved_us == 0 || state.is_extra()
+        }
+    }
+
+    /// This root with its times moved along with the clock, if that has jumped. The saved manifests then have aged
+    /// only by the time that a writer has `measured` since the last commit. A long downtime counts as a jump, too.
+    pub(crate) fn without_clock_jump(&self, measured: Duration, now_us: u64) -> Root {
+        let committed_us = match self.current.saved_us {
+            0 => self.saved.iter().map(|it| it.saved_us).fold(self.current.cut_us, u64::max),
+            committed_us => committed_us,
+        };
+        // The writer measures too much if it has missed the success of its last commit.
+        let passed = measured.min(Duration::from_micros(now_us.saturating_sub(committed_us)));
+        let expected_us = committed_us + passed.as_micros() as u64;
+        // Whole seconds keep the marks of extra states.
+        let jump_us = now_us.abs_diff(expected_us) / SECOND_US * SECOND_US;
+        let mut root = self.clone();
+        if jump_us < MIN_JUMP_US {
+            return root;
+        }
+        for saved in root.saved.iter_mut().filter(|it| it.saved_us > 0) {
+            saved.saved_us = if now_us > expected_us {
+                saved.saved_us.saturating_add(jump_us)
+            } else {
+                saved.saved_us.saturating_sub(jump_us).max(1)
+            };
+        }
+        root
+    }
+
+    /// The root that follows this one. It drops the manifests that were saved longer ago than `keep`.
     pub(crate) fn followed_by(
         &self,
         current: Committed,
-        must_save: bool,
+        save: Save,
         keep: Duration,
         now_us: u64,
     ) -> Root {
-        let age_us = |saved: &Committed| now_us.saturating_sub(saved.saved_us);
-        let mut saved = self.saved.clone();
-        if must_save || saved.last().is_none_or(|last| age_us(last) >= SAVE_INTERVAL_US) {
-            saved.push(Committed { saved_us: now_us, ..self.current });
+        let mut saved = self.after_saving(save, now_us);
+        let surplus = saved.iter().rev().filter(|it| it.is_extra()).skip(MAX_EXTRA_STATES);
+        let surplus = Vec::from_iter(surplus.map(|it| it.id));
+        let needed = if current.is_state() { None } else { self.newest_state().map(|it| it.id) };
+        saved.retain(|it| {
+            let age = Duration::from_micros(now_us.saturating_sub(it.saved_us));
+            let is_kept = it.saved_us > 0 && age < keep && !surplus.contains(&it.id);
+            is_kept || needed == Some(it.id)
+        });
+        Root { saved, ..Root::first(current, now_us) }
+    }
+
+    /// All manifests of this root. Those that aren't saved, now or earlier, have no `saved_us`.
+    fn after_saving(&self, save: Save, now_us: u64) -> Vec<Committed> {
+        let last_hourly =
+            self.saved.iter().rfind(|it| it.is_state() && it.saved_us > 0 && !it.is_extra());
+        let is_hourly_due =
+            last_hourly.is_none_or(|it| now_us.saturating_sub(it.saved_us) >= SAVE_INTERVAL_US);
+        let mut replaced = Committed { saved_us: 0, ..self.current };
+        if save == Save::Always {
+            replaced.save(now_us);
         }
-        saved.retain(|saved| Duration::from_micros(age_us(saved)) < keep);
-        Root { current, saved }
+        let mut manifests = self.saved.clone();
+        manifests.push(replaced);
+        if let Some(state) = manifests.iter_mut().rfind(|it| it.is_state()) {
+            if save == Save::Always || is_hourly_due {
+                state.save(now_us);
+            } else if save == Save::Extra && state.saved_us == 0 {
+                state.save_as_extra(now_us);
+            }
+        }
+        manifests
     }
 
     pub(crate) fn encode(&self) -> Result<Vec<u8>, LogError> {

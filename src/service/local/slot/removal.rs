@@ -47,6 +47,18 @@ impl Slot {
         })
     }
 
+    /// [`Slot::trim`] at an operator's request, for which the bucket saves its last state.
+    pub(in crate::service::local) fn truncate(
+        self: &Arc<Self>,
+        offset: Offset,
+    ) -> Result<Offset, LogError> {
+        let trimmed = self.trim(offset);
+        if let Some(served) = self.owner.as_ref().and_then(|owner| owner.bucket()) {
+            served.note_truncation();
+        }
+        trimmed
+    }
+
     /// Evicts the sealed segments that lie wholly below `before`.
     pub(in crate::service) fn evict_before(
         self: &Arc<Self>,

@@ -27,6 +27,8 @@ const N_SYNCS: usize = 16;
 pub(super) struct Cut {
     pub(super) catalog: Catalog,
     pub(super) time_us: u64,
+    /// How many truncations had ended when the cut began.
+    pub(super) n_truncations: u64,
     pub(super) logs: BTreeMap<LogId, CutLog>,
     /// The logs that may have more to upload, in the order of their next turns.
     pub(super) waiting: VecDeque<LogId>,
@@ -70,8 +72,9 @@ impl Cut {
             .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
         let stable = logs.with_table(stable_offsets).await?;
-        let time_us = now_us();
+        let n_truncations = served.n_truncations();
         let catalog = logs.backend.read_barrier().await?;
+        let time_us = now_us();
         let listed = Arc::clone(&catalog);
         let noted = logs.with_table(move |table| {
             Ok(Vec::from_iter(listed.logs().map(|entry| CutLog::of(table, entry))))
@@ -79,6 +82,7 @@ impl Cut {
         let mut cut = Cut {
             catalog: catalog.for_backup(),
             time_us,
+            n_truncations,
             logs: BTreeMap::new(),
             waiting: VecDeque::new(),
             failed: BTreeMap::new(),

@@ -8,10 +8,9 @@ use std::sync::Arc;
 use super::context::Context;
 use super::served::{Goal, ServedBucket};
 use crate::bucket::{VersionedRoot, find_missing};
-use crate::log::bucket::{Committed, Manifest, Root};
+use crate::log::bucket::{Manifest, Root};
 use crate::log::{BucketState, Catalog, Change, LogError, ObjectId};
 use crate::service::ServiceError;
-use crate::text::time::now_us;
 
 /// What a cycle continues from.
 pub(super) struct Base {
@@ -105,23 +104,6 @@ impl Base {
         manifest: &Manifest,
     ) -> Result<(), ServiceError> {
         store(context, self.state.attempting(self.own, manifest.id)).await
-    }
-
-    /// Makes a manifest the current one, and returns the new root. With `must_save`, that saves the previous manifest.
-    pub(super) async fn replace_root(
-        &self,
-        context: Context<'_>,
-        manifest: &Manifest,
-        must_save: bool,
-    ) -> Result<Root, LogError> {
-        let served = context.served;
-        let current = Committed { id: manifest.id, cut_us: manifest.cut_us, saved_us: 0 };
-        let root = match &self.root {
-            Some(old) => old.root.followed_by(current, must_save, served.settings.keep, now_us()),
-            None => Root { current, saved: Vec::new() },
-        };
-        served.bucket.replace_root(self.root.as_ref(), &root).await?;
-        Ok(root)
     }
 
     /// Notes in the catalog that the root names a manifest, and lets readers use that.

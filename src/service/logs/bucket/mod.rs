@@ -12,7 +12,8 @@
 //! 1. Note a *cut*, unless one is unfinished: the catalog, and then the end of each log.
 //! 2. Read the root. Continue only if the server's catalog names its manifest. Otherwise the server is *fenced*.
 //! 3. Upload the frames up to the cut's ends, for at most one interval.
-//! 4. Upload a manifest. It gets the cut's catalog only once all logs have reached their ends.
+//! 4. Upload a manifest. It gets the cut's catalog only once all logs have reached their ends, and only
+//!    such a manifest can be restored.
 //! 5. Add the manifest's name to the catalog. A deposed leader can't do that.
 //! 6. Replace the root by compare-and-swap. This is the commit point.
 //! 7. Confirm the manifest in the catalog. Only then evict and sweep.
@@ -24,8 +25,9 @@
 //!
 //! - `served`: the settings and the state that all parts of a server share
 //! - `context`, `status`: what each step of a writer works with, and what the writer tells operators
-//! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2 and 5 to 7
+//! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2, 5 and 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
+//! - `saver`: which older manifests the root of step 6 keeps
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
 //! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
@@ -42,6 +44,7 @@ mod local_frames;
 pub(in crate::service) mod operator;
 mod pressure;
 pub(super) mod retention;
+mod saver;
 pub(in crate::service) mod served;
 mod status;
 mod sweeper;

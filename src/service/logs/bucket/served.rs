@@ -1,6 +1,6 @@
 //! The bucket of a running server: its settings, and the state that the writer, readers and the packer share.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -80,6 +80,7 @@ pub(crate) struct ServedBucket {
     /// Set once the writer's task runs.
     pub(super) requests: OnceLock<mpsc::Sender<Request>>,
     is_compaction_paused: AtomicBool,
+    n_truncations: AtomicU64,
 }
 
 /// What the writer knows about the backup.
@@ -104,6 +105,7 @@ impl ServedBucket {
             cycling: tokio::sync::Mutex::default(),
             requests: OnceLock::new(),
             is_compaction_paused: AtomicBool::new(false),
+            n_truncations: AtomicU64::new(0),
         })
     }
 
@@ -115,6 +117,15 @@ impl ServedBucket {
 
     pub(super) fn pause_compaction(&self, is_paused: bool) {
         self.is_compaction_paused.store(is_paused, Ordering::SeqCst);
+    }
+
+    /// Tells the writer that an operator may have truncated a log, so that it saves the state from before that.
+    pub(crate) fn note_truncation(&self) {
+        self.n_truncations.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn n_truncations(&self) -> u64 {
+        self.n_truncations.load(Ordering::SeqCst)
     }
 
     /// The writer's status; `None` unless this server leads.

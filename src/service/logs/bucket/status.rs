@@ -3,7 +3,7 @@
 use super::cut::Cut;
 use super::served::{Progress, ServedBucket};
 use crate::log::LogError;
-use crate::log::bucket::Manifest;
+use crate::log::bucket::{Manifest, Root};
 use crate::service::{NO_LEADER, ServiceError};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
@@ -55,10 +55,10 @@ impl<'a> Reporter<'a> {
         });
     }
 
-    pub(super) fn note_commit(&self, manifest: &Manifest, cut: &Cut) {
+    pub(super) fn note_commit(&self, root: &Root, manifest: &Manifest, cut: &Cut) {
         self.publish(|Progress { status, .. }| {
             status.cycle = manifest.id.cycle;
-            status.cut_time = manifest.catalog.as_ref().map(|_| display_time(manifest.cut_us));
+            status.cut_time = root.newest_state().map(|state| display_time(state.cut_us));
             status.stored_bytes = manifest.objects().map(|(_, n_bytes)| n_bytes).sum();
             status.waiting_bytes = cut.waiting_bytes(Some(manifest));
         });

@@ -7,12 +7,13 @@ use super::cut::{Cut, SegmentHashes};
 use super::eviction::Evictor;
 use super::fencing::{Admission, Base};
 use super::pressure::{self, EarlyPacks};
+use super::saver::Saver;
 use super::served::{Goal, ServedBucket};
 use super::status::Reporter;
 use super::sweeper::{Listing, Sweeper};
 use super::upload::{Upload, Work};
 use crate::log::LogError;
-use crate::log::bucket::{Key, Manifest, Root};
+use crate::log::bucket::{Key, Manifest, Root, Save};
 use crate::service::{Logs, ServiceError};
 
 /// The state of a writer between its cycles.
@@ -23,10 +24,9 @@ pub(super) struct Writer<'a> {
     segment_hashes: SegmentHashes,
     /// The manifest that the root named when the last cycle ended well.
     current: Option<Arc<Manifest>>,
-    /// Whether this writer has committed a manifest since its start or its last takeover, not counting the takeover's
-    /// own. If not, the root has to save the manifest that the next commit replaces: a takeover's may need objects that
-    /// no saved manifest has.
+    /// Whether this writer has committed a manifest since its start, or since a takeover was requested.
     has_committed: bool,
+    saver: Saver<'a>,
     sweeper: Sweeper,
     evictor: Evictor,
     /// Which logs the last cut gave early packs.
@@ -42,6 +42,7 @@ impl<'a> Writer<'a> {
             segment_hashes: SegmentHashes::new(),
             current: None,
             has_committed: false,
+            saver: Saver::new(served),
             sweeper: Sweeper::default(),
             evictor: Evictor::default(),
             last_early_packs: EarlyPacks::None,
@@ -95,6 +96,7 @@ impl<'a> Writer<'a> {
         self.cut = None;
         if goal == Goal::TakeOver {
             self.has_committed = false;
+            self.saver.due = Save::Always;
             // A takeover is done with its first commit.
             return self.cycle(goal).await;
         }
@@ -102,6 +104,9 @@ impl<'a> Writer<'a> {
             self.sweeper.due = None;
         }
         while self.cycle(goal).await?.remains() {}
+        if goal == Goal::Flush {
+            self.saver.due = Save::Extra;
+        }
         Ok(Work::Done)
     }
 
@@ -136,13 +141,17 @@ impl<'a> Writer<'a> {
         base.record_attempt(context, &manifest).await?;
 
         // 6. Replace the root. This is the commit point.
-        let must_save = !self.has_committed;
-        let root = base.replace_root(context, &manifest, must_save).await?;
+        let old = base.root.as_ref();
+        let root = self.saver.next_root(old.map(|it| &it.root), &base.manifest, &manifest, &cut);
+        context.served.bucket.replace_root(old, &root).await?;
 
         // 7. Confirm the manifest in the catalog. Only then evict and sweep.
         base.confirm(context, &manifest).await?;
-        self.has_committed = goal != Goal::TakeOver;
-        let work = self.note_commit(&manifest, cut);
+        let work = self.note_commit(&root, &manifest, cut);
+        if goal == Goal::TakeOver {
+            // A takeover's manifest may need objects that no saved manifest has.
+            self.saver.due = Save::Always;
+        }
         if goal == Goal::Flush && work.remains() {
             // A flush sweeps last, so that it deletes all that its own cycles have made unneeded.
             self.evict(&manifest).await?;
@@ -198,9 +207,11 @@ impl<'a> Writer<'a> {
     }
 
     /// Remembers a confirmed manifest, and keeps the cut for the next cycle if it is unfinished.
-    fn note_commit(&mut self, manifest: &Arc<Manifest>, cut: Cut) -> Work {
+    fn note_commit(&mut self, root: &Root, manifest: &Arc<Manifest>, cut: Cut) -> Work {
         self.current = Some(Arc::clone(manifest));
-        self.reporter.note_commit(manifest, &cut);
+        self.has_committed = true;
+        self.saver.note_commit(&cut);
+        self.reporter.note_commit(root, manifest, &cut);
         let is_replacing = cut
             .logs
             .keys()

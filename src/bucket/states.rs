@@ -1,0 +1,72 @@
+//! Chooses the manifest to restore. It has to be one that has finished a cut, since all others mix two moments.
+
+use std::cmp::Reverse;
+
+use super::client::Bucket;
+use crate::log::bucket::{Committed, Key, Root};
+use crate::log::{LogError, ObjectId};
+use crate::text::time::display_time;
+
+/// The manifest of the newest state, or of the newest one up to a time.
+pub(super) async fn choose(
+    bucket: &Bucket,
+    root: &Root,
+    at_us: Option<u64>,
+) -> Result<ObjectId, LogError> {
+    let chosen = match at_us {
+        Some(at_us) => root.at(at_us).ok_or_else(|| none_as_old(root, at_us))?,
+        None => root.newest_state().ok_or_else(|| unfinished(bucket, root.current.id))?,
+    };
+    if root.is_certain_state(chosen) {
+        return Ok(chosen.id);
+    }
+    first_of_cut(bucket, root, chosen).await
+}
+
+/// The manifest that has finished the cut of `chosen`. In the roots of version 0.1.3, the manifests of an unfinished cut
+/// have the time of the previous one. So this goes back through the cycles for as long as that time stays the same.
+async fn first_of_cut(
+    bucket: &Bucket,
+    root: &Root,
+    chosen: &Committed,
+) -> Result<ObjectId, LogError> {
+    let mut older =
+        Vec::from_iter(bucket.list().await?.into_iter().filter_map(|(key, _)| match key {
+            Key::Manifest(id) if id.cycle < chosen.id.cycle => Some(id),
+            _ => None,
+        }));
+    older.sort_by_key(|id| Reverse(*id));
+    let mut first = chosen.id;
+    for id in older {
+        let is_marked_unfinished = root.manifests().any(|it| it.id == id && it.cut_us == 0);
+        if id.cycle + 1 < first.cycle || is_marked_unfinished {
+            break;
+        }
+        match bucket.manifest(id).await {
+            Ok(manifest) if manifest.cut_us == chosen.cut_us => first = id,
+            // The check of conditions leaves a text under the name of a manifest.
+            Ok(_) | Err(LogError::BucketDamaged { .. }) => {}
+            Err(error) => {
+                tracing::warn!(%error, "if version 0.1.3 wrote this state, it may have later changes")
+            }
+        }
+    }
+    Ok(first)
+}
+
+/// The error for a backup that has no state yet.
+pub(super) fn unfinished(bucket: &Bucket, manifest: ObjectId) -> LogError {
+    LogError::BucketDamaged {
+        path: Key::Manifest(manifest).path(&bucket.url),
+        reason: "the first upload of all logs hasn't finished",
+    }
+}
+
+fn none_as_old(root: &Root, at_us: u64) -> LogError {
+    let oldest = root.manifests().map(|manifest| manifest.cut_us).filter(|time| *time > 0).min();
+    let oldest = oldest
+        .map_or_else(String::new, |time| format!(": the oldest is of {}", display_time(time)));
+    LogError::BucketRejected {
+        reason: format!("the bucket has no backup as old as {}{oldest}", display_time(at_us)),
+    }
+}
