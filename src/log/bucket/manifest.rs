@@ -3,8 +3,8 @@
 //! Invariants
 //! - A log's packs have no gap from its start up to `packed_to`, and the increments have the rest of its records.
 //! - A log's outcomes are at least as new as its records.
-//! - The catalog is that of a cut, and each of its logs has all records of that cut, unless it is marked as behind. A
-//!   log may have newer records, too.
+//! - The catalog is that of a cut. In the manifest that finishes this cut, each log has exactly the records of the cut,
+//!   unless it is marked as behind. In later manifests, logs are on their way to the next cut.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::log::catalog::{Catalog, LogEntry, ObjectId};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::transactions::Outcomes;
-use crate::log::types::{LogError, LogId, LogName, Offset};
+use crate::log::types::{LogError, LogId, Offset};
 
 /// One backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub(crate) struct ManifestLog {
     pub(crate) replacement: Option<BucketCopy>,
     /// `None` if the log has never been in a transaction.
     pub(crate) outcomes: Option<Outcomes>,
-    /// Whether the log has failed to reach the end that it had in the cut.
+    /// Whether the log may lack records that it had in the cut.
     pub(crate) is_behind: bool,
 }
 
@@ -154,12 +154,22 @@ impl BucketCopy {
     }
 }
 
+impl ManifestLog {
+    /// The copy, and its replacement if there is one.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = &BucketCopy> {
+        [&self.copy].into_iter().chain(&self.replacement)
+    }
+
+    pub(crate) fn copies_mut(&mut self) -> impl Iterator<Item = &mut BucketCopy> {
+        [&mut self.copy].into_iter().chain(&mut self.replacement)
+    }
+}
+
 impl Manifest {
     /// The objects that this manifest needs, with their sizes.
     pub(crate) fn objects(&self) -> impl Iterator<Item = (Key, u64)> {
         let packs = self.logs.iter().flat_map(|(id, log)| {
-            let copies = [&log.copy].into_iter().chain(&log.replacement);
-            copies.flat_map(|copy| &copy.packs).map(|pack| (pack.key(*id), pack.info.n_bytes))
+            log.copies().flat_map(|copy| &copy.packs).map(|pack| (pack.key(*id), pack.info.n_bytes))
         });
         packs.chain(self.increments.iter().map(|it| (Key::Increment(it.id), it.n_bytes)))
     }
@@ -172,10 +182,9 @@ impl Manifest {
             .retain(|increment| oldest.is_some_and(|oldest| increment.id.cycle >= oldest));
     }
 
-    /// Takes the catalog of a finished cut, without the logs that were `deleted` meanwhile. A log that is behind keeps
-    /// its entry of the previous cut, since it may lack records of this cut's transactions.
-    pub(crate) fn finish_cut(&mut self, mut catalog: Catalog, cut_us: u64, deleted: &[LogName]) {
-        deleted.iter().for_each(|name| catalog.remove_log(name));
+    /// Takes the catalog of a finished cut. A log that is behind keeps its entry of the previous cut, since it may lack
+    /// records of this cut's transactions.
+    pub(crate) fn finish_cut(&mut self, mut catalog: Catalog, cut_us: u64) {
         let is_behind = |log: &&LogEntry| self.logs.get(&log.id).is_some_and(|log| log.is_behind);
         for previous in self.catalog.iter().flat_map(|previous| previous.logs()).filter(is_behind) {
             if catalog.find(&previous.name, Some(previous.id)).is_ok() {

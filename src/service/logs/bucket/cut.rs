@@ -1,7 +1,11 @@
-//! A cut: one version of the catalog, and the ends that the logs had after it. A backup that has all records up to
-//! these ends has each transaction of that catalog whole, and no cursor beyond its log.
+//! A cut: one version of the catalog, and the offsets that the logs had after it. A backup that has all records
+//! between these offsets has each transaction of that catalog whole, and no cursor beyond its log.
+//!
+//! A log *misses* the cut if its records are removed before their upload, or if the upload of a pack fails. The cut is
+//! then abandoned for a newer one. If that happens too often in a row, the cut is finished with the log marked as
+//! behind, since one log must not stop the backup of the others.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +15,9 @@ use futures_util::{StreamExt, stream};
 use super::context::Context;
 use super::pressure::{self, EarlyPacks};
 use crate::log::bucket::{Manifest, ManifestLog};
-use crate::log::{Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, SegmentInfo};
+use crate::log::{
+    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
+};
 use crate::service::logs::backend::LogTable;
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
@@ -32,11 +38,14 @@ pub(super) struct Cut {
     pub(super) logs: BTreeMap<LogId, CutLog>,
     /// The logs that may have more to upload, in the order of their next turns.
     pub(super) waiting: VecDeque<LogId>,
-    /// The logs that have left the cut, each with the reason.
+    /// The logs that lack records of the cut, each with the reason.
     pub(super) failed: BTreeMap<LogId, (LogName, String)>,
-    pub(super) deleted: Vec<LogName>,
-    /// Set if compaction has removed a record in favour of one whose transaction this cut's catalog lacks. The cut
-    /// can't be finished then.
+    /// The logs that have missed the cut, but may well reach the next one.
+    pub(super) missed: BTreeSet<LogId>,
+    /// Whether the cut is finished even if logs have missed it.
+    pub(super) is_last_attempt: bool,
+    /// Set if compaction has removed a record in favour of one whose transaction this cut's catalog lacks, or if a
+    /// log has missed the cut. The cut can't be finished then.
     pub(super) is_abandoned: bool,
     /// Set once a manifest has the whole cut.
     pub(super) is_finished: bool,
@@ -50,6 +59,8 @@ pub(super) struct CutLog {
     pub(super) end: Offset,
     /// The cut's catalog has decided the transactions of all records below this offset.
     pub(super) decided_to: Offset,
+    /// They cover all records from `start` to `end`. Later outcomes might lack the aborts of removed records.
+    pub(super) outcomes: Option<Outcomes>,
     pub(super) segments: Arc<[SegmentInfo]>,
     pub(super) packs_early: bool,
     /// Whether a pass may have compacted the log since the writer last looked.
@@ -76,8 +87,11 @@ impl Cut {
         let catalog = logs.backend.read_barrier().await?;
         let time_us = now_us();
         let listed = Arc::clone(&catalog);
+        let known = served.manifests.loaded().unwrap_or_default();
         let noted = logs.with_table(move |table| {
-            Ok(Vec::from_iter(listed.logs().map(|entry| CutLog::of(table, entry))))
+            // All offsets come first, so that they are close to the cut's time. Outcomes may need the disk.
+            let noted = Vec::from_iter(listed.logs().map(|entry| CutLog::of(table, entry)));
+            Ok(Vec::from_iter(noted.into_iter().map(|log| log?.with_outcomes(table, &known))))
         });
         let mut cut = Cut {
             catalog: catalog.for_backup(),
@@ -86,7 +100,8 @@ impl Cut {
             logs: BTreeMap::new(),
             waiting: VecDeque::new(),
             failed: BTreeMap::new(),
-            deleted: Vec::new(),
+            missed: BTreeSet::new(),
+            is_last_attempt: false,
             is_abandoned: false,
             is_finished: false,
         };
@@ -136,16 +151,24 @@ impl Cut {
             CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. },
         )) = error
         {
-            self.deleted.push(entry.name.clone());
+            self.missed.insert(entry.id);
         } else {
             self.failed.insert(entry.id, (entry.name.clone(), error.to_string()));
         }
+    }
+
+    /// Notes that records of a log were removed before their upload. Its other records are still uploaded.
+    pub(super) fn note_removed_records(&mut self, entry: &LogEntry) {
+        let reason = "its records are removed faster than they can be uploaded".to_owned();
+        self.failed.insert(entry.id, (entry.name.clone(), reason));
+        self.missed.insert(entry.id);
     }
 
     /// Whether a cycle would change nothing in this manifest.
     pub(super) fn is_in(&self, manifest: &Manifest) -> bool {
         manifest.catalog.as_deref() == Some(&self.catalog)
             && self.failed.is_empty()
+            && self.missed.is_empty()
             && self
                 .logs
                 .iter()
@@ -178,10 +201,29 @@ impl CutLog {
             start: offsets.start,
             end: offsets.end,
             decided_to: Offset(0),
+            outcomes: None,
             segments: log.segments().into(),
             packs_early: false,
             may_be_rewritten: false,
         })
+    }
+
+    /// Opens the log only if its transactions have changed since the `known` manifest.
+    fn with_outcomes(mut self, table: &dyn LogTable, known: &Manifest) -> Result<CutLog, LogError> {
+        let entry = &self.entry;
+        let catalog = table.catalog()?;
+        let numbers = catalog.find(&entry.name, Some(entry.id))?.numbers.without_aborts();
+        self.outcomes = known.logs.get(&entry.id).and_then(|log| log.outcomes.clone());
+        if self.outcomes.as_ref().map_or(!numbers.is_unused(), |known| *known.numbers() != numbers)
+        {
+            let log = table.log(entry)?;
+            let kept_from = catalog.aborts_kept_from(&entry.name);
+            log.with_files(&mut |files| {
+                files.folded_outcomes(kept_from).map(|it| self.outcomes = it)
+            })?;
+            self.start = log.offsets().start;
+        }
+        Ok(self)
     }
 
     fn segment_hash(&self) -> u64 {

@@ -174,7 +174,7 @@ impl Plan {
 
 /// Fails unless the frames after a copy's packs can still be read from the disk.
 pub(super) fn check_local(copy: &BucketCopy, survey: &Survey) -> Result<(), LogError> {
-    if copy.packed_to() >= survey.first_local {
+    if copy.packed_to().max(survey.start) >= survey.first_local {
         return Ok(());
     }
     let reason = format!(

@@ -15,10 +15,7 @@ use super::served::ServedBucket;
 use crate::log::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
-use crate::log::{
-    LogEntry, LogError, LogId, ONLY_GAPS, ObjectId, Offset, Outcomes, max_segment_bytes,
-};
-use crate::service::logs::backend::LogTable;
+use crate::log::{LogError, LogId, ONLY_GAPS, ObjectId, Offset, max_segment_bytes};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
@@ -59,11 +56,6 @@ pub(super) struct Upload<'a> {
     increment_room: u64,
 }
 
-/// Whether an error ends the cycle. All others concern one log.
-fn is_of_cycle(error: &ServiceError) -> bool {
-    matches!(error, ServiceError::Closed | ServiceError::Failed(LogError::BucketUnavailable { .. }))
-}
-
 impl<'a> Upload<'a> {
     /// Begins the manifest of a cycle, as a continuation of `base`.
     pub(super) fn new(context: Context<'a>, base: &'a Manifest, cycle: u64) -> Upload<'a> {
@@ -76,32 +68,56 @@ impl<'a> Upload<'a> {
     /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest that lists them.
     pub(super) async fn run(mut self, cut: &mut Cut) -> Result<Manifest, ServiceError> {
         let deadline = Instant::now() + self.served.settings.interval;
+        for (id, log) in &cut.logs {
+            let stored = self.manifest.logs.entry(*id).or_default();
+            stored.outcomes.clone_from(&log.outcomes);
+            raise_start(stored, log.start);
+        }
         while let Some(id) = cut.waiting.pop_front() {
             let log = cut.logs[&id].clone();
-            let mut stored = self.manifest.logs.remove(&id).unwrap_or_else(|| empty_at(log.start));
+            let mut stored = self.manifest.logs.remove(&id).unwrap_or_default();
             let has_work = log.has_work(&stored);
-            let turned = if has_work { self.turn(&log, &mut stored).await } else { Ok(Work::Done) };
-            cut.is_abandoned |=
-                stored.replacement.as_ref().is_some_and(|new| new.compacted_to > log.decided_to);
-            self.manifest.logs.insert(id, stored);
-            match turned {
-                Ok(Work::Done) => {}
-                Ok(Work::Remains) => cut.waiting.push_back(id),
-                Err(error) if is_of_cycle(&error) => return Err(error),
-                Err(error) => cut.leave_out(&log.entry, &error),
+            if has_work {
+                self.give_turn(cut, &log, &mut stored).await?;
             }
+            self.manifest.logs.insert(id, stored);
             if has_work && (Instant::now() >= deadline || self.increment_room == 0) {
                 break;
             }
         }
-        self.add_outcomes(cut).await?;
         self.put_increment().await?;
         self.finish(cut);
         self.manifest.drop_packed_increments();
         Ok(self.manifest)
     }
 
-    /// Gives a log its turn.
+    /// Gives a log its turn, and notes the result in the cut. Fails only if the server is stopping.
+    async fn give_turn(
+        &mut self,
+        cut: &mut Cut,
+        log: &CutLog,
+        stored: &mut ManifestLog,
+    ) -> Result<(), ServiceError> {
+        let start = highest_start(stored);
+        let turned = self.turn(log, stored).await;
+        if highest_start(stored) > start {
+            cut.note_removed_records(&log.entry);
+        }
+        cut.is_abandoned |=
+            stored.replacement.as_ref().is_some_and(|new| new.compacted_to > log.decided_to);
+        match turned {
+            Ok(Work::Done) => {}
+            Ok(Work::Remains) => cut.waiting.push_back(log.entry.id),
+            Err(ServiceError::Closed) => return Err(ServiceError::Closed),
+            Err(error @ ServiceError::Failed(LogError::BucketUnavailable { .. })) => {
+                cut.leave_out(&log.entry, &error);
+                cut.missed.insert(log.entry.id);
+            }
+            Err(error) => cut.leave_out(&log.entry, &error),
+        }
+        Ok(())
+    }
+
     async fn turn(&mut self, log: &CutLog, stored: &mut ManifestLog) -> Result<Work, ServiceError> {
         let entry = log.entry.clone();
         let copied = Copied::of(&stored.copy);
@@ -110,7 +126,10 @@ impl<'a> Upload<'a> {
             .logs
             .with_table(move |table| local_frames::survey(table, &entry, copied, end))
             .await?;
-        raise_start(stored, survey.start);
+        // A copy keeps the records that were removed since the cut, unless a gap would follow them.
+        for copy in stored.copies_mut().filter(|copy| copy.end < survey.start.min(log.end)) {
+            copy.raise_start(survey.start);
+        }
         local_frames::check_local(&stored.copy, &survey)?;
         match self.advance(log, stored, &survey).await {
             // Retention has removed records since the survey, and the next one finds the new start.
@@ -134,8 +153,10 @@ impl<'a> Upload<'a> {
             survey.unpacked_bytes >= self.pack_bytes(log) && stored.copy.packed_to() < log.end;
         let is_compacted = survey.compacted_to > stored.copy.compacted_to.max(ONLY_GAPS)
             && survey.start == survey.first_local;
+        // Removed records that only increments have can't get into a pack. The next cut drops them.
+        let can_pack = !is_compacted && stored.copy.packed_to() >= survey.start;
         let mut has_packed = false;
-        if (is_full || log.is_pack_due(stored)) && !is_compacted {
+        if (is_full || log.is_pack_due(stored)) && can_pack {
             has_packed =
                 self.extend_by_pack(log, &mut stored.copy, survey).await? == Extension::Added;
         }
@@ -186,10 +207,13 @@ impl<'a> Upload<'a> {
     ) -> Result<Extension, ServiceError> {
         let mut plan = Plan::of(copy.packed_to()..log.end, self.pack_bytes(log));
         for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
-            // A damaged pack stays as it is, and so do those before it. The sweep and `bucket verify` report it.
             let reader = match self.served.bucket.pack(log.entry.id, older).await {
-                Err(LogError::Corrupt(_)) => break,
-                downloaded => downloaded?,
+                Ok(reader) => reader,
+                // A merge is only an optimization, so this pack stays as it is, and so do those before it.
+                Err(error) => {
+                    tracing::warn!(%error, "a pack isn't merged, since it can't be read");
+                    break;
+                }
             };
             plan.absorbed.insert(0, reader);
             plan.base = older.info.base.max(copy.start);
@@ -197,7 +221,7 @@ impl<'a> Upload<'a> {
         let has_absorbed = !plan.absorbed.is_empty();
         let offsets = plan.offsets.clone();
         let built = match self.build(log, plan).await {
-            Err(ServiceError::Corrupt(_)) if has_absorbed => {
+            Err(_) if has_absorbed => {
                 self.build(log, Plan::of(offsets, self.pack_bytes(log))).await?
             }
             built => built?,
@@ -299,44 +323,23 @@ impl<'a> Upload<'a> {
         Ok(Work::remains_if(new.end < log.end))
     }
 
-    /// Gives each log its outcomes and then its start as they are now, so that the outcomes cover all of its frames. A
-    /// log whose outcomes can't be read goes back to what the previous manifest has.
-    async fn add_outcomes(&mut self, cut: &mut Cut) -> Result<(), ServiceError> {
-        let known = |entry: &LogEntry| {
-            Some((entry.clone(), self.manifest.logs.get(&entry.id)?.outcomes.clone()))
-        };
-        let known = Vec::from_iter(cut.catalog.logs().filter_map(known));
-        let read = move |table: &dyn LogTable| {
-            Ok(Vec::from_iter(
-                known
-                    .into_iter()
-                    .map(|(entry, known)| (outcomes_and_start(table, &entry, known), entry)),
-            ))
-        };
-        for (read, entry) in self.logs.with_table(read).await? {
-            let Some(stored) = self.manifest.logs.get_mut(&entry.id) else { continue };
-            match read {
-                Ok((outcomes, start)) => {
-                    stored.outcomes = outcomes;
-                    raise_start(stored, start);
-                }
-                Err(LogError::Closed) => return Err(ServiceError::Closed),
-                Err(error) => {
-                    *stored = self.base.logs.get(&entry.id).cloned().unwrap_or_default();
-                    // After a takeover from this manifest, these offsets would get other records.
-                    self.increment.packs.retain(|(id, ..)| *id != entry.id);
-                    cut.leave_out(&entry, &error.into());
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Gives the manifest the cut's catalog, if all logs have reached their ends. Until then a restore would have half
     /// a transaction, or a cursor ahead of its worker's output.
     fn finish(&mut self, cut: &mut Cut) {
         let logs = &mut self.manifest.logs;
-        cut.failed.keys().for_each(|id| logs.entry(*id).or_default().is_behind = true);
+        // The mark stops eviction, so a damaged log gets it even if the cut is abandoned.
+        for id in cut.failed.keys().filter(|id| !cut.missed.contains(id)) {
+            logs.entry(*id).or_default().is_behind = true;
+        }
+        // Another attempt is of little use for a log that the last finished cut lacked, too.
+        let was_behind = |id: &LogId| self.base.logs.get(id).is_some_and(|log| log.is_behind);
+        if !cut.is_last_attempt && !cut.missed.iter().all(was_behind) {
+            cut.is_abandoned = true;
+            return;
+        }
+        for id in &cut.missed {
+            logs.entry(*id).or_default().is_behind = true;
+        }
         let has_reached = |(id, log): (&LogId, &CutLog)| {
             // A log that is marked as behind has to pass its check first.
             let is_checked = |it: &&ManifestLog| !it.is_behind || !cut.waiting.contains(id);
@@ -349,39 +352,20 @@ impl<'a> Upload<'a> {
         }
         for (id, stored) in logs {
             let Some(log) = cut.logs.get(id) else { continue };
-            stored.is_behind = false;
+            stored.is_behind = cut.missed.contains(id);
             if log.has_replacement(stored) {
                 stored.copy = stored.replacement.take().unwrap_or_default();
             }
         }
-        self.manifest.finish_cut(cut.catalog.clone(), cut.time_us, &cut.deleted);
+        self.manifest.finish_cut(cut.catalog.clone(), cut.time_us);
         cut.is_finished = true;
     }
 }
 
-fn empty_at(start: Offset) -> ManifestLog {
-    ManifestLog { copy: BucketCopy::at(start), ..ManifestLog::default() }
-}
-
 fn raise_start(stored: &mut ManifestLog, start: Offset) {
-    stored.copy.raise_start(start);
-    stored.replacement.iter_mut().for_each(|new| new.raise_start(start));
+    stored.copies_mut().for_each(|copy| copy.raise_start(start));
 }
 
-/// Opens the log only if its transactions have changed since the `known` outcomes.
-fn outcomes_and_start(
-    table: &dyn LogTable,
-    entry: &LogEntry,
-    mut known: Option<Outcomes>,
-) -> Result<(Option<Outcomes>, Offset), LogError> {
-    let catalog = table.catalog()?;
-    let numbers = catalog.find(&entry.name, Some(entry.id))?.numbers.without_aborts();
-    let log = table.log(entry)?;
-    if known.as_ref().map_or(!numbers.is_unused(), |known| *known.numbers() != numbers) {
-        let kept_from = catalog.aborts_kept_from(&entry.name);
-        log.with_files(&mut |files| {
-            files.folded_outcomes(kept_from).map(|outcomes| known = outcomes)
-        })?;
-    }
-    Ok((known, log.offsets().start))
+fn highest_start(stored: &ManifestLog) -> Offset {
+    stored.copies().map(|copy| copy.start).max().unwrap_or_default()
 }

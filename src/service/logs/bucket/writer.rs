@@ -16,13 +16,18 @@ use crate::log::LogError;
 use crate::log::bucket::{Key, Manifest, Root, Save};
 use crate::service::{Logs, ServiceError};
 
+/// After so many abandoned cuts in a row, the next one is finished without the logs that miss it.
+const MAX_ABANDONED_CUTS: u32 = 5;
+
 /// The state of a writer between its cycles.
 pub(super) struct Writer<'a> {
     pub(super) context: Context<'a>,
     /// The unfinished cut.
     cut: Option<Cut>,
+    /// How many cuts were abandoned since the last finished one.
+    n_abandoned: u32,
     segment_hashes: SegmentHashes,
-    /// The manifest that the root named when the last cycle ended well.
+    /// The manifest that the root named when the last cycle ended well, if that manifest has finished its cut.
     current: Option<Arc<Manifest>>,
     /// Whether this writer has committed a manifest since its start, or since a takeover was requested.
     has_committed: bool,
@@ -39,6 +44,7 @@ impl<'a> Writer<'a> {
         Writer {
             context: Context { logs, served, term },
             cut: None,
+            n_abandoned: 0,
             segment_hashes: SegmentHashes::new(),
             current: None,
             has_committed: false,
@@ -169,6 +175,7 @@ impl<'a> Writer<'a> {
         // After a failure compaction goes on, since each cycle may hang for long while the bucket is away.
         context.served.pause_compaction(!self.reporter.has_cycle_failed());
         let mut cut = Cut::begin(context, early, &self.segment_hashes).await?;
+        cut.is_last_attempt = self.n_abandoned >= MAX_ABANDONED_CUTS;
         cut.sync(context.logs).await;
         Ok(cut)
     }
@@ -208,7 +215,7 @@ impl<'a> Writer<'a> {
 
     /// Remembers a confirmed manifest, and keeps the cut for the next cycle if it is unfinished.
     fn note_commit(&mut self, root: &Root, manifest: &Arc<Manifest>, cut: Cut) -> Work {
-        self.current = Some(Arc::clone(manifest));
+        self.current = cut.is_finished.then(|| Arc::clone(manifest));
         self.has_committed = true;
         self.saver.note_commit(&cut);
         self.reporter.note_commit(root, manifest, &cut);
@@ -219,6 +226,7 @@ impl<'a> Writer<'a> {
         let work = Work::remains_if(!cut.is_finished || !cut.waiting.is_empty() || is_replacing);
         self.context.served.pause_compaction(work.remains());
         if cut.is_finished {
+            self.n_abandoned = 0;
             self.reporter.note_current(&cut);
             self.reporter.note_failed_logs(&cut);
             self.segment_hashes = cut.segment_hashes();
@@ -226,7 +234,9 @@ impl<'a> Writer<'a> {
             for id in &cut.waiting {
                 self.segment_hashes.remove(id);
             }
-        } else if !cut.is_abandoned {
+        } else if cut.is_abandoned {
+            self.n_abandoned += 1;
+        } else {
             self.cut = Some(cut);
         }
         work
