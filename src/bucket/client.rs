@@ -106,6 +106,14 @@ impl Bucket {
         object.filter(is_whole).map(|object| object.bytes).ok_or_else(|| self.missing(key))
     }
 
+    /// Whether an object exists and has this size. It asks for the last byte and the one after it, since a store may
+    /// respond to HEAD for an object that it can't deliver.
+    pub(crate) async fn has_object(&self, key: Key, n_bytes: u64) -> Result<bool, LogError> {
+        let tail =
+            self.find(key, Some(n_bytes.saturating_sub(1)..n_bytes.saturating_add(1))).await?;
+        Ok(tail.is_some_and(|tail| tail.bytes.len() == 1))
+    }
+
     /// The error for an object that is missing, or has another size than it should.
     pub(super) fn missing(&self, key: Key) -> LogError {
         let path = key.path(&self.url);

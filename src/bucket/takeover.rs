@@ -73,8 +73,7 @@ impl Inventory {
 
     async fn has(&self, bucket: &Bucket, key: Key, n_bytes: u64) -> Result<bool, LogError> {
         if key.cycle() > Some(self.cycle) && !self.sizes.contains_key(&key) {
-            let last = bucket.find(key, Some(n_bytes.saturating_sub(1)..n_bytes + 1)).await?;
-            return Ok(last.is_some_and(|it| it.bytes.len() == 1));
+            return bucket.has_object(key, n_bytes).await;
         }
         Ok(self.sizes.get(&key) == Some(&n_bytes))
     }

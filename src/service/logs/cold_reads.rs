@@ -102,8 +102,10 @@ pub(super) async fn attempt<T: Send + 'static>(
         Err(error) => error,
     };
     let arrival = match file.after_failure(error) {
-        // The sweep deletes a pack that a newer one has absorbed.
-        Err(lost @ LogError::Corrupt(_)) => evicted.reload()?.ok_or(lost)?,
+        // The sweep deletes a pack that a newer one has absorbed, and the writer replaces one that it can't read.
+        Err(lost @ (LogError::Corrupt(_) | LogError::BucketUnavailable { .. })) => {
+            evicted.reload()?.ok_or(lost)?
+        }
         Err(LogError::OutOfRange { .. }) if log.evicted()?.filter(has_offset).is_none() => {
             return Ok(None);
         }

@@ -14,7 +14,7 @@ use futures_util::{StreamExt, stream};
 
 use super::context::Context;
 use super::pressure::{self, EarlyPacks};
-use crate::log::bucket::{Manifest, ManifestLog};
+use crate::log::bucket::{BucketCopy, Key, Manifest, ManifestLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
 };
@@ -56,12 +56,14 @@ pub(super) struct Cut {
 pub(super) struct CutLog {
     pub(super) entry: LogEntry,
     pub(super) start: Offset,
+    first_local: Offset,
     pub(super) end: Offset,
     /// The cut's catalog has decided the transactions of all records below this offset.
     pub(super) decided_to: Offset,
     /// They cover all records from `start` to `end`. Later outcomes might lack the aborts of removed records.
     pub(super) outcomes: Option<Outcomes>,
     pub(super) segments: Arc<[SegmentInfo]>,
+    pub(super) lost_packs: BTreeSet<Key>,
     pub(super) packs_early: bool,
     /// Whether a pass may have compacted the log since the writer last looked.
     pub(super) may_be_rewritten: bool,
@@ -199,10 +201,12 @@ impl CutLog {
         Ok(CutLog {
             entry: entry.clone(),
             start: offsets.start,
+            first_local: log.first_local(),
             end: offsets.end,
             decided_to: Offset(0),
             outcomes: None,
             segments: log.segments().into(),
+            lost_packs: BTreeSet::new(),
             packs_early: false,
             may_be_rewritten: false,
         })
@@ -246,6 +250,17 @@ impl CutLog {
         stored.copy.packed_to() < self.end && (self.packs_early || is_old)
     }
 
+    /// The index of the first lost pack of a copy whose records are all on a disk that begins at `first_local`.
+    pub(super) fn pack_to_repair(&self, copy: &BucketCopy, first_local: Offset) -> Option<usize> {
+        if self.lost_packs.is_empty() {
+            return None;
+        }
+        copy.packs.iter().position(|pack| {
+            self.lost_packs.contains(&pack.key(self.entry.id))
+                && pack.info.base.max(copy.start) >= first_local
+        })
+    }
+
     /// Whether the log has to be looked at. If not, it isn't even opened.
     pub(super) fn has_work(&self, stored: &ManifestLog) -> bool {
         stored.copy.end != self.end
@@ -254,6 +269,7 @@ impl CutLog {
             || stored.is_behind
             || self.may_be_rewritten
             || self.is_pack_due(stored)
+            || self.pack_to_repair(&stored.copy, self.first_local).is_some()
     }
 
     /// Whether the log's new copy may replace its old one: it has the successors of all records that it lacks.

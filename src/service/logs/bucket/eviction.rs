@@ -3,12 +3,18 @@
 //! A segment is evicted if the confirmed manifest has all its records in packs, none of them is held back by an open
 //! transaction, and the newest is older than the local age. Once a disk is filling up, the older half of such segments
 //! goes whatever its age. Holding cursors don't matter, since their records can still be read.
+//!
+//! Eviction removes the only other copy of a record, so its pack is checked just before.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::mem;
+use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::context::Context;
+use super::losses::{Losses, check_packs};
 use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
 use crate::log::bucket::Manifest;
 use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
@@ -16,8 +22,11 @@ use crate::service::ServiceError;
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
 use crate::text::time::now_us;
 
-/// For each log, the offset before which to evict.
-pub(super) type Evictions = BTreeMap<LogRef, Offset>;
+/// How many logs have their packs checked at a time.
+const N_CHECKED_LOGS: usize = 16;
+
+/// For each log, the offsets to evict.
+pub(super) type Evictions = BTreeMap<LogRef, Range<Offset>>;
 
 /// The timestamps of records. They never change, so each is read once.
 type Times = BTreeMap<(LogId, Offset), u64>;
@@ -38,9 +47,19 @@ pub(super) struct Evictor {
 #[derive(Debug)]
 struct Candidate {
     log: LogRef,
+    /// The log's first local offset. All records from there on leave the disk with this segment.
+    first_local: Offset,
     end: Offset,
     n_bytes: u64,
     newest_us: u64,
+}
+
+/// How the eviction of one log has ended.
+enum LogEviction {
+    Done,
+    /// The log has just been deleted, or has become a compacted one.
+    Obsolete,
+    Failed(String),
 }
 
 impl Evictor {
@@ -49,9 +68,11 @@ impl Evictor {
     pub(super) async fn evict(
         &mut self,
         context: Context<'_>,
+        manifest: &Manifest,
         mut chosen: Evictions,
+        losses: &mut Losses,
     ) -> Result<(), ServiceError> {
-        let Context { logs, term, .. } = context;
+        let Context { logs, served, .. } = context;
         // An eviction also stores the log's start in the catalog, even if it has no records to remove. Only then can
         // the log drop the aborts of the records that retention has removed.
         for log in logs.with_table(with_outdated_start).await? {
@@ -59,23 +80,25 @@ impl Evictor {
         }
         let mut problem = None;
         let mut has_evicted = false;
-        for (log, before) in chosen {
-            match logs.backend.evict(term, &log, before).await {
-                Ok(()) => {
-                    tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
-                    has_evicted |= before > Offset(0);
+        for group in Vec::from_iter(chosen).chunks(N_CHECKED_LOGS) {
+            let mut checks = Vec::new();
+            for ((_, id), offsets) in group {
+                checks.push(check_packs(&served.bucket, manifest, *id, offsets.clone()));
+            }
+            let checked = join_all(checks).await;
+            for ((log, offsets), faults) in group.iter().zip(checked) {
+                let result = match losses.note_faults(faults) {
+                    Some(reason) => LogEviction::Failed(reason),
+                    None => evict_log(context, log, offsets.end).await?,
+                };
+                match result {
+                    LogEviction::Done => has_evicted |= !offsets.is_empty(),
+                    LogEviction::Obsolete => {}
+                    // The other logs have to go on, or the disk would fill up.
+                    LogEviction::Failed(reason) => {
+                        problem = Some(format!("the log {} can't evict: {reason}", log.0));
+                    }
                 }
-                // The log has just been deleted, or has become a compacted one.
-                Err(ServiceError::Failed(LogError::Catalog(
-                    CatalogError::NoSuchLog { .. }
-                    | CatalogError::LogReplaced { .. }
-                    | CatalogError::BadLogSettings(_),
-                ))) => {}
-                Err(error @ (ServiceError::Closed | ServiceError::Failed(LogError::NoLeader))) => {
-                    return Err(error);
-                }
-                // The other logs have to go on, or the disk would fill up.
-                Err(error) => problem = Some(format!("the log {} can't evict: {error}", log.0)),
             }
         }
         if problem != self.problem
@@ -92,16 +115,17 @@ impl Evictor {
     }
 
     /// Seals the active segments that are due, updates `stuck_bytes`, and chooses what to evict. It leaves out the
-    /// `incomplete` logs, of which the bucket has lost a pack.
+    /// logs of which the bucket has lost a pack.
     pub(super) async fn prepare(
         &mut self,
         context: Context<'_>,
         manifest: &Manifest,
-        incomplete: &BTreeSet<LogId>,
+        losses: &Losses,
     ) -> Result<Evictions, ServiceError> {
         let logs = context.logs;
         let is_under_pressure = is_under_pressure(context);
         let Some(local_age) = context.local_age() else { return Ok(BTreeMap::new()) };
+        let incomplete = losses.incomplete_logs();
         let evictable = manifest.logs.iter().filter(|(id, log)| {
             !incomplete.contains(id)
                 && !log.is_behind
@@ -117,12 +141,13 @@ impl Evictor {
         candidates.sort_by_key(|candidate| (candidate.newest_us, candidate.end));
         let all_bytes: u64 = candidates.iter().map(|candidate| candidate.n_bytes).sum();
         let mut needed_bytes = if is_under_pressure { all_bytes.div_ceil(2) } else { 0 };
-        let mut chosen = BTreeMap::new();
+        let mut chosen = Evictions::new();
         for candidate in candidates {
             if needed_bytes > 0 || age(candidate.newest_us) >= local_age {
                 needed_bytes = needed_bytes.saturating_sub(candidate.n_bytes);
-                let before: &mut Offset = chosen.entry(candidate.log).or_default();
-                *before = candidate.end.max(*before);
+                let offsets =
+                    chosen.entry(candidate.log).or_insert(candidate.first_local..candidate.end);
+                offsets.end = offsets.end.max(candidate.end);
             }
         }
         self.stuck_bytes = 0;
@@ -133,6 +158,29 @@ impl Evictor {
             self.stuck_bytes = uploaded.values().sum::<u64>().saturating_sub(all_bytes);
         }
         Ok(chosen)
+    }
+}
+
+/// Evicts a log's segments below an offset. Fails only if no other log could evict either.
+async fn evict_log(
+    context: Context<'_>,
+    log: &LogRef,
+    before: Offset,
+) -> Result<LogEviction, ServiceError> {
+    match context.logs.backend.evict(context.term, log, before).await {
+        Ok(()) => {
+            tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
+            Ok(LogEviction::Done)
+        }
+        Err(ServiceError::Failed(LogError::Catalog(
+            CatalogError::NoSuchLog { .. }
+            | CatalogError::LogReplaced { .. }
+            | CatalogError::BadLogSettings(_),
+        ))) => Ok(LogEviction::Obsolete),
+        Err(error @ (ServiceError::Closed | ServiceError::Failed(LogError::NoLeader))) => {
+            Err(error)
+        }
+        Err(error) => Ok(LogEviction::Failed(error.to_string())),
     }
 }
 
@@ -201,6 +249,7 @@ fn candidates_in(
         let newest_us = time_at(Offset(segment.next_offset.0.saturating_sub(1)))?;
         Ok(Candidate {
             log: (entry.name.clone(), entry.id),
+            first_local: log.first_local(),
             end: segment.next_offset,
             n_bytes: size(segment),
             newest_us,

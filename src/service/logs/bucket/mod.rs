@@ -30,6 +30,7 @@
 //! - `saver`: which older manifests the root of step 6 keeps
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
+//! - `losses`: which objects are lost, and the check of a pack before its records are evicted
 //! - `sweeper`: when lost objects are looked for, and unneeded ones deleted
 //! - `operator`, `changed_url`: an operator's requests and the metrics; a start with another `--bucket`, or none
 //! - `evicted`: reads of evicted records
@@ -41,6 +42,7 @@ pub(in crate::service) mod evicted;
 mod eviction;
 mod fencing;
 mod local_frames;
+mod losses;
 pub(in crate::service) mod operator;
 mod pressure;
 pub(super) mod retention;

@@ -100,10 +100,9 @@ impl<'a> Reporter<'a> {
         self.cycle_problem = Some(problem);
     }
 
-    /// Publishes the noted problems, together with those of the sweep and of eviction.
-    pub(super) fn publish_problems(&self, of_sweep: &[String], of_eviction: Option<&String>) {
-        let problems =
-            self.cycle_problem.iter().chain(of_sweep).chain(&self.log_problems).chain(of_eviction);
+    /// Publishes the noted problems, and then the `others`.
+    pub(super) fn publish_problems<'b>(&'b self, others: impl Iterator<Item = &'b String>) {
+        let problems = self.cycle_problem.iter().chain(&self.log_problems).chain(others);
         self.publish(|progress| progress.status.problems = problems.cloned().collect());
     }
 }

@@ -1,13 +1,12 @@
 //! A writer's daily look at all objects: it finds those that are lost, and deletes those that are no longer needed.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::losses::Losses;
 use crate::bucket::{Bucket, find_missing, sweep};
-use crate::log::LogId;
-use crate::log::bucket::{Key, Manifest, Root};
+use crate::log::bucket::{Manifest, Root};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
@@ -22,9 +21,8 @@ const LISTING_RETRY: Duration = Duration::from_secs(60);
 pub(super) struct Sweeper {
     /// When the next sweep is due; `None` if it is due now.
     pub(super) due: Option<Instant>,
-    /// The logs that must not evict, because the bucket has lost one of their packs. Until a listing has shown which
-    /// those are, this is `None`, and no log evicts.
-    pub(super) incomplete: Option<BTreeSet<LogId>>,
+    /// Whether the bucket was listed once. Until then no log evicts, since it may have lost a pack.
+    pub(super) has_listed: bool,
     /// What is wrong, as sentences for an operator.
     pub(super) problems: Vec<String>,
 }
@@ -46,6 +44,7 @@ impl Sweeper {
         &mut self,
         bucket: &Bucket,
         manifest: &Manifest,
+        losses: &mut Losses,
     ) -> Listing {
         self.problems.clear();
         let missing = match find_missing(bucket, manifest).await {
@@ -56,15 +55,10 @@ impl Sweeper {
                 return Listing::Failed;
             }
         };
-        let log_of = |key: &Key| if let Key::Pack { log, .. } = key { Some(*log) } else { None };
-        self.incomplete = Some(missing.iter().filter_map(log_of).collect());
-        if let Some(first) = missing.first() {
-            self.note(format!(
-                "the bucket has lost objects of the backup, {} in all, such as {first}: `proglog bucket verify {}` \
-                 lists them",
-                missing.len(),
-                bucket.url
-            ));
+        self.has_listed = true;
+        losses.note_listing(missing);
+        if let Some(problem) = losses.problem(&bucket.url) {
+            tracing::error!("{problem}");
         }
         Listing::Succeeded
     }

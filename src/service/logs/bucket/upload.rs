@@ -1,7 +1,8 @@
 //! Uploads the frames of a cut, and makes the manifest that lists them.
 //!
 //! Logs take turns. In one turn, a log uploads one pack, or adds its new records to the increment. A log that was
-//! compacted also uploads one pack of its new copy, which replaces the old one when a cut is finished.
+//! compacted also uploads one pack of its new copy, which replaces the old one when a cut is finished. A log
+//! also uploads one lost pack again.
 
 use std::mem;
 use std::time::Duration;
@@ -148,6 +149,7 @@ impl<'a> Upload<'a> {
         stored: &mut ManifestLog,
         survey: &Survey,
     ) -> Result<Work, ServiceError> {
+        let repairs = self.repair_pack(log, stored, survey).await?;
         let mut is_blocked = false;
         let is_full =
             survey.unpacked_bytes >= self.pack_bytes(log) && stored.copy.packed_to() < log.end;
@@ -174,7 +176,38 @@ impl<'a> Upload<'a> {
             return self.extend_replacement(log, stored, survey).await;
         }
         let reached = if has_packed { stored.copy.packed_to() } else { stored.copy.end };
-        Ok(Work::remains_if(reached < log.end))
+        Ok(Work::remains_if(reached < log.end || repairs.remains()))
+    }
+
+    /// Uploads one lost pack again, under a new name. A compacted log begins a new copy instead.
+    async fn repair_pack(
+        &self,
+        log: &CutLog,
+        stored: &mut ManifestLog,
+        survey: &Survey,
+    ) -> Result<Work, ServiceError> {
+        let copy = &mut stored.copy;
+        let Some(index) = log.pack_to_repair(copy, survey.first_local) else {
+            return Ok(Work::Done);
+        };
+        if copy.compacted_to.max(survey.compacted_to) > ONLY_GAPS {
+            if survey.start == survey.first_local {
+                stored.replacement.get_or_insert_with(|| new_copy(survey));
+            }
+            return Ok(Work::Done);
+        }
+        let lost = copy.packs[index];
+        let plan = Plan::of(lost.info.base.max(copy.start)..lost.info.end, u64::MAX);
+        let built = self.build(log, plan).await?;
+        // The pack is short only if the log was compacted since the survey, which the next cut sees.
+        let Some(built) = built.filter(|it| it.info.end == lost.info.end) else {
+            return Ok(Work::Done);
+        };
+        let new = StoredPack { id: ObjectId::new(self.manifest.id.cycle), info: built.info };
+        self.served.bucket.put(new.key(log.entry.id), built.bytes).await?;
+        tracing::warn!(log = log.entry.name.as_str(), pack = %lost.key(log.entry.id), "a lost or unreadable pack was uploaded again");
+        copy.packs[index] = new;
+        Ok(Work::remains_if(log.pack_to_repair(copy, survey.first_local).is_some()))
     }
 
     async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
@@ -302,9 +335,7 @@ impl<'a> Upload<'a> {
         stored: &mut ManifestLog,
         survey: &Survey,
     ) -> Result<Work, ServiceError> {
-        let fresh =
-            || BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) };
-        let new = stored.replacement.get_or_insert_with(fresh);
+        let new = stored.replacement.get_or_insert_with(|| new_copy(survey));
         if new.end >= log.end {
             return Ok(Work::Done);
         }
@@ -318,7 +349,7 @@ impl<'a> Upload<'a> {
                 new.clean_to = clean_to;
             }
             // The log has purged delete markers whose values the copy may have.
-            None => *new = fresh(),
+            None => *new = new_copy(survey),
         }
         Ok(Work::remains_if(new.end < log.end))
     }
@@ -360,6 +391,11 @@ impl<'a> Upload<'a> {
         self.manifest.finish_cut(cut.catalog.clone(), cut.time_us);
         cut.is_finished = true;
     }
+}
+
+/// The beginning of a compacted log's new copy.
+fn new_copy(survey: &Survey) -> BucketCopy {
+    BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) }
 }
 
 fn raise_start(stored: &mut ManifestLog, start: Offset) {

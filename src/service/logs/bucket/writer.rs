@@ -6,6 +6,7 @@ use super::context::Context;
 use super::cut::{Cut, SegmentHashes};
 use super::eviction::Evictor;
 use super::fencing::{Admission, Base};
+use super::losses::Losses;
 use super::pressure::{self, EarlyPacks};
 use super::saver::Saver;
 use super::served::{Goal, ServedBucket};
@@ -32,6 +33,7 @@ pub(super) struct Writer<'a> {
     /// Whether this writer has committed a manifest since its start, or since a takeover was requested.
     has_committed: bool,
     saver: Saver<'a>,
+    losses: Losses,
     sweeper: Sweeper,
     evictor: Evictor,
     /// Which logs the last cut gave early packs.
@@ -49,6 +51,7 @@ impl<'a> Writer<'a> {
             current: None,
             has_committed: false,
             saver: Saver::new(served),
+            losses: Losses::default(),
             sweeper: Sweeper::default(),
             evictor: Evictor::default(),
             last_early_packs: EarlyPacks::None,
@@ -60,7 +63,7 @@ impl<'a> Writer<'a> {
     pub(super) async fn is_urgent(&self) -> bool {
         let logs = self.context.logs;
         let early = pressure::early_packs(self.context);
-        if early == EarlyPacks::None || self.sweeper.incomplete.is_none() {
+        if early == EarlyPacks::None || !self.sweeper.has_listed {
             return false;
         }
         // What the last cycle couldn't evict doesn't count, unless this one would give packs to other logs.
@@ -93,7 +96,9 @@ impl<'a> Writer<'a> {
                 self.reporter.note_failure(error);
             }
         }
-        self.reporter.publish_problems(&self.sweeper.problems, self.evictor.problem.as_ref());
+        let lost = self.losses.problem(&served.bucket.url);
+        let others = lost.iter().chain(&self.sweeper.problems).chain(&self.evictor.problem);
+        self.reporter.publish_problems(others);
         cycled
     }
 
@@ -106,13 +111,17 @@ impl<'a> Writer<'a> {
             // A takeover is done with its first commit.
             return self.cycle(goal).await;
         }
-        if goal == Goal::Flush {
-            self.sweeper.due = None;
+        if goal == Goal::Backup {
+            while self.cycle(goal).await?.remains() {}
+            return Ok(Work::Done);
         }
+        self.sweeper.due = None;
         while self.cycle(goal).await?.remains() {}
-        if goal == Goal::Flush {
-            self.saver.due = Save::Extra;
+        if !self.losses.is_empty() {
+            // Further cycles upload the packs again that the last one has found to be lost.
+            while self.cycle(goal).await?.remains() {}
         }
+        self.saver.due = Save::Extra;
         Ok(Work::Done)
     }
 
@@ -176,6 +185,7 @@ impl<'a> Writer<'a> {
         context.served.pause_compaction(!self.reporter.has_cycle_failed());
         let mut cut = Cut::begin(context, early, &self.segment_hashes).await?;
         cut.is_last_attempt = self.n_abandoned >= MAX_ABANDONED_CUTS;
+        self.losses.add_to(&mut cut);
         cut.sync(context.logs).await;
         Ok(cut)
     }
@@ -189,8 +199,10 @@ impl<'a> Writer<'a> {
         }
         self.reporter.note_current(cut);
         self.context.served.pause_compaction(false);
-        let Some(incomplete) = &self.sweeper.incomplete else { return Ok(Work::Done) };
-        if self.evictor.prepare(self.context, &current, incomplete).await?.is_empty() {
+        if !self.sweeper.has_listed {
+            return Ok(Work::Done);
+        }
+        if self.evictor.prepare(self.context, &current, &self.losses).await?.is_empty() {
             self.evictor.problem = None;
             return Ok(Work::Done);
         }
@@ -218,6 +230,7 @@ impl<'a> Writer<'a> {
         self.current = cut.is_finished.then(|| Arc::clone(manifest));
         self.has_committed = true;
         self.saver.note_commit(&cut);
+        self.losses.note_commit(manifest);
         self.reporter.note_commit(root, manifest, &cut);
         let is_replacing = cut
             .logs
@@ -252,7 +265,7 @@ impl<'a> Writer<'a> {
             return self.evict(manifest).await;
         }
         let bucket = &self.context.served.bucket;
-        let listing = self.sweeper.note_lost_objects(bucket, manifest).await;
+        let listing = self.sweeper.note_lost_objects(bucket, manifest, &mut self.losses).await;
         self.evict(manifest).await?;
         if listing == Listing::Succeeded {
             self.sweeper.sweep(bucket, root, manifest).await;
@@ -261,9 +274,11 @@ impl<'a> Writer<'a> {
     }
 
     async fn evict(&mut self, manifest: &Manifest) -> Result<(), ServiceError> {
-        let Some(incomplete) = &self.sweeper.incomplete else { return Ok(()) };
-        let chosen = self.evictor.prepare(self.context, manifest, incomplete).await?;
-        self.evictor.evict(self.context, chosen).await
+        if !self.sweeper.has_listed {
+            return Ok(());
+        }
+        let chosen = self.evictor.prepare(self.context, manifest, &self.losses).await?;
+        self.evictor.evict(self.context, manifest, chosen, &mut self.losses).await
     }
 }
 
