@@ -1,13 +1,14 @@
 //! Finds a backup in a bucket, and downloads its objects in order, a few at a time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt, stream};
 
 use super::client::{Bucket, VersionedRoot};
 use super::states;
-use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, StoredPack};
-use crate::log::{Catalog, LogError, LogId, ObjectId};
+use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, StoredIncrement, StoredPack};
+use crate::log::{Catalog, LogError, LogId, Offset};
 
 /// How many packs, and how many increments, are downloaded at a time. Each may have 64 MiB.
 const N_CONCURRENT: usize = 4;
@@ -53,30 +54,34 @@ pub(super) struct IncrementPack {
     pub(super) reader: PackReader,
 }
 
-/// The packs of each of a manifest's increments.
+/// The packs of each of a manifest's increments: all, or those of the `wanted` logs from their offsets on.
 pub(super) fn increments(
     bucket: &Arc<Bucket>,
     manifest: &Manifest,
+    wanted: Option<BTreeMap<LogId, Offset>>,
 ) -> impl Stream<Item = Result<Vec<IncrementPack>, LogError>> + Unpin + use<> {
-    let download = |bucket: Arc<Bucket>, id: ObjectId| async move {
-        let path = Key::Increment(id).path(&bucket.url);
-        let packs = bucket.increment(id).await?.packs.into_iter();
-        let open = |(log, info, bytes): (_, _, Vec<u8>)| {
-            Ok(IncrementPack {
-                log,
-                reader: PackReader::open(path.clone(), &info, Arc::new(bytes))?,
-                info,
-            })
-        };
-        packs.map(open).collect()
+    let wanted = wanted.map(Arc::new);
+    let download =
+        |stored: &StoredIncrement| increment(Arc::clone(bucket), *stored, wanted.clone());
+    in_order(manifest.increments.iter().map(download).collect())
+}
+
+async fn increment(
+    bucket: Arc<Bucket>,
+    stored: StoredIncrement,
+    wanted: Option<Arc<BTreeMap<LogId, Offset>>>,
+) -> Result<Vec<IncrementPack>, LogError> {
+    let increment = match wanted {
+        Some(wanted) => bucket.increment_part(stored, &wanted).await?,
+        None => bucket.increment(stored.id).await?,
     };
-    in_order(
-        manifest
-            .increments
-            .iter()
-            .map(|increment| download(Arc::clone(bucket), increment.id))
-            .collect(),
-    )
+    let path = Key::Increment(stored.id).path(&bucket.url);
+    let mut packs = Vec::new();
+    for (log, info, bytes) in increment.packs {
+        let reader = PackReader::open(path.clone(), &info, Arc::new(bytes))?;
+        packs.push(IncrementPack { log, info, reader });
+    }
+    Ok(packs)
 }
 
 /// The error if the increments of a manifest lack records that it lists.

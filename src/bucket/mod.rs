@@ -7,6 +7,7 @@
 //! - `client`: those requests for roots, manifests and packs
 //! - `conditions`: the check that a store supports compare-and-swap
 //! - `takeover`, `lost_root`: what a takeover checks first, and how it writes a lost root again
+//! - `increments`: reads parts of an increment
 //! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
 //! - `sweep`: deletes what no manifest needs
 //! - `states`: chooses the manifest to restore
@@ -19,6 +20,7 @@ mod arrival;
 mod client;
 mod conditions;
 mod download;
+mod increments;
 mod lost_root;
 mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]

@@ -264,7 +264,7 @@ impl Restore {
         }
         let mut collected = BTreeMap::<LogId, Vec<IncrementPack>>::new();
         let mut collected_bytes = 0;
-        let mut increments = download::increments(&self.bucket, &self.manifest);
+        let mut increments = download::increments(&self.bucket, &self.manifest, Some(ends.clone()));
         while let Some(packs) = increments.next().await {
             for pack in packs? {
                 // A pack that doesn't continue its log has records that are in a larger pack, or were removed.

@@ -40,7 +40,7 @@ pub(crate) async fn verify(
     }
     let mut ends =
         BTreeMap::from_iter(manifest.logs.iter().map(|(id, log)| (*id, log.copy.packed_to())));
-    let mut increments = download::increments(bucket, &manifest);
+    let mut increments = download::increments(bucket, &manifest, None);
     let n_damaged = damage.len();
     for stored in &manifest.increments {
         note(

@@ -174,7 +174,7 @@ impl Manifest {
         packs.chain(self.increments.iter().map(|it| (Key::Increment(it.id), it.n_bytes)))
     }
 
-    /// Drops the increments whose records are all in packs, or were removed.
+    /// Drops the increments before the oldest one that a log may need.
     pub(crate) fn drop_packed_increments(&mut self) {
         let oldest =
             self.logs.values().filter_map(|log| log.copy.unpacked).map(|it| it.cycle).min();

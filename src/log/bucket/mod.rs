@@ -19,7 +19,7 @@ mod pack_info;
 mod pack_reader;
 mod root;
 
-pub(crate) use increment::Increment;
+pub(crate) use increment::{Increment, IncrementEntry};
 pub(crate) use key::Key;
 pub(crate) use manifest::{BucketCopy, Manifest, ManifestLog, StoredIncrement, Unpacked};
 pub(crate) use memory_file::PackBytes;

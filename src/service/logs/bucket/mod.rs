@@ -27,6 +27,7 @@
 //! - `context`, `status`: what each step of a writer works with, and what the writer tells operators
 //! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2, 5 and 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
+//! - `increments`: which increments the manifest of step 4 still needs
 //! - `saver`: which older manifests the root of step 6 keeps
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
@@ -41,6 +42,7 @@ mod cut;
 pub(in crate::service) mod evicted;
 mod eviction;
 mod fencing;
+mod increments;
 mod local_frames;
 mod losses;
 pub(in crate::service) mod operator;

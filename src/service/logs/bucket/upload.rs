@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::context::Context;
 use super::cut::{Cut, CutLog};
+use super::increments::Increments;
 use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
 use super::served::ServedBucket;
 use crate::log::bucket::{
@@ -67,7 +68,12 @@ impl<'a> Upload<'a> {
     }
 
     /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest that lists them.
-    pub(super) async fn run(mut self, cut: &mut Cut) -> Result<Manifest, ServiceError> {
+    pub(super) async fn run(
+        mut self,
+        cut: &mut Cut,
+        increments: &mut Increments,
+    ) -> Result<Manifest, ServiceError> {
+        increments.continue_from(self.base);
         let deadline = Instant::now() + self.served.settings.interval;
         for (id, log) in &cut.logs {
             let stored = self.manifest.logs.entry(*id).or_default();
@@ -86,9 +92,9 @@ impl<'a> Upload<'a> {
                 break;
             }
         }
-        self.put_increment().await?;
+        self.put_increment(increments).await?;
         self.finish(cut);
-        self.manifest.drop_packed_increments();
+        increments.drop_unneeded(&self.served.bucket, &mut self.manifest).await;
         Ok(self.manifest)
     }
 
@@ -318,11 +324,13 @@ impl<'a> Upload<'a> {
         Ok(Extension::Added)
     }
 
-    async fn put_increment(&mut self) -> Result<(), LogError> {
+    async fn put_increment(&mut self, increments: &mut Increments) -> Result<(), LogError> {
         if self.increment.packs.is_empty() {
             return Ok(());
         }
         let id = ObjectId::new(self.manifest.id.cycle);
+        increments
+            .note(id, self.increment.packs.iter().map(|(log, info, _)| (*log, *info)).collect());
         let bytes = mem::take(&mut self.increment).encode(id)?;
         self.manifest.increments.push(StoredIncrement { id, n_bytes: bytes.len() as u64 });
         self.served.bucket.put(Key::Increment(id), bytes).await

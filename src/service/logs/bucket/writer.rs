@@ -6,6 +6,7 @@ use super::context::Context;
 use super::cut::{Cut, SegmentHashes};
 use super::eviction::Evictor;
 use super::fencing::{Admission, Base};
+use super::increments::Increments;
 use super::losses::Losses;
 use super::pressure::{self, EarlyPacks};
 use super::saver::Saver;
@@ -33,6 +34,7 @@ pub(super) struct Writer<'a> {
     /// Whether this writer has committed a manifest since its start, or since a takeover was requested.
     has_committed: bool,
     saver: Saver<'a>,
+    increments: Increments,
     losses: Losses,
     sweeper: Sweeper,
     evictor: Evictor,
@@ -51,6 +53,7 @@ impl<'a> Writer<'a> {
             current: None,
             has_committed: false,
             saver: Saver::new(served),
+            increments: Increments::default(),
             losses: Losses::default(),
             sweeper: Sweeper::default(),
             evictor: Evictor::default(),
@@ -147,7 +150,7 @@ impl<'a> Writer<'a> {
 
         // 3. Upload the frames.
         let upload = Upload::new(context, &base.manifest, base.next_cycle());
-        let manifest = Arc::new(upload.run(&mut cut).await?);
+        let manifest = Arc::new(upload.run(&mut cut, &mut self.increments).await?);
 
         // 4. Upload the manifest.
         context.served.bucket.put(Key::Manifest(manifest.id), manifest.encode()?).await?;
