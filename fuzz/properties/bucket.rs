@@ -53,7 +53,13 @@ fn check(bytes: &[u8]) {
             Some(manifest.logs)
         );
     }
+    let contents = Increment::contents("", ID, bytes);
     if let Ok(increment) = Increment::decode("", ID, bytes) {
+        let entries = contents.ok().flatten().expect("it was read").into_iter();
+        let located = entries.map(|it| {
+            (it.log, it.info, bytes[it.bytes.start as usize..it.bytes.end as usize].to_vec())
+        });
+        assert_eq!(Vec::from_iter(located), increment.packs);
         assert_eq!(
             Increment::decode("", ID, &increment.encode(ID).expect("it was read")).ok().as_ref(),
             Some(&increment)

@@ -30,6 +30,12 @@ pub(crate) enum Fault {
     LoseResponse,
     /// The connection is closed at once, and the request takes effect after this time.
     Late(Duration),
+    /// The response arrives in ten parts, spread over this time.
+    Trickle(Duration),
+    /// The response says that there is no such object.
+    Missing,
+    /// A bit in the middle of the response's body is flipped.
+    Damage,
 }
 
 /// Gives a command these `AWS_*` variables, and none of those that the test has inherited.
@@ -145,6 +151,16 @@ impl Shared {
                     thread::sleep(delay);
                     apply(request)
                 }
+                Some(Fault::Trickle(time)) => {
+                    let bytes = apply(request).encode();
+                    for part in bytes.chunks(bytes.len().div_ceil(10)) {
+                        thread::sleep(time / 10);
+                        (&stream).write_all(part)?;
+                    }
+                    continue;
+                }
+                Some(Fault::Missing) => Response::error(404, "NoSuchKey"),
+                Some(Fault::Damage) => apply(request).damaged(),
                 Some(Fault::LoseResponse) => {
                     apply(request);
                     break;
@@ -339,6 +355,14 @@ impl Response {
 
     fn with(self, name: &str, value: &str) -> Response {
         Response { head: format!("{}{name}: {value}\r\n", self.head), ..self }
+    }
+
+    fn damaged(mut self) -> Response {
+        let middle = self.body.len() / 2;
+        if let Some(byte) = self.body.get_mut(middle) {
+            *byte ^= 1;
+        }
+        self
     }
 
     fn encode(&self) -> Vec<u8> {

@@ -1,4 +1,5 @@
-//! A bucket whose requests fail at random, and which lets a harness strike at a chosen step of a cycle.
+//! A bucket whose requests fail or trickle at random. It lets a harness strike at a chosen step of a cycle, and spoil
+//! single objects.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -60,22 +61,47 @@ struct Trap {
     action: Box<dyn FnOnce() + Send>,
 }
 
+/// An object that the bucket loses, damages or withholds.
+struct Spoiled {
+    /// The victim is the next object that is read from one of these folders.
+    folders: Vec<String>,
+    victim: Option<String>,
+    fault: Fault,
+}
+
+impl Spoiled {
+    fn strike(&mut self, name: &str) -> Option<Fault> {
+        if self.victim.is_none() && self.folders.iter().any(|folder| name.contains(folder)) {
+            self.victim = Some(name.to_owned());
+        }
+        (self.victim.as_deref() == Some(name)).then_some(self.fault)
+    }
+}
+
 struct State {
     health: Health,
     may_hang: bool,
     random: Random,
     trap: Option<Trap>,
+    spoiled: Option<Spoiled>,
+    is_frozen: bool,
     n_faults: u64,
     n_deletions: u64,
 }
 
 impl State {
     fn fault_of(&mut self, method: &str, name: &str) -> Option<Fault> {
+        if method == "GET"
+            && let Some(fault) = self.spoiled.as_mut().and_then(|it| it.strike(name))
+        {
+            return Some(fault);
+        }
         let fault = match self.trap.take_if(|trap| trap.step.matches(method, name)) {
             Some(Trap { fault, action, .. }) => {
                 action();
                 fault
             }
+            None if self.is_frozen && Step::Root.matches(method, name) => Some(Fault::Status(403)),
             None => match self.health {
                 Health::Good => None,
                 Health::Flaky => self.random.happens(FAULT_PERCENT).then(|| self.any_fault()),
@@ -92,11 +118,12 @@ impl State {
             return Fault::Hang;
         }
         let time = Duration::from_millis(self.random.within(0..=400));
-        match self.random.within(0..=4) {
+        match self.random.within(0..=5) {
             0 => Fault::Status(503),
             1 => Fault::Status(403),
             2 => Fault::LoseResponse,
             3 => Fault::Late(time),
+            4 => Fault::Trickle(time),
             _ => Fault::Delay(time),
         }
     }
@@ -117,6 +144,8 @@ impl FaultyBucket {
             may_hang,
             random,
             trap: None,
+            spoiled: None,
+            is_frozen: false,
             n_faults: 0,
             n_deletions: 0,
         };
@@ -132,6 +161,32 @@ impl FaultyBucket {
 
     pub(crate) fn set_health(&self, health: Health) {
         self.state().health = health;
+    }
+
+    /// Runs `work` while the root can't be replaced, so that no saved state expires.
+    pub(super) fn with_frozen_root<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.state().is_frozen = true;
+        let result = work();
+        self.state().is_frozen = false;
+        result
+    }
+
+    /// Runs `work` while one object in these folders is lost, damaged or withheld, for the servers too, and no other
+    /// request fails. Also returns that object's name, if one was read.
+    pub(super) fn with_spoiled<T>(
+        &self,
+        folders: Vec<String>,
+        work: impl FnOnce() -> T,
+    ) -> (T, Option<String>) {
+        let mut state = self.state();
+        let faults = [Fault::Missing, Fault::Damage, Fault::Status(403)];
+        let fault = faults[state.random.within(0..=2) as usize];
+        state.spoiled = Some(Spoiled { folders, victim: None, fault });
+        let health = std::mem::replace(&mut state.health, Health::Good);
+        drop(state);
+        let result = work();
+        self.set_health(health);
+        (result, self.state().spoiled.take().and_then(|spoiled| spoiled.victim))
     }
 
     /// Runs `action` when the next request of this step arrives, and then gives that request the `fault`.

@@ -2,6 +2,7 @@
 //!
 //! - the server returns every acknowledged record and no aborted one, whether it is on the disk or evicted;
 //! - a restore gives a cut, which has at least what was there before the last flush;
+//! - each saved state has the archive as it was at its time, or its restore names the object that it lacks;
 //! - the bucket has no record that the server lacks.
 //!
 //! The modules:
@@ -9,10 +10,12 @@
 //! - `faulty_bucket`: the bucket and its faults
 //! - `commands`: the program, as an operator runs it
 //! - `archive`: one more log, whose whole content is known
+//! - `states`: restores of the saved states
 
 mod archive;
 mod commands;
 mod faulty_bucket;
+mod states;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -49,6 +52,10 @@ pub(crate) struct Counts {
     pub(crate) n_restores: u64,
     /// The restores in which compaction had removed records.
     pub(crate) n_compacted: u64,
+    /// The saved states that were compared with the archive as of their time.
+    pub(crate) n_states: u64,
+    /// The restores that have named a lost, damaged or withheld object.
+    pub(crate) n_spoiled: u64,
 }
 
 /// One backup in a faulty bucket, and what it has to contain. A server is named by its address for gRPC.
@@ -169,6 +176,15 @@ impl Checks {
         let totals = self.commands.json(&on_dir(&dir), &["info", "--log=totals"])?;
         self.counts.n_compacted += u64::from(number(&totals, "removed") > 0);
         self.counts.n_restores += 1;
+        let drill = states::Drill {
+            bucket: &self.bucket,
+            commands: &self.commands,
+            archive: &self.archive,
+            dir: &dir,
+        };
+        let drilled = self.bucket.with_frozen_root(|| drill.run())?;
+        self.counts.n_states += drilled.n_equal;
+        self.counts.n_spoiled += drilled.n_named;
         Ok(())
     }
 
@@ -231,13 +247,17 @@ impl Counts {
             n_deletions: self.n_deletions + other.n_deletions,
             n_restores: self.n_restores + other.n_restores,
             n_compacted: self.n_compacted + other.n_compacted,
+            n_states: self.n_states + other.n_states,
+            n_spoiled: self.n_spoiled + other.n_spoiled,
         }
     }
 
     /// Fails if a run has never got to one of the things that it is meant to test.
     pub(crate) fn check(self) -> Result<(), String> {
         let Counts { n_faults, n_evictions, n_cold_reads, n_deletions, n_restores, .. } = self;
-        match [n_faults, n_evictions, n_cold_reads, n_deletions, n_restores].contains(&0) {
+        match [n_faults, n_evictions, n_cold_reads, n_deletions, n_restores, self.n_states]
+            .contains(&0)
+        {
             true => Err(format!("UNTESTED: the run had only {self}")),
             false => Ok(()),
         }
@@ -246,12 +266,21 @@ impl Counts {
 
 impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Counts { n_faults, n_evictions, n_cold_reads, n_deletions, n_restores, n_compacted } =
-            self;
+        let Counts {
+            n_faults,
+            n_evictions,
+            n_cold_reads,
+            n_deletions,
+            n_restores,
+            n_compacted,
+            n_states,
+            n_spoiled,
+        } = self;
         write!(
             f,
             "{n_faults} faults of the bucket, {n_evictions} evictions, {n_cold_reads} cold reads, {n_deletions} \
-             deletions by sweeps, {n_restores} restores, {n_compacted} of them with compacted records"
+             deletions by sweeps, {n_restores} restores, {n_compacted} of them with compacted records, {n_states} \
+             saved states compared, {n_spoiled} spoiled objects named"
         )
     }
 }

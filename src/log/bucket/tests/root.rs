@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::log::bucket::{Committed, Root};
+use crate::log::bucket::{Committed, Root, Save};
 use crate::log::{LogError, ObjectId};
 
 const MINUTE_US: u64 = 60_000_000;
@@ -16,7 +16,7 @@ fn of_minute(minute: u64) -> Committed {
 fn after_minutes(n_minutes: u64) -> Root {
     let first = Root { current: of_minute(1), saved: Vec::new() };
     (2..=n_minutes).fold(first, |root, minute| {
-        root.followed_by(of_minute(minute), false, KEEP, minute * MINUTE_US)
+        root.followed_by(of_minute(minute), Save::Hourly, KEEP, minute * MINUTE_US)
     })
 }
 
@@ -35,26 +35,27 @@ fn a_manifest_is_saved_each_hour_and_dropped_after_the_time_to_keep() {
 
 #[test]
 fn a_manifest_that_must_be_saved_is_saved_within_the_hour() {
-    let root = after_minutes(5).followed_by(of_minute(6), true, KEEP, 6 * MINUTE_US);
+    let root = after_minutes(5).followed_by(of_minute(6), Save::Always, KEEP, 6 * MINUTE_US);
     assert_eq!(cycles(&root), [1, 5, 6]);
     assert_eq!(root.saved[1], Committed { saved_us: 6 * MINUTE_US, ..of_minute(5) });
 }
 
 #[test]
 fn the_time_to_keep_counts_from_when_a_manifest_is_replaced() {
-    let root = after_minutes(5).followed_by(of_minute(9000), false, KEEP, 9000 * MINUTE_US);
+    let root = after_minutes(5).followed_by(of_minute(9000), Save::Hourly, KEEP, 9000 * MINUTE_US);
     assert_eq!(cycles(&root), [5, 9000]);
 }
 
 #[test]
 fn nothing_is_saved_without_a_time_to_keep() {
-    let root = after_minutes(5).followed_by(of_minute(6), true, Duration::ZERO, 6 * MINUTE_US);
+    let root =
+        after_minutes(5).followed_by(of_minute(6), Save::Always, Duration::ZERO, 6 * MINUTE_US);
     assert_eq!(cycles(&root), [6]);
 }
 
 #[test]
 fn a_clock_that_is_set_back_drops_no_manifest() {
-    let root = after_minutes(181).followed_by(of_minute(182), false, KEEP, 1);
+    let root = after_minutes(181).followed_by(of_minute(182), Save::Hourly, KEEP, 1);
     assert_eq!(cycles(&root), [1, 61, 121, 182]);
 }
 
@@ -78,4 +79,47 @@ fn a_root_whose_cycles_cannot_go_on_ascending_is_damaged() {
         let bytes = Root { current, saved: vec![of_minute(saved)] }.encode().unwrap();
         assert!(matches!(Root::decode("", &bytes), Err(LogError::BucketDamaged { .. })));
     }
+}
+
+#[test]
+fn at_most_24_extra_states_are_kept_and_they_displace_no_other() {
+    let mut root = after_minutes(5).followed_by(of_minute(6), Save::Always, KEEP, 6 * MINUTE_US);
+    for minute in 7..=100 {
+        root = root.followed_by(of_minute(minute), Save::Extra, KEEP, minute * MINUTE_US);
+        root = Root::decode("", &root.encode().unwrap()).unwrap();
+    }
+    assert_eq!(cycles(&root), Vec::from_iter([1, 5, 65].into_iter().chain(76..=100)));
+}
+
+#[test]
+fn the_newest_state_stays_exactly_as_long_as_the_next_cut_is_unfinished() {
+    for (keep, last) in [(KEEP, vec![1, 9]), (Duration::ZERO, vec![9])] {
+        let mut root = after_minutes(5);
+        for minute in 6..9 {
+            let unfinished = Committed { cut_us: 0, ..of_minute(minute) };
+            root = root.followed_by(unfinished, Save::Hourly, keep, minute * MINUTE_US);
+            assert_eq!(root.newest_state().unwrap().id.cycle, 5);
+        }
+        assert_eq!(
+            cycles(&root.followed_by(of_minute(9), Save::Hourly, keep, 9 * MINUTE_US)),
+            last
+        );
+    }
+}
+
+#[test]
+fn saved_states_age_by_the_measured_time_however_the_clock_jumps() {
+    let mut jumping = after_minutes(130);
+    let mut steady = jumping.clone();
+    // Version 0.1.3 didn't store the time of a commit.
+    jumping.current.saved_us = 0;
+    for minute in 131..400 {
+        let save = if minute % 7 == 0 { Save::Extra } else { Save::Hourly };
+        let now_us = (minute + minute / 10 * 100_000) * MINUTE_US;
+        jumping = jumping.without_clock_jump(Duration::from_secs(60), now_us);
+        jumping = jumping.followed_by(of_minute(minute), save, KEEP, now_us);
+        steady = steady.followed_by(of_minute(minute), save, KEEP, minute * MINUTE_US);
+        assert_eq!(cycles(&jumping), cycles(&steady), "minute {minute}");
+    }
+    assert_eq!(jumping.without_clock_jump(Duration::ZERO, 399 * MINUTE_US).saved, steady.saved);
 }

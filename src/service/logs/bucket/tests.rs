@@ -21,9 +21,13 @@ mod cuts;
 mod cycles;
 mod eviction;
 mod fencing;
+mod increments;
+mod losses;
+mod model;
 mod restore;
 mod retention;
 mod scene;
+mod states;
 mod sweeps;
 
 use crate::log::LogConfig;

@@ -165,3 +165,14 @@ async fn a_takeover_downloads_a_compacted_log_and_continues_its_backup() {
     new.back_up().await;
     assert_eq!(new.restore().await.read("a").await, numbers(4..12));
 }
+
+#[tokio::test]
+async fn a_compacted_log_is_uploaded_anew_if_one_of_its_packs_is_lost() {
+    let scene = scene_with(backing_up()).await;
+    put(&scene, 0..10).await;
+    compact(&scene).await;
+    scene.flush().await;
+    scene.memory.edit(&scene.packs("a")[0], |_| None);
+    scene.flush().await;
+    assert_eq!(scene.restore().await.read("a").await, numbers(2..10));
+}

@@ -46,7 +46,8 @@ async fn logs_take_turns() {
     for _ in 0..2 {
         assert!(writer.run(None).await.unwrap().remains());
     }
-    assert_eq!((scene.stored("a").await.end, scene.stored("b").await.end), (Offset(3), Offset(3)));
+    let manifest = scene.served.manifests.loaded().unwrap();
+    assert_eq!(manifest.logs.values().filter(|log| log.copy.end == Offset(3)).count(), 2);
 }
 
 #[tokio::test]
@@ -89,9 +90,13 @@ async fn every_manifest_has_a_transaction_whole_or_not_at_all() {
 #[tokio::test]
 async fn half_a_transaction_stays_aborted_after_a_takeover_and_in_its_backups() {
     let old = with_new_transaction().await;
+    let finished = old.manifest().await.id;
     assert!(old.writer().run(None).await.unwrap().remains());
+    // Only a backup of version 0.1.3 can be left with nothing but the manifest of an unfinished cut.
+    old.downgrade_root().await;
+    old.memory.edit(&format!("manifests/{finished}"), |_| None);
     let new = old.restore_with(Scope::TakeOver, None).await;
-    assert_eq!((new.starts("a").await, new.read("a").await), ((0, 3), vec![]));
+    assert_eq!((new.starts("a").await, new.read("a").await), ((0, 3), vec![]), "HALF");
     new.back_up().await;
     assert_eq!(new.restore().await.read("a").await, [0; 0]);
     let client = new.init("t").await;
@@ -102,7 +107,7 @@ async fn half_a_transaction_stays_aborted_after_a_takeover_and_in_its_backups() 
 }
 
 #[tokio::test]
-async fn a_log_that_is_replaced_during_a_cut_leaves_it() {
+async fn a_log_that_is_replaced_during_a_cut_is_restored_as_the_new_one() {
     let scene = Scene::new(stepping()).await;
     scene.fill("a", 0..9).await;
     let mut writer = scene.writer();
@@ -112,8 +117,6 @@ async fn a_log_that_is_replaced_during_a_cut_leaves_it() {
     scene.fill("a", 20..21).await;
     while writer.run(None).await.unwrap().remains() {}
     assert_eq!(scene.status().await.problems, [""; 0]);
-    assert!(scene.restore().await.catalog().get(&name("a")).is_err());
-    while writer.run(None).await.unwrap().remains() {}
     assert_eq!(scene.restore().await.read("a").await, [20]);
 }
 
@@ -145,7 +148,8 @@ async fn an_increment_has_no_records_that_its_manifest_leaves_out() {
 
 #[tokio::test]
 async fn a_truncation_during_a_cut_is_no_failure() {
-    for before in [5, 11] {
+    // If the bucket has the removed records, the cut is finished with them. Otherwise a newer one takes its place.
+    for (before, restored) in [(2, 0..9), (5, 5..12), (11, 11..12)] {
         let scene = Scene::new(stepping()).await;
         scene.fill("a", 0..9).await;
         let mut writer = scene.writer();
@@ -154,7 +158,7 @@ async fn a_truncation_during_a_cut_is_no_failure() {
         scene.truncate("a", before).await;
         while writer.run(None).await.unwrap().remains() {}
         assert_eq!(scene.status().await.problems, [""; 0]);
-        assert_eq!(scene.restore().await.read("a").await, numbers(before..9));
+        assert_eq!(scene.restore().await.read("a").await, numbers(restored), "MIXED");
     }
 }
 

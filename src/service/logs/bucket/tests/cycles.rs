@@ -1,5 +1,7 @@
 //! What a cycle uploads, when it runs, and what a failed one leaves.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use super::memory_disk::End;
@@ -149,11 +151,14 @@ async fn a_writer_recovers_from_the_failure_of_any_request() {
         for failing in 0.. {
             let scene = Scene::evicted().await;
             scene.fill("a", 6..8).await;
-            let mut n_requests = 0..;
-            scene.memory.set_faults(move |_, _| (n_requests.next()? == failing).then_some(fault));
+            let n_requests = Arc::new(AtomicU64::new(0));
+            let counted = Arc::clone(&n_requests);
+            scene
+                .memory
+                .set_faults(move |_, _| (counted.fetch_add(1, SeqCst) == failing).then_some(fault));
             let mut writer = scene.writer();
             let _ = writer.run(Some(Goal::Flush)).await;
-            if scene.status().await.problems.is_empty() {
+            if n_requests.load(SeqCst) <= failing {
                 assert!(failing > 5);
                 break;
             }

@@ -159,8 +159,8 @@ async fn a_log_is_not_evicted_if_the_bucket_has_lost_one_of_its_packs() {
     scene.flush().await;
     scene.memory.edit(&scene.manifest().await.objects().next().unwrap().0.to_string(), |_| None);
     let scene = scene.restart(evicting());
-    scene.fill("b", 0..3).await;
-    assert!(scene.attempt(Goal::Flush).await.problems[0].contains("has lost objects"));
+    scene.fill("b", 0..4).await;
+    assert!(scene.attempt(Goal::Backup).await.problems[0].contains("has lost objects"));
     assert_eq!((scene.starts("a").await, scene.starts("b").await), ((0, 0), (0, 3)));
 }
 
@@ -258,7 +258,7 @@ async fn a_lost_pack_stops_eviction_even_if_the_sweep_fails() {
     let scene = scene.restart(evicting());
     for failing in ["LIST", "DELETE"] {
         scene.memory.set_faults(move |method, _| (method == failing).then_some(FAIL));
-        assert!(!scene.attempt(Goal::Flush).await.problems.is_empty());
+        assert!(!scene.attempt(Goal::Backup).await.problems.is_empty());
         assert_eq!(scene.starts("a").await, (0, 0), "EVICTED after a failed {failing}");
     }
 }

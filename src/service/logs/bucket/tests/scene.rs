@@ -14,7 +14,7 @@ use super::random::Random;
 use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Bucket, Restore, Scope, verify};
 use crate::locks::Mutex;
-use crate::log::bucket::{BucketCopy, Manifest};
+use crate::log::bucket::{BucketCopy, Manifest, Root};
 use crate::log::{CursorUpdate, LogError, LogSettings, Offset, SettingsChange};
 use crate::service::logs::bucket::served::Goal;
 use crate::service::logs::bucket::writer::Writer;
@@ -228,14 +228,37 @@ impl Scene {
         self.memory.client()
     }
 
-    /// The current manifest, whose objects have to be sound.
+    pub(super) async fn root(&self) -> Root {
+        self.client().root().await.unwrap().unwrap().root
+    }
+
+    /// Makes the root as version 0.1.3 wrote it, which gave an unfinished cut's manifest the previous cut's time.
+    pub(super) async fn downgrade_root(&self) {
+        let mut current = self.root().await.current;
+        current.cut_us = self.client().manifest(current.id).await.unwrap().cut_us;
+        current.saved_us = 0;
+        self.memory.edit("root", |_| Root { current, saved: Vec::new() }.encode().ok());
+    }
+
+    /// The common beginning of the names of a log's packs.
+    pub(super) fn folder_of(&self, log: &str) -> String {
+        format!("logs/{}/", self.catalog().get(&name(log)).unwrap().id)
+    }
+
+    /// The names of all of a log's packs in the bucket.
+    pub(super) fn packs(&self, log: &str) -> Vec<String> {
+        let folder = self.folder_of(log);
+        self.memory.names().into_iter().filter(|name| name.starts_with(&folder)).collect()
+    }
+
+    /// The newest state's manifest, whose objects have to be sound.
     pub(super) async fn manifest(&self) -> Manifest {
         let verified = verify(&self.client(), None, &|_| {}).await.unwrap();
         assert!(verified.damage.is_empty(), "DAMAGED: {:?}", verified.damage);
         verified.manifest
     }
 
-    /// What the current manifest has of a log.
+    /// What the newest state has of a log.
     pub(super) async fn stored(&self, log: &str) -> BucketCopy {
         self.manifest().await.logs[&self.catalog().get(&name(log)).unwrap().id].copy.clone()
     }

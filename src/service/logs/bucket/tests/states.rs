@@ -1,0 +1,123 @@
+//! Which states are saved, and that each is that of one moment.
+
+use super::producers::name;
+use super::scene::{FAIL, Scene, backing_up, large, numbers, stepping};
+use crate::bucket::Scope;
+use crate::log::Offset;
+use crate::service::logs::bucket::served::Goal;
+use crate::text::time::now_us;
+
+#[tokio::test]
+async fn a_restore_has_nothing_of_an_unfinished_cut_whichever_version_wrote_the_root() {
+    for is_old in [false, true] {
+        let scene = Scene::new(stepping()).await;
+        scene.fill("a", 0..2).await;
+        scene.back_up().await;
+        let before_us = now_us();
+        scene.truncate("a", 2).await;
+        scene.fill("b", 0..12).await;
+        for _ in 0..2 {
+            assert!(scene.writer().run(None).await.unwrap().remains());
+        }
+        if is_old {
+            scene.downgrade_root().await;
+        }
+        for scope in [Scope::All, Scope::TakeOver] {
+            for at_us in [None, Some(before_us)] {
+                let new = scene.restore_with(scope.clone(), at_us).await;
+                assert_eq!(
+                    (new.read("a").await, new.read("b").await),
+                    (vec![0, 1], vec![]),
+                    "MIXED"
+                );
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn aborted_records_stay_hidden_in_a_cut_during_which_they_are_truncated() {
+    let scene = Scene::new(stepping()).await;
+    let client = scene.init("t").await;
+    client.send("a", 0, &large(0)).await;
+    client.abort().await.unwrap();
+    scene.fill("a", 1..9).await;
+    let mut writer = scene.writer();
+    assert!(writer.run(None).await.unwrap().remains());
+    scene.truncate("a", 3).await;
+    client.send("a", 1, &large(9)).await;
+    client.abort().await.unwrap();
+    while writer.run(None).await.unwrap().remains() {}
+    assert_eq!(scene.restore().await.read("a").await, numbers(1..9));
+}
+
+#[tokio::test]
+async fn a_log_whose_records_are_always_removed_before_their_upload_stops_no_other() {
+    let scene = Scene::new(stepping()).await;
+    scene.fill("b", 0..1).await;
+    let mut writer = scene.writer();
+    for round in 0..30 {
+        scene.fill("a", round * 5..round * 5 + 5).await;
+        scene.truncate("a", round * 5).await;
+        if !writer.run(None).await.unwrap().remains() {
+            break;
+        }
+    }
+    assert!(scene.status().await.problems[0].contains("removed faster"));
+    assert_eq!(scene.manifest().await.logs.values().filter(|log| log.is_behind).count(), 1);
+    assert_eq!(scene.restore().await.read("b").await, [0]);
+    writer.run(Some(Goal::Backup)).await.unwrap();
+    assert_eq!(scene.status().await.problems, [""; 0]);
+    assert_eq!(scene.restore().await.read("a").await, scene.read("a").await);
+}
+
+#[tokio::test]
+async fn a_flush_a_deletion_and_a_truncation_save_a_state_and_nothing_else_does() {
+    for event in ["flush", "deletion", "truncation", "no truncation", "retention"] {
+        let scene = Scene::new(stepping()).await;
+        let mut writer = scene.writer();
+        for value in 0..3 {
+            scene.fill("a", value..value + 1).await;
+            writer.run(Some(Goal::Backup)).await.unwrap();
+        }
+        if event == "flush" {
+            writer.run(Some(Goal::Flush)).await.unwrap();
+        }
+        let state = scene.root().await.current;
+        // No removal needs the bucket, and a failed cycle forgets none.
+        scene.memory.set_faults(|_, _| Some(FAIL));
+        let entry = scene.catalog().get(&name("a")).unwrap().clone();
+        match event {
+            "deletion" => scene.logs.delete(&name("a"), None).await.unwrap(),
+            "truncation" => _ = scene.truncate("a", 2).await,
+            "no truncation" => _ = scene.truncate("a", 0).await,
+            "retention" => {
+                let removal =
+                    scene.logs.with_table(move |it| it.log(&entry)?.truncate_before(Offset(2)));
+                assert_eq!(removal.await.unwrap(), Offset(2));
+            }
+            _ => {}
+        }
+        scene.fill("b", 0..9).await;
+        writer.run(None).await.unwrap_err();
+        scene.memory.set_faults(|_, _| None);
+        writer.run(Some(Goal::Backup)).await.unwrap();
+        let is_saved = scene.root().await.saved.iter().any(|it| it.id == state.id);
+        assert_eq!(is_saved, !["no truncation", "retention"].contains(&event), "{event}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_starts_with_its_clock_far_ahead_drops_no_state() {
+    const YEAR_US: u64 = 365 * 24 * 3600 * 1_000_000;
+    let scene = Scene::new(backing_up()).await;
+    scene.back_up().await;
+    scene.back_up().await;
+    let mut root = scene.root().await;
+    root.current.saved_us -= YEAR_US;
+    root.saved[0].saved_us -= YEAR_US;
+    scene.memory.edit("root", |_| root.encode().ok());
+    scene.flush().await;
+    scene.flush().await;
+    assert_eq!(scene.root().await.saved[0].id, root.saved[0].id);
+}
