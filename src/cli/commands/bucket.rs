@@ -51,7 +51,7 @@ enum BucketCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
-    /// Upload all logs as packs, delete what is no longer needed, and evict, now
+    /// Upload all logs as packs, save that state, delete what is no longer needed, and evict, now
     Flush {
         #[command(flatten)]
         server: ServerArgs,

@@ -67,7 +67,7 @@ pub(super) fn verified(
     let Verified { root, manifest, catalog, damage } = verified;
     let logs = Vec::from_iter(catalog.logs().map(|log| (&log.name, &manifest.logs[&log.id])));
     let behind = logs.iter().filter(|(_, log)| log.is_behind).map(|(name, _)| {
-        format!("the log {name} lacks its newest records; `proglog bucket status` says why")
+        format!("the log {name} lacks records that the server couldn't upload; see `proglog bucket status`")
     });
     let mut problems = Vec::from_iter(damage.iter().map(ToString::to_string).chain(behind));
     let (exit, verdict) = if !problems.is_empty() {

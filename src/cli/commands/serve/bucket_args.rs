@@ -31,7 +31,7 @@ pub(super) struct BucketArgs {
     #[arg(value_parser = parse_duration)]
     bucket_interval: Duration,
 
-    /// Keep an older state of the backup for each hour of this time, for `restore --at`
+    /// Keep older states of the backup for this time, for `restore --at`
     #[arg(long, env = "PROGLOG_BUCKET_KEEP", value_name = "DURATION", default_value = "3d")]
     #[arg(value_parser = parse_duration)]
     bucket_keep: Duration,
