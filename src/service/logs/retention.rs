@@ -59,15 +59,16 @@ pub(crate) fn start_retention(
                     let limit = SizeLimit::of(&*table, &catalog, entry, &*log, max_bytes);
                     size.keep_from(limit, &*log, &whole)
                 });
+                let start = log.offsets().start.max(entry.deleted_to);
                 enforcer.tick(
                     &whole,
                     retention,
                     KeepFrom { for_size, stable: log.stable_offset() },
                 );
-            }
-            if enforcer.n_removed > 0 {
-                *removed.entry(entry.name.topic()).or_default() +=
-                    std::mem::take(&mut enforcer.n_removed);
+                if enforcer.removed_to > start {
+                    *removed.entry(entry.name.topic()).or_default() +=
+                        enforcer.removed_to.since(start);
+                }
             }
             enforcers.insert(entry.id, (enforcer, size));
         }

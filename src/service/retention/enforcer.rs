@@ -75,8 +75,8 @@ pub(crate) struct RetentionEnforcer {
     last_check: Option<(Instant, Retention, Option<Offset>)>,
     /// [`KeepFrom::for_size`] at the last check.
     last_for_size: Offset,
-    /// The number of offsets that were removed since the caller last took this number.
-    pub(crate) n_removed: u64,
+    /// The log start offset after the latest removal.
+    pub(crate) removed_to: Offset,
 }
 
 impl Default for RetentionEnforcer {
@@ -89,7 +89,7 @@ impl Default for RetentionEnforcer {
             started: Instant::now(),
             last_check: None,
             last_for_size: Offset(0),
-            n_removed: 0,
+            removed_to: Offset(0),
         }
     }
 }
@@ -165,7 +165,7 @@ impl RetentionEnforcer {
         let stable = kept.iter().map(|kept| kept.next).take_while(|next| *next <= keep_from.stable);
         if let Some(cut) = retention.cut(&kept, now_us, keep_from.for_size).min(stable.last()) {
             let lowest = log.truncate_before(cut)?;
-            self.n_removed += segments.first().map_or(0, |first| lowest.since(first.base_offset));
+            self.removed_to = lowest;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
             let segments = gone.len();
             let bytes = gone.iter().map(|gone| gone.bytes).sum::<u64>();
