@@ -125,3 +125,13 @@ fn each_removal_says_where_it_has_acted() {
         }
     });
 }
+
+#[test]
+fn a_truncation_beyond_the_limit_of_a_hold_warns() {
+    let place = place_with_orders();
+    place.run("--log orders cursors set mailer 2 --hold").success();
+    for (limit, warns) in [("1MiB", false), ("1KiB", true)] {
+        let ran = place.run(&format!("truncate --topic orders --before end --hold-bytes {limit}"));
+        assert_eq!(ran.stderr.contains("hasn't read"), warns, "{}", ran.stderr);
+    }
+}

@@ -159,7 +159,19 @@ impl Truncation {
         let entry = dir.entry(name)?;
         let hold = entry.hold();
         let held = held_before(segments, self.before, hold, self.hold_bytes);
-        if let Some(hold) = hold.filter(|_| held < self.before) {
+        let end = entry.numbers.stable_limit().map_or(held, |stable| stable.min(held));
+        let last_removed =
+            segments.iter().rfind(|it| it.base_offset < end && it.next_offset <= end);
+        if let Some(hold) = hold
+            && last_removed.is_some_and(|segment| segment.next_offset > hold)
+        {
+            tracing::warn!(
+                "a cursor holds {name} from offset {hold} on, but is more than --hold-bytes behind: this truncation \
+                 includes records that it hasn't read"
+            );
+        } else if let Some(hold) = hold
+            && held < self.before
+        {
             context.note(&format!(
                 "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
             ));
