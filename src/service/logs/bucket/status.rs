@@ -4,7 +4,7 @@ use super::cut::Cut;
 use super::served::{Progress, ServedBucket};
 use crate::log::LogError;
 use crate::log::bucket::{Manifest, Root};
-use crate::service::{NO_LEADER, ServiceError};
+use crate::service::ServiceError;
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
 
@@ -84,7 +84,7 @@ impl<'a> Reporter<'a> {
 
     pub(super) fn note_failure(&mut self, error: &ServiceError) {
         // A failover is no problem of the bucket, and the backup's age shows one that lasts.
-        if [NO_LEADER, "closed"].contains(&error.code()) {
+        if error.is_interruption() {
             self.cycle_problem = None;
             return;
         }
