@@ -1,6 +1,6 @@
 //! Logs the cluster's problems for the operator: once when each begins, and once when it is resolved.
 //!
-//! A peer that was stopped on purpose causes no warning, as long as the others have a quorum.
+//! A peer that was stopped on purpose causes a warning only if it stays down, or if the others have no quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,7 +32,7 @@ struct Finding {
 /// they occur. So is the fencing of a peer, unless it happened before this node started.
 fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String>) {
     let mut cluster = status::describe(state);
-    cluster.servers.retain(|server| !state.peer_table.has_announced_stop(server.id));
+    cluster.servers.retain(|server| !state.peer_table.is_expected_back(server.id));
     if state.member().is_some_and(lacks_only_stopped_voters) {
         cluster.problems.retain(|problem| !problem.ends_with(NO_SPARE_VOTER));
     }
@@ -63,8 +63,7 @@ fn find_problems(state: &NodeState, is_first: bool) -> (Vec<Finding>, Vec<String
 
 fn lacks_only_stopped_voters(member: &Member) -> bool {
     let mut voters = member.consensus.status().members.into_iter().filter(|other| other.is_voter);
-    voters
-        .all(|it| is_available(member, it.id) || member.links.peer_table.has_announced_stop(it.id))
+    voters.all(|it| is_available(member, it.id) || member.links.peer_table.is_expected_back(it.id))
 }
 
 /// A line for the log.

@@ -21,6 +21,9 @@ pub(crate) const GOSSIP_MAX_AGE: Duration = Duration::from_secs(3);
 /// How long a node may be silent before it counts as unavailable.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 
+/// How long a node that was stopped on purpose may stay down without a warning. A reboot takes less.
+const MAX_PLANNED_ABSENCE: Duration = Duration::from_secs(300);
+
 /// How long the last messages of a stopped incarnation may be in flight. One that still sends after that runs beside a
 /// copy of its disk.
 const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(60);
@@ -265,6 +268,13 @@ impl PeerTable {
     pub(crate) fn has_announced_stop(&self, id: u64) -> bool {
         let all = self.all.lock();
         all.get(&id).and_then(|peer| peer.gossip.as_ref()).is_some_and(|(info, _)| info.is_stopping)
+    }
+
+    /// Whether a peer has announced its stop so recently that it may just be restarting.
+    pub(crate) fn is_expected_back(&self, id: u64) -> bool {
+        let all = self.all.lock();
+        let gossip = all.get(&id).and_then(|peer| peer.gossip.as_ref());
+        gossip.is_some_and(|(info, at)| info.is_stopping && at.elapsed() < MAX_PLANNED_ABSENCE)
     }
 
     /// The time since the last contact with a peer; `None` if there was none since this node started.

@@ -265,3 +265,16 @@ fn the_file_of_version_0_1_2_has_no_releases() {
     peer_table.load(&file);
     assert!(peer_table.note_missing(7, 1, 4) && !peer_table.speaks(7, 2));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_node_is_expected_back_only_for_a_while() {
+    let peer_table = PeerTable::default();
+    peer_table.note_gossip(said_at(1, 1));
+    assert!(!peer_table.is_expected_back(7));
+    peer_table.note_gossip(NodeInfo { is_stopping: true, ..said_at(1, 2) });
+    tokio::time::advance(MAX_PLANNED_ABSENCE / 2).await;
+    assert!(peer_table.is_expected_back(7));
+    tokio::time::advance(MAX_PLANNED_ABSENCE).await;
+    assert!(!peer_table.is_expected_back(7));
+    assert!(peer_table.has_announced_stop(7), "it would be logged as running again");
+}
