@@ -52,6 +52,19 @@ fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
 }
 
 #[test]
+fn an_end_just_before_a_stop_is_announced_and_so_is_a_flag_that_comes_too_late() {
+    let mut broker = Broker::start_with(&[]);
+    assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
+    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
+    assert!(broker.0.end(0, Signal::TERM));
+    assert!(broker.0.said(0).contains("from now on, a rollback"));
+
+    broker.0.flags[0].push(FLAG.to_owned());
+    broker.0.start_one(0);
+    until("a warning", || broker.0.said(0).contains("despite --compatible-with").then_some(()));
+}
+
+#[test]
 fn one_node_with_the_flag_keeps_its_cluster_compatible() {
     let mut servers = Servers::stopped_with_kafka(3, &[]);
     servers.flags[2].push(FLAG.to_owned());

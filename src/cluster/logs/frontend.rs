@@ -97,7 +97,8 @@ impl Frontend {
         if let Some(max_bytes) = max_bytes {
             self.member.consensus.replica().set_size_limit(max_bytes);
         }
-        start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
+        let stays_compatible = self.state.limits.stays_compatible;
+        start_retention(Arc::clone(&self.table) as _, retention, stays_compatible, &self.threads)
     }
 
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {

@@ -20,18 +20,18 @@ use crate::service::{Background, Retention};
 pub(crate) fn start_retention(
     table: Arc<dyn LogTable>,
     default: Retention,
+    stays_compatible: bool,
     background: &Background,
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeCheck)>::new();
     let mut space = SpaceWarning::default();
-    let mut rollback =
-        table.catalog().map(|catalog| RollbackWarning::new(&catalog)).unwrap_or_default();
+    let mut rollback = RollbackWarning::start(Arc::clone(&table), stays_compatible);
     let summary = Summary::default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown. A part of a change could have a size limit without its floor.
         let Ok(catalog) = table.whole_catalog() else { return };
         space.check(&catalog);
-        rollback.check(&catalog);
+        rollback.check();
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
         let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
         let mut previous = std::mem::take(&mut enforcers);

@@ -1,7 +1,9 @@
 //! Tells operators whether a rollback to the previous release is possible, and when that ends.
 
+use std::sync::Arc;
+
+use super::backend::LogTable;
 use super::service::Logs;
-use crate::log::Catalog;
 use crate::service::ServiceError;
 use crate::text::rollback_status::RollbackStatus;
 
@@ -18,25 +20,40 @@ impl Logs {
 }
 
 /// Logs one line when a rollback ceases to be possible.
-#[derive(Debug, Default)]
 pub(super) struct RollbackWarning {
+    table: Arc<dyn LogTable>,
     has_ended: bool,
 }
 
 impl RollbackWarning {
-    /// `catalog` is the one with which the server has started.
-    pub(super) fn new(catalog: &Catalog) -> RollbackWarning {
-        RollbackWarning { has_ended: !RollbackStatus::of(catalog).possible }
+    /// Warns at once if the server has `--compatible-with`, although it is too late for a rollback.
+    pub(super) fn start(table: Arc<dyn LogTable>, stays_compatible: bool) -> RollbackWarning {
+        let ended = ended_rollback(&*table);
+        if stays_compatible && let Some(status) = &ended {
+            tracing::warn!("despite --compatible-with, a rollback {status}");
+        }
+        RollbackWarning { table, has_ended: ended.is_some() }
     }
 
-    pub(super) fn check(&mut self, catalog: &Catalog) {
-        if self.has_ended {
-            return;
-        }
-        let status = RollbackStatus::of(catalog);
-        if !status.possible {
+    pub(super) fn check(&mut self) {
+        if !self.has_ended
+            && let Some(status) = ended_rollback(&*self.table)
+        {
             self.has_ended = true;
             tracing::warn!("from now on, a rollback {status}");
         }
     }
+}
+
+/// A server may stop before its next check, and its next start takes the end for announced.
+impl Drop for RollbackWarning {
+    fn drop(&mut self) {
+        self.check();
+    }
+}
+
+/// The status, if a rollback is known to be impossible.
+fn ended_rollback(table: &dyn LogTable) -> Option<RollbackStatus> {
+    let catalog = table.catalog().ok()?;
+    Some(RollbackStatus::of(&catalog)).filter(|status| !status.possible)
 }
