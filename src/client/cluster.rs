@@ -26,6 +26,7 @@ impl Client {
         };
         let response = self.call_with_retries(call).await?;
         Ok(RollbackStatus {
+            unconfirmed: false,
             version: response.version,
             possible: response.obstacles.is_empty(),
             obstacles: response.obstacles,

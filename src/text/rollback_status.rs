@@ -16,6 +16,9 @@ pub(crate) struct RollbackStatus {
     /// Whether the server may write newer formats. `None` for a directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) new_formats: Option<bool>,
+    /// Whether this comes from a node's checkpoint. Its WAL, or the rest of its cluster, may have further obstacles.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unconfirmed: bool,
 }
 
 impl RollbackStatus {
@@ -26,6 +29,7 @@ impl RollbackStatus {
             possible: obstacles.is_empty(),
             obstacles,
             new_formats: None,
+            unconfirmed: false,
         }
     }
 }
@@ -36,6 +40,12 @@ impl fmt::Display for RollbackStatus {
         let version = &self.version;
         if !self.possible {
             return write!(f, "to {version} isn't possible: {}", self.obstacles.join("; "));
+        }
+        if self.unconfirmed {
+            return write!(
+                f,
+                "to {version} was possible at this node's last checkpoint; check `proglog cluster status`"
+            );
         }
         write!(f, "to {version} is possible")?;
         match self.new_formats {

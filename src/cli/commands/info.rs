@@ -69,8 +69,10 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
 }
 
 fn rollback(context: &Context) -> Option<RollbackStatus> {
-    let catalog = CatalogReader::open(&context.root).ok()?.load().ok()?;
-    Some(RollbackStatus::of(&catalog))
+    let reader = CatalogReader::open(&context.root).ok()?;
+    let catalog = reader.load().ok()?;
+    let unconfirmed = reader.check_standalone().is_err();
+    Some(RollbackStatus { unconfirmed, ..RollbackStatus::of(&catalog) })
 }
 
 fn n_others(context: &Context) -> u64 {

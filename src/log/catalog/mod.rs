@@ -53,7 +53,6 @@ pub(in crate::log) mod members;
 mod outcome_watch;
 #[cfg(feature = "directory")]
 mod retention;
-#[cfg(feature = "directory")]
 mod rollback;
 mod settings;
 mod state;

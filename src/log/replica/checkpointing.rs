@@ -48,6 +48,7 @@ impl Replica {
     ///
     /// - The last checkpoint came from a snapshot.
     /// - A log was created, deleted or trimmed. Its files are listed or removed only by a checkpoint.
+    /// - A newer format was first used. Commands and the previous release learn of that from the checkpoint.
     /// - The producer tables exceed their memory budget. They can be dropped only after a checkpoint has saved them.
     /// - The entries since the last checkpoint are so large or so old that a restart would have much to replay.
     ///   Their size is counted without compression.
@@ -57,6 +58,8 @@ impl Replica {
             let durable = Arc::clone(&state.durable);
             (durable, state.next_index(), state.reshaped_before, state.saved_bytes)
         };
+        let has_new_format =
+            || self.state().catalog.rollback_obstacles() != durable.catalog.rollback_obstacles();
         let is_behind = || {
             let start = self.wal.start_of(durable.next_index());
             start.and_then(|start| self.wal.lag_from(start)).map_or(true, |lag| {
@@ -68,7 +71,7 @@ impl Replica {
             || reshaped_before > durable.next_index()
             || durable.logs.values().any(StoredLog::needs_sealing)
             || next_index > durable.next_index()
-                && (self.producer_budget.is_exceeded() || is_behind())
+                && (self.producer_budget.is_exceeded() || has_new_format() || is_behind())
     }
 
     /// Makes the applied state durable, and then removes the files of what was trimmed or deleted. If this fails
