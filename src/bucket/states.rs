@@ -38,7 +38,9 @@ async fn first_of_cut(
     older.sort_by_key(|id| Reverse(*id));
     let mut first = chosen.id;
     for id in older {
-        let is_marked_unfinished = root.manifests().any(|it| it.id == id && it.cut_us == 0);
+        // The mark also holds for the manifests that failed commits have left in the same cycle.
+        let is_marked_unfinished =
+            root.manifests().any(|it| it.id.cycle == id.cycle && it.cut_us == 0);
         if id.cycle + 1 < first.cycle || is_marked_unfinished {
             break;
         }

@@ -4,6 +4,7 @@ use super::producers::name;
 use super::scene::{FAIL, Scene, backing_up, large, numbers, stepping};
 use crate::bucket::Scope;
 use crate::log::Offset;
+use crate::log::bucket::Key;
 use crate::service::logs::bucket::served::Goal;
 use crate::text::time::now_us;
 
@@ -33,6 +34,22 @@ async fn a_restore_has_nothing_of_an_unfinished_cut_whichever_version_wrote_the_
             }
         }
     }
+}
+
+#[tokio::test]
+async fn the_saved_state_of_a_takeover_has_nothing_of_a_failed_commit() {
+    let old = Scene::new(stepping()).await;
+    old.back_up().await;
+    let before_us = now_us();
+    old.fill("b", 0..12).await;
+    assert!(old.writer().run(None).await.unwrap().remains());
+    let mut failed = old.client().manifest(old.root().await.current.id).await.unwrap();
+    failed.id.random = !0;
+    old.client().put(Key::Manifest(failed.id), failed.encode().unwrap()).await.unwrap();
+    let new = old.restore_with(Scope::TakeOver, None).await;
+    new.back_up().await;
+    let restored = new.restore_with(Scope::All, Some(before_us)).await;
+    assert_eq!(restored.read("b").await, [0; 0], "MIXED");
 }
 
 #[tokio::test]
