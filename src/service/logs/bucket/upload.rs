@@ -38,7 +38,7 @@ impl Work {
     }
 }
 
-/// The result of an attempt to continue a log's copy.
+/// The result of an attempt to add records to a log's copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Extension {
     Added,
@@ -185,7 +185,7 @@ impl<'a> Upload<'a> {
         Ok(Work::remains_if(reached < log.end || repairs.remains()))
     }
 
-    /// Uploads one lost pack again, under a new name. A compacted log begins a new copy instead.
+    /// Uploads one lost pack again. A compacted log begins a new copy instead.
     async fn repair_pack(
         &self,
         log: &CutLog,
@@ -202,18 +202,31 @@ impl<'a> Upload<'a> {
             }
             return Ok(Work::Done);
         }
+        if self.replace_pack(log, copy, index).await? == Extension::Blocked {
+            return Ok(Work::Done);
+        }
+        Ok(Work::remains_if(log.pack_to_repair(copy, survey.first_local).is_some()))
+    }
+
+    /// Builds a pack again from the disk, and uploads it under a new name.
+    async fn replace_pack(
+        &self,
+        log: &CutLog,
+        copy: &mut BucketCopy,
+        index: usize,
+    ) -> Result<Extension, ServiceError> {
         let lost = copy.packs[index];
         let plan = Plan::of(lost.info.base.max(copy.start)..lost.info.end, u64::MAX);
         let built = self.build(log, plan).await?;
         // The pack is short only if the log was compacted since the survey, which the next cut sees.
         let Some(built) = built.filter(|it| it.info.end == lost.info.end) else {
-            return Ok(Work::Done);
+            return Ok(Extension::Blocked);
         };
         let new = StoredPack { id: ObjectId::new(self.manifest.id.cycle), info: built.info };
         self.served.bucket.put(new.key(log.entry.id), built.bytes).await?;
         tracing::warn!(log = log.entry.name.as_str(), pack = %lost.key(log.entry.id), "a lost or unreadable pack was uploaded again");
         copy.packs[index] = new;
-        Ok(Work::remains_if(log.pack_to_repair(copy, survey.first_local).is_some()))
+        Ok(Extension::Added)
     }
 
     async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
@@ -245,26 +258,37 @@ impl<'a> Upload<'a> {
         survey: &Survey,
     ) -> Result<Extension, ServiceError> {
         let mut plan = Plan::of(copy.packed_to()..log.end, self.pack_bytes(log));
+        // The indexes of the packs that may be damaged.
+        let mut suspects = Vec::new();
         for older in self.absorbed(log, copy, survey.unpacked_bytes).iter().rev() {
             let reader = match self.served.bucket.pack(log.entry.id, older).await {
                 Ok(reader) => reader,
-                // A merge is only an optimization, so this pack stays as it is, and so do those before it.
+                // A merge is only an optimization, so it leaves out this pack and those before it.
                 Err(error) => {
                     tracing::warn!(%error, "a pack isn't merged, since it can't be read");
+                    suspects.push(copy.packs.len() - plan.absorbed.len() - 1);
                     break;
                 }
             };
             plan.absorbed.insert(0, reader);
             plan.base = older.info.base.max(copy.start);
         }
-        let has_absorbed = !plan.absorbed.is_empty();
+        let n_absorbed = plan.absorbed.len();
         let offsets = plan.offsets.clone();
         let built = match self.build(log, plan).await {
-            Err(_) if has_absorbed => {
+            Err(error) if n_absorbed > 0 => {
+                tracing::warn!(%error, "packs aren't merged, since their records can't be read");
+                suspects.extend(copy.packs.len() - n_absorbed..copy.packs.len());
                 self.build(log, Plan::of(offsets, self.pack_bytes(log))).await?
             }
             built => built?,
         };
+        // A damaged pack may have the right size, and would then pass the check before its eviction.
+        for index in suspects {
+            if copy.packs[index].info.base.max(copy.start) >= survey.first_local {
+                self.replace_pack(log, copy, index).await?;
+            }
+        }
         let Some(built) = built else { return Ok(Extension::Blocked) };
         self.put_pack(log.entry.id, built, copy).await?;
         Ok(Extension::Added)

@@ -89,6 +89,24 @@ async fn a_pack_that_cannot_be_read_is_not_merged_and_stops_no_log() {
 }
 
 #[tokio::test]
+async fn a_pack_that_a_merge_finds_damaged_is_uploaded_again_before_its_eviction() {
+    for quarter in 0..=4 {
+        let scene = Scene::new(backing_up()).await;
+        scene.fill("a", 0..1).await;
+        scene.flush().await;
+        scene.memory.edit(&scene.packs("a")[0], |mut bytes| {
+            let position = (bytes.len() - 1) * quarter / 4;
+            bytes[position] ^= 1;
+            Some(bytes)
+        });
+        let scene = scene.restart(evicting());
+        scene.fill("a", 1..2).await;
+        scene.flush().await;
+        assert_eq!((scene.starts("a").await, scene.read("a").await), ((0, 2), vec![0, 1]));
+    }
+}
+
+#[tokio::test]
 async fn a_log_whose_packs_are_rejected_stops_no_other() {
     let scene = Scene::new(evicting()).await;
     scene.fill("a", 0..2).await;
