@@ -105,6 +105,17 @@ pub(super) fn overtaken(log: &LogName) -> Failure {
         .hint("run the command again, or raise the log's --compact-min-lag")
 }
 
+/// In the last attempt of a pass, the source has deleted records that weren't copied, and that a copied cursor needs.
+pub(super) fn passed_cursor(log: &LogName) -> Failure {
+    let message = format!(
+        "the source deletes records of {log} as fast as they are copied, so the backup lacks some that one of its \
+         cursors has yet to read"
+    );
+    Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .field("log", log.as_str())
+        .hint("run the command again, or delete records less often")
+}
+
 /// A server has sent records of transactions, but not its catalog.
 pub(super) fn no_catalog(log: &LogName) -> Failure {
     let message = format!(

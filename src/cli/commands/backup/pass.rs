@@ -148,17 +148,17 @@ impl BackupPass<'_> {
         if let Some(log) = self.find_overtaken(cut, &finished)? {
             return Ok(Some(log.clone()));
         }
-        if let Some(log) = finished.iter().find(|log| log.has_passed_cursor) {
-            if n_attempts < MAX_ATTEMPTS {
-                return Ok(Some(log.entry.name.clone()));
-            }
-            deletion::warn_of_passed_cursor(&log.entry.name);
+        if let Some(log) = finished.iter().find(|log| log.has_passed_cursor)
+            && n_attempts < MAX_ATTEMPTS
+        {
+            return Ok(Some(log.entry.name.clone()));
         }
         self.write_cut(cut, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
         }
         self.pack_decided(&finished, is_first, outcome)?;
+        deletion::report_passed_cursors(&finished, outcome);
         if !self.options.is_restore {
             self.own(self.backup.ensure_id())?;
         }

@@ -2,9 +2,11 @@
 
 use std::ops::Range;
 
+use super::super::mismatch;
+use super::super::outcome::Outcome;
 use super::{BackupPass, Finished};
 use crate::cli::reporting::failure::Failure;
-use crate::log::{LogEntry, LogName, Offset};
+use crate::log::{LogEntry, Offset};
 
 impl BackupPass<'_> {
     /// The first of the `missing` offsets, which neither the copy nor the source has, that wasn't deleted.
@@ -43,9 +45,28 @@ impl BackupPass<'_> {
     }
 }
 
-pub(super) fn warn_of_passed_cursor(log: &LogName) {
-    tracing::warn!(
-        "records of {log} are deleted as fast as they are copied, so a cursor in the backup points to deleted ones; \
-         the next run moves it"
-    );
+/// Fails the logs in which a consumer would skip records after a restore. Their cut is stored even so, because the
+/// cursors of the previous one are further behind.
+pub(super) fn report_passed_cursors(logs: &[Finished], outcome: &mut Outcome) {
+    for log in logs.iter().filter(|log| log.has_passed_cursor) {
+        outcome.failures.push(mismatch::passed_cursor(&log.entry.name));
+        outcome.may_recover = true;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_at_deleted_records_fails_a_run_but_does_not_end_one_that_follows() {
+        let mut logs = [Finished::unchanged(&LogEntry::default())];
+        let mut outcome = Outcome { n_logs: 1, ..Outcome::default() };
+        report_passed_cursors(&logs, &mut outcome);
+        assert!(outcome.failures.is_empty());
+        logs[0].has_passed_cursor = true;
+        report_passed_cursors(&logs, &mut outcome);
+        assert!(outcome.may_continue());
+        assert_eq!(outcome.take_worst().map(|failure| failure.exit.code()), Some(3));
+    }
 }
