@@ -233,6 +233,33 @@ fn deleted_records_are_no_gap_for_a_backup_and_stay_deleted_in_a_restore() {
 }
 
 #[test]
+fn a_purged_marker_is_a_gap_for_a_backup_only_while_it_has_records_that_are_not_deleted() {
+    for (before, exit) in [(5, 4), (10, 0), (11, 0)] {
+        let mut broker = Broker(block_on(Servers::standalone(&[])));
+        let mut kafka = broker.connect();
+        kafka
+            .create_topic(TOPIC, 1, &[("cleanup.policy", "compact,delete".to_owned())])
+            .expect("created");
+        fill(&mut kafka, TOPIC, 0..10);
+        let dir = broker.0.log_dir(0);
+        let copy = dir.with_extension("copy");
+        back_up(&dir, &copy).success();
+        fill(&mut kafka, TOPIC, 10..12);
+        let marker = Record { key: Some(vec![0]), value: None, ..Record::of(b"") };
+        assert_eq!(kafka.produce(TOPIC, &Batch::of(&[marker]).encode()), Ok(12));
+        fill(&mut kafka, TOPIC, 13..15);
+        assert_eq!(kafka.delete_records(TOPIC, before), Ok(before));
+        assert!(broker.0.end(0, Signal::TERM));
+        run_in(&dir, "--log t pack --retain-deletes 0s").success();
+        let output = back_up(&dir, &copy);
+        assert_eq!(output.exit, Some(exit), "{before}: {}", output.stderr);
+        if exit == 0 {
+            assert_eq!(values_in(&restore(&copy)), lines(13..15));
+        }
+    }
+}
+
+#[test]
 fn all_nodes_keep_the_start_through_a_kill_and_a_snapshot() {
     let (mut servers, leader) = start_cluster(&[STEADY, "--wal-bytes=32KiB"]);
     let [late, killed] = others(leader);

@@ -1,5 +1,5 @@
 //! Records that the source of a backup has deleted with DeleteRecords. The copy hides them as its source does, and only
-//! pruning removes their segments.
+//! pruning removes their segments. Without `--prune`, that happens only if they would make a compacted copy stale.
 
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::LogEntry;

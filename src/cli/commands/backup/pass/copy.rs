@@ -204,6 +204,11 @@ impl BackupPass<'_> {
                 // one.
                 self.follows(log, copy, first, &frames)?;
                 if copy.is_stale_for(&frames) {
+                    // Deleted records need no delete markers, so the copy may be able to continue without them.
+                    let deleted_to = log.deleted_to.max(copy.deleted_to());
+                    self.own(copy.prune(deleted_to))?;
+                }
+                if copy.is_stale_for(&frames) {
                     return Err(mismatch::stale(&log.name, &(first..frames.purged_to), self.path));
                 }
                 match copy.append(&frames) {
