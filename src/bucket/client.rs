@@ -191,6 +191,11 @@ impl Bucket {
         Err(LogError::BucketRejected { reason })
     }
 
+    /// The last cycle that has uploaded an object, or 0 if there is none.
+    pub(crate) async fn highest_cycle(&self) -> Result<u64, LogError> {
+        Ok(self.list().await?.iter().filter_map(|(key, _)| key.cycle()).max().unwrap_or(0))
+    }
+
     /// Replaces the root, unless it has changed since `old` was read. This is the commit point of a cycle.
     ///
     /// After a failure, the new root may be the current one, now or later.

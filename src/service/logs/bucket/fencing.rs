@@ -55,7 +55,11 @@ impl Base {
             Some(root) if takes_over => own_for_takeover(served, &catalog, root).await?,
             Some(_) => return Ok(Admission::Fenced(advice_for_foreign_root(&state))),
             None => match check_may_begin(served, &catalog, goal).await {
-                Ok(()) => None,
+                Ok(()) => {
+                    // A new backup begins with cycle 1, whatever the server has had at another URL.
+                    state.confirmed = None;
+                    None
+                }
                 Err(LogError::BucketRejected { reason }) => return Ok(Admission::Fenced(reason)),
                 Err(error) => return Err(error.into()),
             },
@@ -91,7 +95,7 @@ impl Base {
         match stored {
             None => store(context, self.state.clone()).await,
             Some(stored) if self.root.is_none() && stored.url != self.state.url => {
-                store(context, BucketState { confirmed: None, ..self.state.clone() }).await
+                store(context, self.state.clone()).await
             }
             Some(_) => Ok(()),
         }
@@ -139,8 +143,13 @@ async fn check_may_begin(
     }
     match catalog.bucket.as_ref().filter(|stored| stored.url == *url) {
         None => served.bucket.check_no_records().await,
-        // Any objects are those of this server's unfinished first cycle.
-        Some(stored) if stored.confirmed.is_none() => Ok(()),
+        // This server's unfinished first cycle may have left objects. Those of later cycles are another server's.
+        Some(stored) if stored.confirmed.is_none() => {
+            if served.bucket.highest_cycle().await? > 1 {
+                served.bucket.check_no_records().await?;
+            }
+            Ok(())
+        }
         Some(_) => Err(lacks_backup()),
     }
 }

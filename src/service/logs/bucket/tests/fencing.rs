@@ -61,6 +61,20 @@ async fn only_the_last_writer_may_write_a_lost_root_again() {
     assert_fenced(&old).await;
 }
 
+#[tokio::test]
+async fn a_server_whose_first_cycle_has_failed_stays_fenced_if_a_rival_loses_the_root() {
+    let scene = Scene::new(evicting()).await;
+    scene.fail_at_root(Goal::Backup, FAIL).await;
+    let rival = scene.copy(evicting());
+    rival.back_up().await;
+    rival.fill("a", 0..6).await;
+    rival.flush().await;
+    scene.memory.edit("root", |_| None);
+    let names = scene.memory.names();
+    assert!(scene.attempt(Goal::Flush).await.fenced);
+    assert_eq!(scene.memory.names(), names);
+}
+
 /// Flushes, and expects the change of the URL to be the only problem.
 async fn flush_unconfirmed(scene: &Scene) {
     let problems = scene.attempt(Goal::Flush).await.problems;
