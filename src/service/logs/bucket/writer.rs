@@ -111,6 +111,8 @@ impl<'a> Writer<'a> {
         if goal == Goal::TakeOver {
             self.has_committed = false;
             self.saver.due = Save::Always;
+            // A bucket that has lost its root may have lost packs, too, which the sweep's listing finds.
+            self.sweeper.due = None;
             // A takeover is done with its first commit.
             return self.cycle(goal).await;
         }

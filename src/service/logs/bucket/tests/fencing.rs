@@ -75,6 +75,18 @@ async fn a_server_whose_first_cycle_has_failed_stays_fenced_if_a_rival_loses_the
     assert_eq!(scene.memory.names(), names);
 }
 
+#[tokio::test]
+async fn a_takeover_reports_the_packs_that_were_lost_with_the_root() {
+    let scene = Scene::evicted().await;
+    let mut writer = scene.writer();
+    writer.run(Some(Goal::Backup)).await.unwrap();
+    scene.memory.edit("root", |_| None);
+    scene.memory.edit(&scene.packs("a")[0], |_| None);
+    writer.run(Some(Goal::TakeOver)).await.unwrap();
+    let problems = scene.status().await.problems;
+    assert!(problems.concat().contains("has lost objects"), "{problems:?}");
+}
+
 /// Flushes, and expects the change of the URL to be the only problem.
 async fn flush_unconfirmed(scene: &Scene) {
     let problems = scene.attempt(Goal::Flush).await.problems;
