@@ -53,6 +53,16 @@ fn another_prefix_is_a_problem_across_restarts_until_it_is_confirmed() {
 }
 
 #[test]
+fn a_confirmation_reports_that_the_bucket_lacks_packs() {
+    let mut server = Server::stopped_with_evicted();
+    server.packs().iter().for_each(|name| server.s3.remove(name));
+    server.start_again();
+    let confirmed = server.on_server("bucket confirm");
+    assert_eq!(confirmed.exit, Some(exit::FAILED));
+    assert!(confirmed.stdout.contains("has lost objects"), "{}", confirmed.stdout);
+}
+
+#[test]
 fn a_corrected_prefix_continues_the_real_backup() {
     let mut server = with_records();
     let real = server.url.clone();

@@ -52,11 +52,15 @@ pub(super) fn confirmed(
     out: &mut impl Write,
 ) -> io::Result<Exit> {
     let url = (!status.url.is_empty()).then_some(&status.url);
-    let sentence = match url {
+    let mut text = match url {
         Some(url) => format!("confirmed that the backup is in {}", printable(url)),
         None => "confirmed that the server has no backup in a bucket".to_owned(),
     };
-    print_result(out, context.output, &sentence, &json!({"url": url})).map(|()| Exit::Done)
+    // The operator's next step may be to delete the former backup.
+    let problems = &status.problems;
+    text.extend(problems.iter().map(|problem| format!("\nproblem: {}", printable(problem))));
+    print_result(out, context.output, &text, &json!({"url": url, "problems": problems}))?;
+    Ok(if problems.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
 pub(super) fn verified(
