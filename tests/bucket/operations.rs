@@ -117,7 +117,8 @@ fn a_fenced_server_goes_on_serving_and_its_hint_makes_it_the_writer_again() {
     assert_eq!(server.document("/v1/bucket")["fenced"], true);
     server.append(15..17);
     assert_eq!(server.on_server("--log t read").success(), lines(0..17));
-    assert_fails(server.on_server("bucket take-over"), exit::USAGE, "--yes");
+    let preview = assert_fails(server.on_server("bucket take-over"), exit::USAGE, "--yes");
+    assert!(preview.contains("at the same offsets"), "{preview}");
     assert_eq!(server.s3.names(), names, "a fenced server writes nothing");
 
     assert!(said.contains("`proglog bucket take-over` shows"), "{said}");

@@ -62,7 +62,14 @@ impl Logs {
                 "the backup is this server's own, so a takeover drops nothing".to_owned(),
             ]);
         }
-        Ok(preview_takeover(bucket, current, own.confirmed).await?)
+        let mut lines = preview_takeover(bucket, current, own.confirmed).await?;
+        if own.confirmed.is_some() {
+            // Manifests don't show where two histories part, so only their ends were compared.
+            let caveat = "if the other server has continued from an older state than this one's last backup, the \
+                          records that it has written at the same offsets are dropped, too";
+            lines.push(caveat.to_owned());
+        }
+        Ok(lines)
     }
 
     /// Exports the metrics of the bucket, and logs a change of it that no operator has confirmed.
