@@ -82,7 +82,7 @@ fn parse(part: extended::CatalogPart) -> Option<(LogEntry, Offset)> {
 }
 
 fn parse_ids(pages: Vec<v1::TransactionalIds>) -> Option<KeptIds> {
-    let has_hidden = pages.iter().any(|page| page.has_hidden);
+    let n_hidden = pages.iter().map(|page| page.n_hidden as usize).sum();
     let ids = pages.into_iter().flat_map(|page| page.ids).map(|message| {
         let v1::TransactionalId { id, producer_id, timeout_ms, committed, used_us } = message;
         TransactionChange::check_id(&id).ok()?;
@@ -91,5 +91,5 @@ fn parse_ids(pages: Vec<v1::TransactionalIds>) -> Option<KeptIds> {
         });
         Some((id, KeptId { producer_id, timeout_ms, last_outcome, used_us }))
     });
-    Some(KeptIds { ids: ids.collect::<Option<_>>()?, has_hidden })
+    Some(KeptIds { ids: ids.collect::<Option<_>>()?, n_hidden })
 }

@@ -281,6 +281,8 @@ impl BackupDir {
         ids: Option<&KeptIds>,
     ) -> Result<(), LogError> {
         let catalog = self.catalog()?;
+        let ids = ids.map(|ids| ids.with_hidden_of(&catalog));
+        let ids = ids.as_ref();
         if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry))
             && ids.is_none_or(|ids| ids.are_in(&catalog))
         {

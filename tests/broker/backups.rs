@@ -229,6 +229,8 @@ fn a_backup_gets_the_ids_that_the_acl_allows_and_says_if_there_are_more() {
         let ran = run(&format!("backup {} {}", copy.path().display(), server.flags(who)));
         assert_eq!(ran.stderr.contains("the ACL hides them"), who == "ann", "{}", ran.stderr);
         ran.success();
+        // A later run removes none of the ids that are hidden from it.
+        run(&format!("backup {} {}", copy.path().display(), server.flags("ann"))).success();
         let ids = ids(copy.path());
         assert_eq!((ids.len(), &*ids[n_ids - 1]), (n_ids, "id-99 committed"));
     }

@@ -26,8 +26,8 @@ pub(crate) struct KeptId {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeptIds {
     pub(crate) ids: BTreeMap<String, KeptId>,
-    /// Whether the source has further ids, which its ACL hides from the caller.
-    pub(crate) has_hidden: bool,
+    /// How many further ids the source has, which its ACL hides from the caller.
+    pub(crate) n_hidden: usize,
 }
 
 impl KeptId {
@@ -59,7 +59,7 @@ impl KeptIds {
     pub(crate) fn of(catalog: &Catalog) -> KeptIds {
         let ids =
             catalog.transactions_after("").map(|(id, state)| (id.to_owned(), KeptId::of(state)));
-        KeptIds { ids: ids.collect(), has_hidden: false }
+        KeptIds { ids: ids.collect(), n_hidden: 0 }
     }
 
     /// Moves all times of use forward until the newest is `now_us`, so that the ids of an old backup don't expire right
@@ -70,6 +70,19 @@ impl KeptIds {
             kept.used_us += now_us.saturating_sub(newest_us);
         }
         self
+    }
+
+    /// Adds the ids of a copy that the source may be hiding. A hidden id looks like an expired one, and the oldest ids
+    /// expire first, so this takes the newest ones. The copy thus never has more ids than its source.
+    pub(super) fn with_hidden_of(&self, copy: &Catalog) -> KeptIds {
+        let own = copy.transactions_after("");
+        let mut unlisted = Vec::from_iter(own.filter(|(id, _)| !self.ids.contains_key(*id)));
+        unlisted.sort_by_key(|(_, state)| state.used_us);
+        let mut kept = self.clone();
+        for (id, state) in unlisted.into_iter().rev().take(self.n_hidden) {
+            kept.ids.insert(id.to_owned(), KeptId::of(state));
+        }
+        kept
     }
 
     /// Whether a catalog has exactly these ids.
@@ -102,7 +115,7 @@ mod tests {
     fn used_at(times: &[(&str, u64)]) -> KeptIds {
         let kept = |used_us| KeptId { producer_id: 7, timeout_ms: 1, last_outcome: None, used_us };
         let ids = times.iter().map(|(id, used_us)| ((*id).to_owned(), kept(*used_us)));
-        KeptIds { ids: ids.collect(), has_hidden: false }
+        KeptIds { ids: ids.collect(), n_hidden: 0 }
     }
 
     #[test]
@@ -110,6 +123,16 @@ mod tests {
         let mut catalog = Catalog::default();
         used_at(&[("new", 30), ("old", 10)]).renewed(1000).put_into(&mut catalog);
         assert!(used_at(&[("new", 1000), ("old", 980)]).are_in(&catalog));
+    }
+
+    #[test]
+    fn a_copy_keeps_as_many_unlisted_ids_as_its_source_hides() {
+        let mut catalog = Catalog::default();
+        used_at(&[("hidden", 20), ("listed", 30), ("old", 10)]).put_into(&mut catalog);
+        let later = KeptIds { n_hidden: 1, ..used_at(&[("listed", 40)]) };
+        let kept = later.with_hidden_of(&catalog);
+        kept.put_into(&mut catalog);
+        assert!(used_at(&[("hidden", 20), ("listed", 40)]).are_in(&catalog));
     }
 
     #[test]

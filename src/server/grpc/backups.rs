@@ -84,7 +84,7 @@ fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = exten
         let mut page = v1::TransactionalIds::default();
         for (id, state) in states {
             if !caller.may_back_up_transaction(id) {
-                page.has_hidden = true;
+                page.n_hidden += 1;
                 continue;
             }
             let KeptId { producer_id, timeout_ms, last_outcome, used_us } = KeptId::of(state);

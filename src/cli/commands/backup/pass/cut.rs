@@ -144,7 +144,7 @@ impl BackupPass<'_> {
     pub(super) fn note_missing_ids(&self, ids: Option<&KeptIds>) {
         let cause = match ids {
             None => "the server is older than 0.1.4, so upgrade it or back up its directory",
-            Some(ids) if ids.has_hidden => {
+            Some(ids) if ids.n_hidden > 0 => {
                 "the ACL hides them, so ask for `consume` on `transaction:ID` or on `*`"
             }
             Some(_) => return,
