@@ -226,9 +226,10 @@ fn a_backup_gets_the_ids_that_the_acl_allows_and_says_if_there_are_more() {
     }
     for (who, n_ids) in [("all", 260), ("ann", 1)] {
         let copy = tempfile::tempdir().expect("a place");
-        let ran = run(&format!("backup {} {}", copy.path().display(), server.flags(who)));
+        let flags = server.flags(who);
+        let ran = run(&format!("backup {} {flags} --output json", copy.path().display()));
         assert_eq!(ran.stderr.contains("the ACL hides them"), who == "ann", "{}", ran.stderr);
-        ran.success();
+        assert_eq!(ran.success().contains("may_lack_transactional_ids"), who == "ann");
         // A later run removes none of the ids that are hidden from it.
         run(&format!("backup {} {}", copy.path().display(), server.flags("ann"))).success();
         let ids = ids(copy.path());

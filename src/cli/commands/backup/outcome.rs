@@ -26,6 +26,8 @@ pub(super) struct Outcome {
     pub(super) may_recover: bool,
     /// The logs of the backup that the source neither lists nor has deleted, because its ACL hides them.
     pub(super) hidden: Vec<LogName>,
+    /// Why the source hasn't sent all its transactional ids, if a copied log has transactions.
+    pub(super) cause_of_missing_ids: Option<&'static str>,
 }
 
 /// What a pass has changed in the backup of one log.
@@ -39,6 +41,8 @@ pub(super) struct Copied {
     pub(super) n_pruned: u64,
     /// Whether the copy had records, but none that the source has, too.
     pub(super) is_uncompared: bool,
+    /// Whether the log has transactions, and the source hasn't sent all its transactional ids.
+    pub(super) may_lack_ids: bool,
     /// If the source has deleted this log and created it again: the directory in which the old log's copy was set
     /// aside.
     pub(super) set_aside: Option<PathBuf>,
@@ -119,6 +123,16 @@ impl Outcome {
         }
     }
 
+    /// Warns of missing transactional ids, unless the `previous` pass has lacked them for the same reason.
+    pub(super) fn warn_of_missing_ids(&self, previous: &Outcome) {
+        let Some(cause) = self.cause_of_missing_ids else { return };
+        if previous.cause_of_missing_ids != Some(cause) {
+            tracing::warn!(
+                "the backup may lack transactional ids, which Flink needs after a restore: {cause}"
+            );
+        }
+    }
+
     /// Whether the pass has removed records or logs from the backup.
     pub(super) fn has_pruned(&self) -> bool {
         self.logs
@@ -142,7 +156,7 @@ impl Copied {
     }
 
     pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        let Copied { name, offsets, n_copied, n_lost, n_pruned, is_uncompared, set_aside } = self;
+        let Copied { name, offsets, n_copied, n_lost, n_pruned, set_aside, .. } = self;
         if context.is_json() {
             let mut document = json!({
                 "log": name.as_str(),
@@ -154,8 +168,11 @@ impl Copied {
                 "deleted": offsets.is_none(),
                 "set_aside": set_aside.as_ref().map(|dir| dir.display().to_string()),
             });
-            if *is_uncompared {
+            if self.is_uncompared {
                 document["uncompared"] = true.into();
+            }
+            if self.may_lack_ids {
+                document["may_lack_transactional_ids"] = true.into();
             }
             return print_json(out, &document);
         }

@@ -134,7 +134,6 @@ impl BackupPass<'_> {
         let shows_notes = is_first && is_first_attempt;
         if has_transactions && shows_notes {
             self.note_left_out(&excluded);
-            self.note_missing_ids(cut.as_ref().and_then(|cut| cut.ids.as_ref()));
         }
         let checked = self.prepare(logs, (cut.as_ref(), &catalog), shows_notes, outcome)?;
         let finished = self.copy_all(checked, is_first, outcome)?;
@@ -156,6 +155,7 @@ impl BackupPass<'_> {
         self.write_cut(cut, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
+            cut::note_missing_ids(cut, &finished, outcome);
         }
         self.pack_decided(&finished, is_first, outcome)?;
         deletion::report_passed_cursors(&finished, outcome);

@@ -102,6 +102,7 @@ impl Session<'_> {
                     ended.and_then(|()| self.backup.close().map_err(|error| Failure::from(&error)));
             }
             outcome.warn_of_uncompared(&mut warned);
+            outcome.warn_of_missing_ids(&previous);
             if outcome.has_pruned() && !context.is_json() {
                 context.note(&format!("the backup was pruned ({})", Place::directory(self.path)));
             }

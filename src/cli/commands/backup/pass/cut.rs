@@ -4,6 +4,8 @@
 //! numbers in one write, after all frames. Until then, the frames of newer transactions count as undecided in the copy,
 //! so a backup that is killed still reads and restores as the previous cut.
 
+use std::collections::BTreeSet;
+
 use super::super::mismatch;
 use super::super::outcome::Outcome;
 use super::super::session::LOST_OUTCOMES;
@@ -13,7 +15,6 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::counted;
 use crate::cli::target::{Bounds, Cut};
 use crate::log::backup::LogCopy;
-use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogName, Offset};
 use crate::text::time::now_us;
@@ -140,20 +141,6 @@ impl BackupPass<'_> {
         }
     }
 
-    /// Says so if a server hasn't sent all its transactional ids.
-    pub(super) fn note_missing_ids(&self, ids: Option<&KeptIds>) {
-        let cause = match ids {
-            None => "the server is older than 0.1.4, so upgrade it or back up its directory",
-            Some(ids) if ids.n_hidden > 0 => {
-                "the ACL hides them, so ask for `consume` on `transaction:ID` or on `*`"
-            }
-            Some(_) => return,
-        };
-        self.context.note(&format!(
-            "the backup lacks transactional ids, which Flink needs after a restore: {cause}"
-        ));
-    }
-
     /// Says that the logs which `--log` or `--exclude` leave out aren't part of the cut.
     pub(super) fn note_left_out(&self, excluded: &[LogEntry]) {
         let names = excluded.iter().take(MAX_NAMED_LOGS).map(|log| log.name.to_string());
@@ -177,5 +164,23 @@ pub(super) fn note_failed(outcome: &mut Outcome) {
     for failure in &mut outcome.failures {
         failure.message +=
             ". The backup may lack records or cursors of committed transactions in this log";
+    }
+}
+
+/// Marks the logs with transactions if a server hasn't sent all its transactional ids. That is no failure, since nothing
+/// tells whether those ids have written to these logs.
+pub(super) fn note_missing_ids(cut: &Cut, logs: &[Finished], outcome: &mut Outcome) {
+    let cause = match &cut.ids {
+        None => "the server is older than 0.1.4, so upgrade it or back up its directory",
+        Some(ids) if ids.n_hidden > 0 => {
+            "the ACL hides them, so ask for `consume` on `transaction:ID` or on `*`"
+        }
+        Some(_) => return,
+    };
+    let with_transactions = logs.iter().filter(|log| !log.entry.numbers.is_unused());
+    let names = BTreeSet::from_iter(with_transactions.map(|log| &log.entry.name));
+    for log in outcome.logs.iter_mut().filter(|log| names.contains(&log.name)) {
+        log.may_lack_ids = true;
+        outcome.cause_of_missing_ids = Some(cause);
     }
 }
