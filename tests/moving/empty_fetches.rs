@@ -59,7 +59,10 @@ fn records_that_never_come_fail_the_run_until_their_loss_is_accepted() {
     moving.backup("--final").success();
     assert_eq!(n_empty.swap(0, SeqCst), 1);
     produce(&mut moving.kafka(), "prices", &[keyed(4)]);
-    moving.backup("--final").success();
+    // Kafka's newest record among the common offsets is one that the copy has marked as lost.
+    let continued = moving.backup("--final");
+    assert_says(&continued.stderr, "log prices: the backup can't be compared");
+    continued.success();
     assert_eq!(moving.copied_offsets("prices"), [3]);
     moving.in_copy("verify --all");
 }

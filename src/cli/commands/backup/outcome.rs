@@ -106,7 +106,7 @@ impl Outcome {
         );
         if let Some(logs) = named("log", &new) {
             tracing::warn!(
-                "{logs}: the backup can't be compared with the source, which no longer has any of its records. If the \
+                "{logs}: the backup can't be compared with the source, because no common record was found. If the \
                  source was replaced or restored, start another backup in a new directory"
             );
         }

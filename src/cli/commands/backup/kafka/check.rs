@@ -58,8 +58,9 @@ pub(super) fn check_all(
             partition.report.is_uncompared |= search.newest.is_none()
                 && partition.failure.is_none()
                 && !partition.copied().is_empty();
-            let compared =
-                search.newest.map_or(Ok(()), |newest| compare(session, partition, newest));
+            let compared = search
+                .newest
+                .map_or(Ok(()), |(offset, digest)| compare(session, partition, offset, digest));
             partition.tolerate(compared)?;
         }
     }
@@ -128,11 +129,13 @@ fn read_windows(
 
 fn compare(
     session: &Session<'_>,
-    partition: &Partition,
-    (offset, digest): (Offset, u64),
+    partition: &mut Partition,
+    offset: Offset,
+    digest: u64,
 ) -> Result<(), Failure> {
     let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
     let found = session.own(copy.find(offset))?;
+    partition.report.is_uncompared |= found == Found::Unknown;
     if found == Found::Record(digest) || found == Found::Unknown {
         return Ok(());
     }
