@@ -116,6 +116,27 @@ fn content(fs: Arc<dyn FileSystem>, dir: &Path) -> Vec<(LogEntry, Vec<Record>)> 
 
 #[test]
 fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
+    back_up_with_crashes(grow);
+}
+
+#[test]
+fn a_backup_of_compressed_packs_continues_after_a_crash_at_any_call() {
+    back_up_with_crashes(|dir| {
+        grow(dir);
+        let default = Arc::new(Log::open(dir, LogConfig::default()).unwrap());
+        let logs = LogSet::beside(&default).unwrap();
+        let orders = logs.get(&LogName::new("orders").unwrap()).unwrap();
+        // One log ends with a pack, and the other with a plain segment.
+        orders.seal().unwrap();
+        let options = PackOptions { compress: true, merge_bytes: 0, ..PackOptions::default() };
+        default.pack(&options).unwrap();
+        orders.pack(&options).unwrap();
+        assert!(orders.pack_status().packed_bytes > 0);
+    });
+}
+
+/// Makes a first and an incremental backup of a source that `grow` writes.
+fn back_up_with_crashes(grow: fn(&Path)) {
     let older = tempfile::tempdir().unwrap();
     let newer = tempfile::tempdir().unwrap();
     grow(older.path());
