@@ -1,8 +1,8 @@
 //! DeleteRecords sets the log start offset exactly: for every reader, through restarts and snapshots, and in backups.
 
-use std::fs;
 use std::ops::Range;
 use std::path::Path;
+use std::{fs, thread};
 
 use proglog::log::{Append, Log, LogConfig, LogError, LogReader, NewRecord, Offset};
 use rustix::process::Signal;
@@ -230,6 +230,23 @@ fn deleted_records_are_no_gap_for_a_backup_and_stay_deleted_in_a_restore() {
     block_on(broker.0.run(0, "--log t truncate --before 20")).expect("truncated");
     let gap = run(&of_server);
     assert!(gap.exit == Some(4) && gap.stderr.contains("offsets 16 to 19"), "{}", gap.stderr);
+}
+
+#[test]
+fn deletions_during_a_backup_do_not_fail_it() {
+    let (broker, mut kafka) = filled(&[]);
+    let copy = broker.0.log_dir(0).with_extension("copy");
+    let command = format!("backup {} --server {}", copy.display(), broker.0.grpc[0]);
+    let backups = thread::spawn(move || {
+        for _ in 0..5 {
+            run(&command).success();
+        }
+    });
+    for offset in (10..10_000).take_while(|_| !backups.is_finished()) {
+        fill(&mut kafka, TOPIC, offset..offset + 1);
+        assert_eq!(kafka.delete_records(TOPIC, -1), Ok(offset + 1));
+    }
+    backups.join().expect("all backups succeed");
 }
 
 #[test]

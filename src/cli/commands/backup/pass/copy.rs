@@ -81,7 +81,11 @@ impl BackupPass<'_> {
         if !self.own(copy.needs_producers())? {
             return Ok(());
         }
-        let table = self.source.saved_producers(log, copy.offsets().end)?;
+        let table = match self.source.saved_producers(log, copy.offsets().end) {
+            // The source has just removed all that the copy has. The next pass continues after that, and asks again.
+            Err(failure) if failure.code == "offset_out_of_range" => return Ok(()),
+            table => table?,
+        };
         self.own(copy.save_producers(&table))
     }
 
