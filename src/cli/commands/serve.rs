@@ -73,7 +73,7 @@ Examples:
   proglog serve --http-addr localhost:0           any free port, which is printed
   proglog -v serve --fsync interval:1s            with one line per request on standard error
   proglog serve --retain-age 30d --retain-bytes 100GiB
-  proglog serve --bucket s3://backups/proglog     with a backup that is at most a minute old
+  proglog serve --bucket s3://backups/proglog     with a backup that is updated each minute
   proglog --config proglog.toml serve --check-config
   proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
   proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
