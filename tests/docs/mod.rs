@@ -2,7 +2,7 @@
 //!
 //! - `commands`: the commands and flags that pages and hints name
 //! - `errors`: the table of errors of HTTP and gRPC
-//! - `limits`: the limits of docs/reliability.md, tried on a server
+//! - `limits`: the limits of docs/reliability.md and docs/reference/limits.md, tried on a server
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
 //! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and
@@ -82,7 +82,7 @@ fn flags<'a>(text: &'a str, mark: &'static str) -> impl Iterator<Item = &'a str>
 #[test]
 fn links_lead_somewhere() {
     for page in Page::all() {
-        for link in page.links().filter(|link| !link.starts_with("http")) {
+        for link in page.links().filter(|link| !link.contains("://")) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let folder = page.path.parent().expect("a folder");
             let target = if file.is_empty() { page.path.clone() } else { folder.join(file) };

@@ -29,12 +29,16 @@ impl Page {
         top.into_iter().map(PathBuf::from).chain(Page::in_docs()).map(Page::read).collect()
     }
 
-    /// Returns the paths of the pages in `docs/`.
+    /// Returns the paths of the guides and of the reference pages.
     pub(crate) fn in_docs() -> Vec<PathBuf> {
-        let entries = fs::read_dir(root().join("docs")).expect("docs/");
-        let names =
-            entries.map(|entry| Path::new("docs").join(entry.expect("an entry").file_name()));
-        names.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+        let mut paths: Vec<PathBuf> = Vec::new();
+        for folder in ["docs", "docs/reference"] {
+            for entry in fs::read_dir(root().join(folder)).expect("a folder") {
+                paths.push(Path::new(folder).join(entry.expect("an entry").file_name()));
+            }
+        }
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
+        paths
     }
 
     /// Returns the lines outside of code blocks and tables.
