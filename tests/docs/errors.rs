@@ -1,4 +1,4 @@
-//! The table in docs/errors.md lists the errors that a server returns, no more and no less.
+//! The table in docs/reference/errors.md lists the errors that a server returns, no more and no less.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -87,7 +87,7 @@ fn screaming(name: &str) -> String {
 /// Returns the codes that the table lists for HTTP, each with its statuses.
 fn http_rows() -> BTreeSet<(String, u16)> {
     let mut codes = BTreeSet::new();
-    for row in Page::read("docs/errors.md").rows("Codes") {
+    for row in Page::read("docs/reference/errors.md").rows("Codes") {
         for status in items(&row[1]) {
             let status = status.parse().expect("a status");
             codes.extend(items(&row[0]).map(|code| (code.to_owned(), status)));
@@ -98,7 +98,7 @@ fn http_rows() -> BTreeSet<(String, u16)> {
 
 /// Returns the rows that the table has for gRPC, by reason.
 fn grpc_rows() -> BTreeMap<String, GrpcRow> {
-    let rows = Page::read("docs/errors.md").rows("Codes");
+    let rows = Page::read("docs/reference/errors.md").rows("Codes");
     let reasons = |row: &Vec<String>| {
         let numbers = items(&row[3]).map(str::to_owned).collect();
         let documented = GrpcRow { code: row[2].clone(), numbers };
@@ -119,9 +119,9 @@ async fn each_failure_of_a_log_is_reported_as_documented() {
     for failure in failures::all() {
         let server = Server::rejecting_with(failure).await;
         let response = server.http_error().await;
-        assert!(http.contains(&response), "docs/errors.md has no row for {response:?}");
+        assert!(http.contains(&response), "docs/reference/errors.md has no row for {response:?}");
         let (reason, row) = server.grpc_error().await;
-        assert_eq!(grpc.get(&reason), Some(&row), "docs/errors.md, {reason}");
+        assert_eq!(grpc.get(&reason), Some(&row), "docs/reference/errors.md, {reason}");
     }
 }
 

@@ -24,7 +24,7 @@ use support::{Server, scrape};
 
 const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../deploy/helm/proglog/files/dashboard.json");
-const DOCUMENTATION: &str = include_str!("../../docs/metrics.md");
+const DOCUMENTATION: &str = include_str!("../../docs/reference/metrics.md");
 
 /// Returns all metrics of a server after one request of each kind, those of a server with transactions or a
 /// bucket, and those of a cluster node.
