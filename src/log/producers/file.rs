@@ -1,4 +1,4 @@
-//! The file `producers`: a saved table. `docs/format.md`, "Producers", specifies its bytes.
+//! The file `producers`: a saved table. `docs/reference/format-records.md`, "Producers", specifies its bytes.
 //!
 //! The file is synced only for a compacted log, whose frames can't replace it. One that a power cut has torn fails its
 //! checksum, and counts as missing.

@@ -1,5 +1,5 @@
-//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/format.md`, "The folder
-//! `raft/`", specifies the bytes.
+//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/reference/format-cluster.md`,
+//! "The folder `raft/`", specifies the bytes.
 //!
 //! ```text
 //! id          which node this is; a log with this file belongs to a cluster

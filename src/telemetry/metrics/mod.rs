@@ -1,4 +1,4 @@
-//! The metrics of one server, and the text formats of their exposition. `docs/metrics.md` lists them all.
+//! The metrics of one server, and the text formats of their exposition. `docs/reference/metrics.md` lists them all.
 
 mod bucket;
 mod collectors;

@@ -1,4 +1,4 @@
-//! What a response over HTTP says about an append, as docs/errors.md has it.
+//! What a response over HTTP says about an append, as docs/reference/errors.md has it.
 
 use crate::history::{Batch, Response};
 use crate::http::Reply;
