@@ -112,7 +112,8 @@ impl Member {
         };
         if namesakes.iter().any(is_live) {
             return Err(format!(
-                "another node called {} is running: each node needs a unique name",
+                "another node called {} is running: each node needs a unique name; if this node replaces it, wait a \
+                 few seconds",
                 peer.name
             )
             .into());

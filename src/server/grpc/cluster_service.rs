@@ -28,7 +28,8 @@ impl Cluster for ClusterService {
     ) -> Result<Response<v1::GetClusterResponse>, Status> {
         let not_replicated = || {
             let message = "the log isn't replicated: only this server has it";
-            with_code(Code::FailedPrecondition, "no_cluster", message, "`GetLog` describes it")
+            let hint = "`proglog info` with --server, or the method `GetLog`, describes it";
+            with_code(Code::FailedPrecondition, "no_cluster", message, hint)
         };
         let log = self.logs.default_log().map_err(|starting| status(&starting))?;
         let cluster = log.cluster().ok_or_else(not_replicated)?;

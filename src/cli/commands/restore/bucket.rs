@@ -109,7 +109,8 @@ impl BucketArgs {
             .map_err(|error| {
                 let failure = Failure::from(&error);
                 if failure.code == "no_such_log" {
-                    failure.hint(format!("`proglog bucket verify {url}` lists the logs"))
+                    failure.hint(format!("if it was deleted, give --at a time before that; `proglog bucket verify {url}` lists the \
+                         current logs and the saved times"))
                 } else {
                     failure
                 }
