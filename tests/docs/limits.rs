@@ -29,7 +29,7 @@ use tonic::transport::Channel;
 
 use crate::docs::page::Page;
 use crate::docs::recording_log::{Asked, RecordingLog};
-use crate::nodes::{Nodes, PATIENCE};
+use crate::nodes::{Nodes, PATIENCE, until};
 
 /// The numbers in the row of a limit that starts with these words, with KiB and MiB as bytes.
 fn limits_of(what: &str) -> Vec<usize> {
@@ -279,8 +279,17 @@ async fn of_a_batch_in_a_cluster() {
     for (more, expected) in [(1, Err("batch_too_large")), (0, Ok(Offset(15)))] {
         let mut records = vec![NewRecord::new(vec![7; most / 16 - per_record]); 16];
         records[0] = NewRecord::new(vec![7; most / 16 - per_record + more]);
-        let appended = follower.append(Batch { records, expected_offset: None }).await;
-        assert_eq!(appended.map(|it| it.last_offset).map_err(|error| error.code()), expected);
+        // On a very busy machine the request times out all the same, which says nothing about the limit.
+        let appended = until("the batch is decided", async || {
+            let batch = Batch { records: records.clone(), expected_offset: Some(Offset(0)) };
+            match follower.append(batch).await {
+                Ok(appended) => Some(Ok(appended.last_offset)),
+                Err(_) if follower.info().next == Offset(16) => Some(Ok(Offset(15))),
+                Err(error) if error.code() == "batch_too_large" => Some(Err(error.code())),
+                Err(_) => None,
+            }
+        });
+        assert_eq!(appended.await, expected);
     }
 }
 
