@@ -86,4 +86,4 @@ def check_manual_of_groups() -> None:
             produce(topic, [{"value": b"v", "partition": 2}] * 3)
             consume(topic, 3, "mailer")
         printed = [run(f"{command} --dir data") for command in commands]
-        assert printed[-1].startswith("deleted group mailer (server "), printed
+        assert printed[-1] == "deleted group mailer (directory data)\n", printed
