@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::cli::http::call;
 use crate::cli::logs::{assert_fails, in_both_modes};
-use crate::cli::support::{PATIENCE, Place, RunOutput, signal, wait};
+use crate::cli::support::{PATIENCE, Place, RunOutput, heeding_signals, signal, wait};
 
 #[test]
 fn a_loop_whose_command_fails_every_third_time_processes_each_record() {
@@ -151,8 +151,8 @@ fn after_a_signal_the_command_ends_without_seeing_the_end_of_its_input() {
     let words = "read --cursor c -- sh job".split(' ');
     for (sent, is_for_group) in [(Signal::KILL, false), (Signal::HUP, false), (Signal::TERM, true)]
     {
-        let mut reader =
-            place.command(words.clone()).process_group(0).spawn().expect("proglog starts");
+        let mut command = heeding_signals(&place.command(words.clone()));
+        let mut reader = command.process_group(0).spawn().expect("proglog starts");
         let mut said = BufReader::new(reader.stdout.take().expect("a pipe")).lines();
         assert_eq!(said.next().expect("a line").expect("text"), "ready");
         if is_for_group {

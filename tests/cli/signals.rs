@@ -8,26 +8,7 @@ use std::time::{Duration, Instant};
 use rustix::io::ioctl_fionread;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::support::{PATIENCE, Place, signal, wait};
-
-/// Returns the command with default signal handling, as a terminal starts it. The process that runs the tests may
-/// ignore signals, as after `nohup`, and children inherit that.
-fn heeding_signals(command: &Command) -> Command {
-    let mut heeding = Command::new("env");
-    heeding.arg("--default-signal=HUP,INT,QUIT").arg(command.get_program());
-    heeding.args(command.get_args());
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => heeding.env(name, value),
-            None => heeding.env_remove(name),
-        };
-    }
-    if let Some(dir) = command.get_current_dir() {
-        heeding.current_dir(dir);
-    }
-    heeding.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    heeding
-}
+use crate::cli::support::{PATIENCE, Place, heeding_signals, signal, wait};
 
 /// Starts an append that has read one line and waits for more.
 fn lingering(command: &mut Command) -> Child {

@@ -135,3 +135,22 @@ pub(crate) fn wait(child: &mut Child) -> ExitStatus {
         std::thread::sleep(Duration::from_millis(2));
     }
 }
+
+/// Returns the command with default signal handling, as a terminal starts it. The process that runs the tests may
+/// ignore signals, as after `nohup`, and children inherit that.
+pub(crate) fn heeding_signals(command: &Command) -> Command {
+    let mut heeding = Command::new("env");
+    heeding.arg("--default-signal=HUP,INT,QUIT").arg(command.get_program());
+    heeding.args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => heeding.env(name, value),
+            None => heeding.env_remove(name),
+        };
+    }
+    if let Some(dir) = command.get_current_dir() {
+        heeding.current_dir(dir);
+    }
+    heeding.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    heeding
+}
