@@ -31,7 +31,7 @@ jobs:
         jobs:
           - clippy embedded patches lint
           - macos
-          - tests interface dockerfile simulation portable
+          - tests slow interface dockerfile simulation portable
           - e2e chart disks backup bucket kafka console kubernetes
     steps:
       - uses: actions/checkout@v4

@@ -206,6 +206,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow; .ci/run runs it"]
     fn a_lost_block_of_billions_of_offsets_is_copied_with_one_response() {
         let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let [source, copy] =

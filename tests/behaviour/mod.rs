@@ -24,27 +24,32 @@ use deployments::{
 use runner::{run_concurrently, run_in_turn};
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn named_logs_of_a_standalone_server() {
     run_concurrently(&standalone(ROOMY));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn default_log_and_limits_of_a_standalone_server() {
     run_in_turn(&standalone(TIGHT));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn evicted_records_of_a_standalone_server() {
     let deployment = evicting_standalone(ROOMY).only(&["HTTP", "gRPC", "Kafka"]);
     run_concurrently(&deployment.only_rules("records::"));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn named_logs_of_a_cluster() {
     run_concurrently(&cluster(ROOMY).only(&["gRPC at a follower", "Kafka"]));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn default_log_and_limits_of_a_cluster() {
     run_in_turn(&cluster(TIGHT).only(&["HTTP at a follower"]));
 }
@@ -60,6 +65,7 @@ fn default_log_and_limits_of_a_local_log_set() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn named_logs_of_a_cluster_log_set() {
     run_concurrently(&cluster_log_set(ROOMY).only(&["ClusterLogSet at the leader"]));
 }

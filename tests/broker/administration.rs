@@ -151,6 +151,7 @@ const POLICY: &str = "p, root, *, admin\np, root, *, consume\np, root, *, produc
                       p, bob, t, consume\np, bob, group:bob, consume\n";
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn changing_an_offset_needs_the_permission_of_its_group() {
     let guarded = Guarded::start(POLICY);
     let [root, ann, bob] = ["root", "ann", "bob"].map(|who| guarded.flags(who));
@@ -282,6 +283,7 @@ fn nothing_expires_right_after_a_start() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_server_warns_when_its_catalog_is_nearly_full() {
     const N_PARTITIONS: i32 = 100;
     let broker = Broker::start();

@@ -107,6 +107,7 @@ fn start(server: &mut Servers) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_of_a_server_of_its_directory_or_of_a_backup_is_a_cut() {
     let mut source = Source::start();
     let copies = ["of-server", "of-directory", "of-backup"].map(|name| source.path(name));
@@ -330,6 +331,7 @@ fn a_copy_through_kafkas_protocol_has_the_committed_records_below_the_stable_off
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_of_a_cluster_or_of_a_nodes_directory_is_a_cut() {
     let (mut servers, leader) = start_cluster(&["--election-timeout=4s"]);
     let follower = (leader + 1) % servers.grpc.len();

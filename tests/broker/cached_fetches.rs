@@ -114,12 +114,14 @@ fn compare_fetches(servers: &Servers, address: &str) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn cached_fetches_equal_uncached_ones_on_a_standalone_server() {
     let broker = Broker::start();
     compare_fetches(&broker.0, broker.address());
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn cached_fetches_equal_uncached_ones_in_a_cluster() {
     let (servers, leader) = cluster();
     compare_fetches(&servers, &leader);

@@ -203,6 +203,7 @@ fn log_append_time_is_compressed_but_not_cached() {
 
 /// The producer reads no response, and with `acks=0` there is none.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_waiting_consumer_gets_the_producers_batches() {
     let Broker(standalone) = Broker::start();
     let address = standalone.kafka[0].clone();

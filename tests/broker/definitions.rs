@@ -154,6 +154,7 @@ fn restart_all(servers: &mut Servers) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn every_setting_reads_back_as_it_was_accepted_after_a_restart_a_failover_and_a_restore() {
     let (mut servers, leader) = start_cluster(&[]);
     // A follower forwards the definitions.
@@ -202,6 +203,7 @@ fn every_setting_outlives_the_kill_of_a_standalone_server_and_can_be_deleted() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn our_own_commands_replace_only_the_texts_that_they_outdate() {
     let (servers, leader) = start_cluster(&[]);
     let broker = Broker::start();

@@ -68,6 +68,7 @@ fn a_leader_hands_over_and_names_its_successor_before_it_drains() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_leader_without_a_quorum_ends_all_that_its_clients_wait_for() {
     /// Less than any timeout that would end these requests anyway.
     const SOON: Duration = Duration::from_secs(8);

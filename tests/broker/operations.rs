@@ -137,6 +137,7 @@ fn neither_a_size_nor_an_id_reveals_a_topic_that_the_caller_may_not_see() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_follower_serves_admin_tools_but_leaves_groups_to_the_coordinator() {
     let servers = block_on(Servers::with_kafka(3, &["--election-timeout=4s"]));
     let leader = block_on(servers.leader());

@@ -175,6 +175,7 @@ fn all_partitions_are_compressed_by_the_server_by_backups_and_by_pack() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_nodes_of_a_quiet_cluster_pack_the_topic_and_release_their_wals_once_none_lags() {
     let (mut servers, leader) = start_cluster(&[]);
     let [late, other] = [1, 2].map(|step| (leader + step) % 3);
@@ -210,6 +211,7 @@ fn the_nodes_of_a_quiet_cluster_pack_the_topic_and_release_their_wals_once_none_
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_snapshot_brings_the_codec() {
     let (mut servers, leader) = start_cluster(&["--wal-bytes=32KiB"]);
     let late = (leader + 1) % 3;

@@ -68,6 +68,7 @@ fn abort_until_saved(servers: &Servers, number: usize, producer: &mut Transactio
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_open_transaction_is_committed_at_the_next_leader() {
     let (mut servers, old) = start_cluster(&[STEADY]);
     let mut producer = Transactional::start(&servers.kafka[old], "app");
@@ -95,6 +96,7 @@ fn an_open_transaction_is_committed_at_the_next_leader() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_connection_from_an_earlier_leadership_ends_no_transaction() {
     let (servers, first) = start_cluster(&[STEADY]);
     let mut stale = Transactional::start(&servers.kafka[first], "app");
@@ -110,6 +112,7 @@ fn a_connection_from_an_earlier_leadership_ends_no_transaction() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_follower_forwards_the_abort_of_an_operator() {
     let (servers, leader) = start_cluster(&[STEADY]);
     let [follower, _] = others(leader);
@@ -123,6 +126,7 @@ fn a_follower_forwards_the_abort_of_an_operator() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_snapshot_brings_the_saved_aborts_and_the_open_transaction() {
     let (mut servers, leader) = start_cluster(&[STEADY, "--wal-bytes=32KiB"]);
     let [late, _] = others(leader);
@@ -179,16 +183,19 @@ fn read_damaged(is_compacted: bool) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_copy_of_a_damaged_record_that_is_aborted_is_skipped() {
     assert!(read_damaged(false).contains("aborted"));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_copied_frames_of_a_compacted_log_pass_the_rule_for_reading() {
     read_damaged(true);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_that_has_lost_its_outcomes_shows_no_aborted_record() {
     let (mut servers, leader) = start_cluster(&[STEADY]);
     let [hurt, _] = others(leader);

@@ -62,6 +62,7 @@ fn each_whole_sample_gets_a_response() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_request_that_is_cut_at_any_byte_is_rejected() {
     let broker = Broker::start();
     let mut n_skipped = 0;

@@ -85,6 +85,7 @@ fn a_static_member_stays_fenced_after_a_kill() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
     let (mut servers, old) = start_cluster(&[]);
     let (mut leader, mut other) = stable_pair(&servers.kafka[old]);
@@ -114,6 +115,7 @@ fn only_the_leader_coordinates_and_its_groups_survive_a_failover() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
     let (mut servers, old) = start_cluster(&[]);
     let mut zombie = Consumer::new(&servers.kafka[old]);
@@ -146,6 +148,7 @@ fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_first_mark_waits_for_a_node_of_unknown_version_and_says_so() {
     let (mut servers, _) = start_cluster(&[]);
     let down = 2;
@@ -168,6 +171,7 @@ fn the_first_mark_waits_for_a_node_of_unknown_version_and_says_so() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_idle_group_expires_on_all_nodes_and_one_with_members_stays() {
     let (servers, coordinator) = start_cluster(&["--group-retention=1s", "--election-timeout=4s"]);
     let mut consumer = Consumer::new(&servers.kafka[coordinator]);

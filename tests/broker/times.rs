@@ -145,6 +145,7 @@ fn through_each_interface(setting: (&str, &str), check: impl Fn(&mut Servers, us
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn log_append_time_replaces_the_timestamps_of_every_interface() {
     through_each_interface((TYPE, "LogAppendTime"), |servers, number, interface| {
         for time in [LONG_AGO, now() + 30 * MINUTE, now() + 48 * HOUR] {
@@ -160,6 +161,7 @@ fn log_append_time_replaces_the_timestamps_of_every_interface() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topics_limit_for_timestamps_ahead_holds_in_every_interface() {
     through_each_interface((AHEAD, "10800000"), |servers, number, interface| {
         let rejection = append(servers, number, interface, now() + 4 * HOUR).expect_err("too far");
@@ -220,6 +222,7 @@ fn a_fetched_batch_has_one_append_time_and_older_records_keep_theirs() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_retry_gets_the_time_of_its_first_attempt_also_after_a_failover() {
     let (mut servers, leader) = start_cluster(&[]);
     assert_eq!(alter(&servers.kafka[leader], TOPIC, &[Set(TYPE, "LogAppendTime")]), 0);

@@ -194,12 +194,14 @@ fn n_kills() -> u64 {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn transactions_stay_whole_when_a_standalone_server_is_killed() {
     let servers = block_on(Servers::standalone(&[compact_delay()]));
     Run::start(servers, 1, 50).kill_until(|run| run.n_kills >= n_kills());
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn transactions_stay_whole_when_nodes_and_leaders_are_killed() {
     let flags = [&CLUSTER_FLAGS[..], &[compact_delay()]].concat();
     let servers = block_on(Servers::with_kafka(NAMES.len(), &flags));

@@ -58,6 +58,7 @@ fn restart_without_one(servers: &mut Servers, change: impl Fn(&mut Value)) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_that_is_down_counts_with_the_version_that_it_had() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |_| {});
@@ -66,6 +67,7 @@ fn a_node_that_is_down_counts_with_the_version_that_it_had() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn newer_versions_are_offered_once_the_last_node_is_upgraded() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |release| {
@@ -83,6 +85,7 @@ fn newer_versions_are_offered_once_the_last_node_is_upgraded() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn topics_get_definitions_only_once_the_last_node_can_read_them() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |release| {
@@ -119,6 +122,7 @@ fn topics_get_definitions_only_once_the_last_node_can_read_them() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topic_gets_the_codec_of_its_producers_only_once_the_last_node_can_read_it() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
@@ -134,6 +138,7 @@ fn a_topic_gets_the_codec_of_its_producers_only_once_the_last_node_can_read_it()
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn rounds_stay_plain_while_a_node_could_not_decompress_them() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |release| release["protocol"] = 4.into());
@@ -142,6 +147,7 @@ fn rounds_stay_plain_while_a_node_could_not_decompress_them() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_transactional_producer_is_told_to_retry_until_the_last_node_has_transactions() {
     let (mut servers, _) = start_cluster(&[]);
     restart_without_one(&mut servers, |release| release["protocol"] = 5.into());

@@ -293,12 +293,14 @@ impl Run {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_record_is_lost_between_a_killed_standalone_server_and_a_faulty_bucket() {
     let n_kills = from_environment("PROGLOG_KILLS").unwrap_or(1);
     Run::start(1, 100).kill_until(|run| run.n_kills >= n_kills);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_record_is_lost_between_killed_nodes_and_a_faulty_bucket() {
     let Some(seconds) = from_environment("PROGLOG_CLUSTER_SECONDS") else {
         let n_kills = from_environment("PROGLOG_KILLS").unwrap_or(1);

@@ -107,6 +107,7 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_has_all_logs_and_the_next_one_touches_only_what_is_new() {
     from_both(|source| {
         source.run("logs create orders --retain-age 30d --segment-bytes 1KiB");
@@ -165,6 +166,7 @@ fn only_the_command_line_limits_a_backup_to_one_log() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn damage_fails_the_backup_and_what_was_copied_is_usable() {
     from_both(|source| {
         source.run("logs create other");
@@ -199,6 +201,7 @@ fn a_repair_of_the_source_does_not_make_it_another_log() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_restored_log_is_rejected_and_nothing_is_pruned() {
     from_both(|source| {
         source.run("logs create orders");
@@ -216,6 +219,7 @@ fn a_restored_log_is_rejected_and_nothing_is_pruned() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn logs_that_fail_do_not_stop_the_others() {
     from_both(|source| {
         let logs = ["a-gap", "b-mismatch", "c-damage", "d-lost", "e-intact"];
@@ -246,6 +250,7 @@ fn logs_that_fail_do_not_stop_the_others() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_recreated_log_is_set_aside() {
     from_both(|source| {
         source.run("logs create orders");
@@ -285,6 +290,7 @@ fn an_excluded_log_is_neither_copied_nor_pruned() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_gap_is_rejected_unless_its_loss_is_accepted() {
     from_both(|source| {
         source.append("@default", 0..1);
@@ -299,6 +305,7 @@ fn a_gap_is_rejected_unless_its_loss_is_accepted() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn what_the_source_has_removed_stays_unless_it_is_pruned() {
     from_both(|source| {
         source.run("logs create old");
@@ -319,6 +326,7 @@ fn what_the_source_has_removed_stays_unless_it_is_pruned() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_source_that_has_lost_its_logs_fails_and_changes_nothing() {
     from_both(|source| {
         source.run("logs create orders");
@@ -416,6 +424,7 @@ fn a_standby_keeps_following_the_logs_that_do_not_fail() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
     let source = Source { place: Place::new(), is_served: false };
     source.append("@default", 0..1);
@@ -456,6 +465,7 @@ fn a_restore_needs_a_backup_and_an_empty_directory() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_unfinished_restore_is_rejected_until_it_is_finished_or_accepted() {
     let source = Source { place: Place::new(), is_served: false };
     source.run("logs create orders");

@@ -97,6 +97,7 @@ fn n_in_copy(source: &Source) -> usize {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_compacted_log_is_copied_continued_and_restored() {
     from_both(|source| {
         source.run("logs create kv --compact --segment-bytes 1KiB --retain-deletes 30d");
@@ -129,6 +130,7 @@ fn a_compacted_log_is_copied_continued_and_restored() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_that_has_missed_a_purged_marker_says_how_to_go_on() {
     from_both(|source| {
         source.run("logs create kv --compact --segment-bytes 1KiB");
@@ -163,6 +165,7 @@ fn a_backup_is_compressed_by_the_settings_and_compacted_only_with_prune() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_stays_restorable_if_damage_ends_a_later_run_between_packs() {
     from_both(|source| {
         source.run("logs create kv --compact --segment-bytes 1KiB");
@@ -180,6 +183,7 @@ fn a_backup_stays_restorable_if_damage_ends_a_later_run_between_packs() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_log_is_copied_after_the_repair_of_a_pack_below_purged_markers() {
     for keeps_blocks in [false, true] {
         from_both(|source| {
@@ -209,6 +213,7 @@ fn a_log_is_copied_after_the_repair_of_a_pack_below_purged_markers() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_lost_block_stays_one_block_in_a_copy() {
     from_both(|source| {
         source.run("logs create kv --compact");
@@ -226,6 +231,7 @@ fn a_lost_block_stays_one_block_in_a_copy() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_copy_that_ends_inside_a_lost_block_is_continued() {
     from_both(|source| {
         source.run("logs create kv --compact");
@@ -246,6 +252,7 @@ fn a_copy_that_ends_inside_a_lost_block_is_continued() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_unfinished_copy_that_was_accepted_is_not_continued() {
     from_both(|source| {
         source.run("logs create kv --compact --segment-bytes 1KiB");
@@ -291,6 +298,7 @@ fn what_the_source_has_compressed_is_compressed_in_a_backup_and_a_restore() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_flag_compresses_the_copies_of_logs_without_a_setting() {
     from_both(|source| {
         source.run("logs create kv --segment-bytes 1KiB");
@@ -307,6 +315,7 @@ fn a_flag_compresses_the_copies_of_logs_without_a_setting() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_source_that_was_restored_and_compacted_is_a_mismatch() {
     // The keys that follow `abc` in the backup's history, whether the backup is compacted, and the keys in the source's.
     for (lost, flags, new) in [
@@ -351,6 +360,7 @@ fn a_backup_whose_last_records_were_compacted_or_purged_in_the_source_is_continu
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_restored_log_recognizes_the_retry_of_a_compacted_record() {
     let open_order = |server: Serving| {
         let headers = ["Idempotency-Key: one", "X-Proglog-Key: o"];

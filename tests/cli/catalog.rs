@@ -46,6 +46,7 @@ fn number_in(listed: &str, cursor: &str) -> Option<u64> {
 const LIST: &str = "--log a cursors list --output json";
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn kills_lose_no_acknowledged_commit() {
     let place = place_with_large_catalog();
     let acknowledged = [const { AtomicU64::new(0) }; 3];
@@ -81,6 +82,7 @@ fn kills_lose_no_acknowledged_commit() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn commands_on_the_directory_see_the_tail_beside_a_server_and_after_its_kill() {
     for is_killed in [false, true] {
         let place = place_with_large_catalog();

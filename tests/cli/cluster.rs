@@ -63,6 +63,7 @@ fn a_cluster_of_one_continues_as_another_cluster_with_its_records() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_damaged_file_of_a_server_is_named_and_nothing_is_changed() {
     let place = member();
     for name in ["raft/id", "raft/checkpoint", "wal/raft/id", "wal/raft/vote", "wal/raft/control"] {
@@ -137,6 +138,7 @@ fn offsets(place: &Place, log: &str) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
     let cases: [(&[&str], &str, Vec<u64>); 7] = [
         (&["30.store", "30.index"], "records 30 to 39 in", (10..30).collect()),
@@ -228,6 +230,7 @@ fn assert_has_setting_and_cursor(place: &Place, log: &str) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_damaged_named_log_is_salvaged_with_its_offsets_settings_and_cursors() {
     let place = with_named_logs();
     let path = place.log().join(hurt_dir(&place)).join("20.store");
@@ -246,6 +249,7 @@ fn a_damaged_named_log_is_salvaged_with_its_offsets_settings_and_cursors() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_lost_log_is_damage_of_its_node_and_the_others_are_salvaged() {
     let place = with_named_logs();
     remove(&place, &[&hurt_dir(&place)]);
@@ -261,6 +265,7 @@ fn a_lost_log_is_damage_of_its_node_and_the_others_are_salvaged() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn named_logs_are_salvaged_without_a_checkpoint() {
     let place = with_named_logs();
     for lost in ["raft/checkpoint", "raft"] {

@@ -68,6 +68,7 @@ fn a_batch_with_a_record_without_a_key_is_rejected_whole() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn latest_prints_the_newest_record_of_each_live_key() {
     in_both_modes(|place, to| {
         place.run(&format!("topics create prices --partitions 2{to}")).success();

@@ -13,6 +13,7 @@ use crate::cli::logs::{assert_fails, in_both_modes};
 use crate::cli::support::{PATIENCE, Place, RunOutput, heeding_signals, signal, wait};
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_loop_whose_command_fails_every_third_time_processes_each_record() {
     in_both_modes(|place, to| {
         // A failing run takes its input first, as a worker does that crashes before it commits.

@@ -136,6 +136,7 @@ fn check_http(
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn filters_equal_a_model_through_every_interface() {
     let seed = std::env::var("PROGLOG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let place = Place::new();
@@ -188,6 +189,7 @@ fn filters_equal_a_model_through_every_interface() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_request_scans_a_bounded_amount_and_says_how_far() {
     let place = Place::new();
     let line = ".".repeat(1 << 20) + "\n";
@@ -246,6 +248,7 @@ fn a_bad_filter_is_rejected_with_its_reason() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn usual_patterns_match_also_as_plain_text_and_in_any_case() {
     in_both_modes(|place, to| {
         let hash = "0a".repeat(64);

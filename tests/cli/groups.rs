@@ -15,6 +15,7 @@ fn offsets(place: &Place, to: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_group_is_moved_to_a_word_an_offset_or_by_a_number() {
     in_both_modes(|place, to| {
         let reset = |words: &str| place.run(&format!("groups reset g --topic t {words}{to}"));

@@ -188,6 +188,7 @@ fn a_tag_is_the_same_however_its_record_was_synced() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn two_teams_can_neither_read_nor_write_nor_list_each_others_log() {
     let place = Place::new();
     let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).expect("a key");

@@ -163,6 +163,7 @@ fn a_server_removes_superseded_records_and_serves_the_rest() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_server_purges_delete_markers_and_retention_removes_packs() {
     let place = Place::new();
     let server = place.serve_with("--compact-delay 0s --retain-deletes 1s");

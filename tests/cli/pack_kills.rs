@@ -292,11 +292,13 @@ fn run_rounds(setup: Setup) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_key_keeps_its_newest_value_in_the_log_and_its_backup() {
     run_rounds(Setup::SmallSegments);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_size_limit_below_one_segment_removes_no_key() {
     run_rounds(Setup::TinyLimit);
 }

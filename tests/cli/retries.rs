@@ -117,6 +117,7 @@ fn create_and_delete(
 
 /// A scan covers only two batches, so older ones are recognized by saved tables alone. `PROGLOG_KILLS` sets the number of kills.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn kills_among_blind_retries_deletes_and_cursors_leave_each_batch_once() {
     let n_kills = std::env::var("PROGLOG_KILLS").map_or(12, |text| text.parse().expect("a number"));
     let place = Place::new();

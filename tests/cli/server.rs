@@ -38,6 +38,7 @@ fn run(serving: &Serving, words: &str) -> RunOutput {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_directory_and_a_server_give_the_same_output() {
     let directory = Place::new();
     let served = Place::new();

@@ -19,6 +19,7 @@ fn follow_hint(place: &Place, words: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_hint_reads_the_topic_that_was_named() {
     in_both_modes(|place, to| {
         fill(place, to);
@@ -67,6 +68,7 @@ fn a_hint_manages_topics_and_groups() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_hint_names_the_log_of_a_partition() {
     in_both_modes(|place, to| {
         let follow = |words: &str| follow_hint(place, &format!("{words}{to}"));

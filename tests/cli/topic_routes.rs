@@ -75,6 +75,7 @@ fn objects(lines: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_import_is_read_back_as_the_command_line_reads_it() {
     let server = Server::start("");
     let lines = export(300);

@@ -139,6 +139,7 @@ fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_sets_aside_all_partitions_of_a_recreated_topic() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

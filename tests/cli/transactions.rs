@@ -156,6 +156,7 @@ fn a_caller_sees_and_aborts_only_its_own_ids() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_follower_lists_and_aborts_and_its_directory_does_not() {
     let servers = Servers::with_kafka(3, &["--election-timeout=4s"]).await;
     let leader = servers.leader().await;

@@ -29,6 +29,7 @@ fn proglog(args: &[&str]) -> Command {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_server_that_hangs_is_passed_over_wherever_it_is_listed() {
     let callers = Callers::new();
     let files = TlsFiles { identity: callers.server("server"), client_ca: None };

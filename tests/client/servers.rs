@@ -70,6 +70,7 @@ async fn an_address_that_leads_to_another_log_is_not_used() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn without_tls_only_listed_servers_get_the_token() {
     let token = Token::fixed("a.b.c").expect("a token");
     for (token, is_reached) in [(None, true), (Some(token), false)] {

@@ -32,6 +32,7 @@ async fn three_nodes_with_one_list_hold_one_log() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_alone_is_a_cluster_too() {
     let mut nodes = Nodes::bootstrap(&["a"]).await;
     assert_eq!(nodes.append(0, &["x"]).await.0, 0);
@@ -151,6 +152,7 @@ async fn an_initial_voter_without_its_disk_waits_until_the_others_have_opened_th
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn initial_voters_without_their_disks_bootstrap_nothing_beside_a_node_that_joined_later() {
     let mut nodes = Nodes::bootstrap(&["a", "b"]).await;
     let dir = tempfile::tempdir().expect("a directory");
@@ -166,6 +168,7 @@ async fn initial_voters_without_their_disks_bootstrap_nothing_beside_a_node_that
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_second_node_with_a_name_does_not_push_out_the_first_one() {
     let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let seeds = Seeds::Join(nodes.peers.iter().map(|peer| peer.address.clone()).collect());
@@ -192,6 +195,7 @@ async fn no_node_removes_records_that_are_not_there() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_waits_says_for_what() {
     let nodes = Nodes::bootstrap(&["a", "b"]).await;
     let dir = tempfile::tempdir().expect("a directory");

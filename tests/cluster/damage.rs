@@ -42,6 +42,7 @@ async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_directory_that_vanishes_stops_its_node() {
     let (servers, hurt, dir) = with_orders().await;
     fs::rename(dir, servers.log_dir(hurt).with_extension("gone")).expect("moved away");
@@ -52,6 +53,7 @@ async fn a_directory_that_vanishes_stops_its_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn an_open_store_that_vanishes_stops_an_idle_node() {
     let (servers, hurt, _) = with_orders().await;
     fs::remove_file(servers.log_dir(hurt).join("0.store")).expect("removed");
@@ -60,6 +62,7 @@ async fn an_open_store_that_vanishes_stops_an_idle_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_wal_that_vanishes_is_damage() {
     let (servers, hurt, _) = with_orders().await;
     fs::rename(servers.log_dir(hurt).join("wal"), servers.log_dir(hurt).join("gone"))
@@ -68,6 +71,7 @@ async fn a_wal_that_vanishes_is_damage() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn the_records_of_a_segment_that_vanishes_come_from_a_peer() {
     let (mut servers, hurt, dir) = with_orders().await;
     // The node has to open the segment again.

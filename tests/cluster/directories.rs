@@ -102,6 +102,7 @@ async fn an_old_folder_raft_is_noticed_by_the_term_of_newer_records() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn an_idle_cluster_leaves_its_disks_alone() {
     /// Nodes save what has changed each second.
     const TWO_SAVES: Duration = Duration::from_millis(2500);

@@ -75,11 +75,13 @@ async fn assert_witness_stops(Accident { mut servers, witness, others }: Acciden
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_with_records_that_the_quorum_lacks_stops() {
     assert_witness_stops(accident(&[]).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_snapshot_is_not_appended_to_records_that_the_quorum_lacks() {
     let mut accident = accident(&["--wal-bytes=32KiB"]).await;
     let value = "x".repeat(10_000);

@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use crate::nodes::{Nodes, PATIENCE, all_records, batch, listen, small_segments, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn what_was_acknowledged_survives_the_leader() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     for round in 0..3 {
@@ -98,6 +99,7 @@ async fn a_leader_whose_retention_finds_no_quorum_closes_all_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn only_a_node_that_responds_is_asked_to_lead() {
     // Without being asked, another one would lead only after this time.
     let election = Duration::from_secs(5);
@@ -229,6 +231,7 @@ async fn a_node_without_a_quorum_stops_within_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_connection_that_says_nothing_is_closed() {
     let nodes = Nodes::bootstrap(&["a"]).await;
     let mut silent = TcpStream::connect(&nodes.peers[0].address).await.expect("a connection");
@@ -251,6 +254,7 @@ async fn stay_silent(address: &str) -> JoinHandle<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_machine_that_hangs_makes_no_other_node_look_silent() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;

@@ -61,6 +61,7 @@ async fn a_leader_hands_over_before_it_is_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_leader_that_stops_passes_over_a_node_that_has_just_died() {
     // After a failed transfer, the others would elect a leader only when this one has given up waiting.
     let timing = Timing { heartbeat: Duration::from_millis(100), election: Duration::from_secs(8) };
@@ -108,6 +109,7 @@ async fn reads_that_wait_for_a_leader_hold_up_no_other_read() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn idle_nodes_read_next_to_nothing_while_a_peer_is_down() {
     /// Nodes measure their lag each second, and the leader retries more often.
     const TWO_MEASUREMENTS: Duration = Duration::from_millis(2200);

@@ -48,6 +48,7 @@ async fn each_change_is_seen_at_once_through_every_other_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_missed_a_deletion_serves_the_log_only_by_its_id() {
     let mut servers = Servers::start().await;
     let created = expect(&servers, 0, "PUT /v1/logs/orders", "", 201).await;
@@ -70,6 +71,7 @@ async fn a_node_that_missed_a_deletion_serves_the_log_only_by_its_id() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn each_log_has_its_own_retention_and_holds() {
     let servers = Servers::start().await;
     for log in ["brief", "held", "kept"] {
@@ -90,6 +92,7 @@ async fn each_log_has_its_own_retention_and_holds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB", "--vote"]).await;
     let value = noise(200 << 10);
@@ -122,6 +125,7 @@ async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_log_is_deleted_on_a_nearly_full_disk() {
     let mut servers = Servers::start().await;
     expect(&servers, 0, "PUT /v1/logs/large", "", 201).await;

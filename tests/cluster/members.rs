@@ -20,6 +20,7 @@ async fn rejected(nodes: &Nodes, leader: usize, change: ClusterChange) -> String
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn no_node_is_removed_if_the_others_are_no_quorum() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
@@ -37,6 +38,7 @@ async fn no_node_is_removed_if_the_others_are_no_quorum() {
 
 /// Each removal alone leaves a quorum, and both together don't.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn two_removals_at_once_leave_a_quorum() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c", "d"]).await;
     let leader = nodes.leader().await;
@@ -62,6 +64,7 @@ async fn join_and_die(nodes: &Nodes, dir: &Path) -> (String, NodeConfig) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_is_gone_gets_no_vote() {
     let nodes = Nodes::bootstrap(&["a"]).await;
     let dir = tempfile::tempdir().expect("a directory");
@@ -167,6 +170,7 @@ async fn changes_wait_through_a_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn nodes_find_each_other_by_join_after_all_have_moved() {
     let dir = tempfile::tempdir().expect("a directory");
     StoppedServer::create(&dir.path().join("a"), "a", Offset(0)).expect("a cluster of one");

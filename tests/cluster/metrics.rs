@@ -48,6 +48,7 @@ async fn nodes_agree_on_who_leads_and_what_is_committed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_leader_shows_what_a_dead_node_lacks() {
     // The same node has to lead all the time, also on a busy machine.
     let timing = Timing { heartbeat: Duration::from_millis(100), election: Duration::from_secs(4) };

@@ -38,6 +38,7 @@ fn damage_precious(servers: &Servers, number: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
     let mut servers = Servers::start_with(&FLAGS).await;
     let leader = servers.leader().await;
@@ -80,6 +81,7 @@ async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_damaged_pack_is_read_from_a_peer() {
     let mut servers = Servers::start_with(&FLAGS).await;
     let leader = servers.leader().await;
@@ -104,6 +106,7 @@ async fn a_damaged_pack_is_read_from_a_peer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_leader_with_a_damaged_pack_gives_way_to_an_intact_voter() {
     let servers = Servers::start_with(&FLAGS).await;
     let hurt = servers.leader().await;
@@ -127,6 +130,7 @@ async fn a_leader_with_a_damaged_pack_gives_way_to_an_intact_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_has_copied_a_compacted_log_recognizes_its_retries() {
     let mut servers = Servers::start_with(&FLAGS).await;
     let leader = servers.leader().await;

@@ -119,6 +119,7 @@ async fn check(servers: &Servers, responses: &Responses, what: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn what_was_acknowledged_is_there_after_each_leader_was_killed() {
     const INTERVAL: Duration = Duration::from_secs(10);
     let mut servers = Servers::start().await;
@@ -164,6 +165,7 @@ async fn restart_each(servers: &mut Servers, n_acknowledged: impl Fn() -> u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_rolling_restart_fails_no_append_that_names_its_offset() {
     let mut servers = Servers::start().await;
     let next = Arc::new(AtomicU64::new(0));
@@ -198,6 +200,7 @@ async fn a_rolling_restart_fails_no_append_that_names_its_offset() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_rolling_restart_loses_and_repeats_nothing_of_many_writers() {
     let mut servers = Servers::start().await;
     let responses = Arc::<Responses>::default();
@@ -214,6 +217,7 @@ async fn a_rolling_restart_loses_and_repeats_nothing_of_many_writers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_is_paused_stops_the_others_for_seconds_only() {
     const LONGEST: Duration = Duration::from_secs(7);
     let servers = Servers::start().await;

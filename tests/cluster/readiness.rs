@@ -7,6 +7,7 @@ use tokio::time::timeout;
 use crate::nodes::{Nodes, PATIENCE};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_follower_that_is_left_alone_is_not_ready_but_reads() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["x"]).await;
@@ -28,6 +29,7 @@ async fn a_follower_that_is_left_alone_is_not_ready_but_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_comes_back_is_ready_once_it_has_everything() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;

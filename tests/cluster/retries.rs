@@ -17,6 +17,7 @@ async fn append_with_key(servers: &Servers, number: usize) -> (u16, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_new_leader_knows_the_keys_of_the_old_one() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;
@@ -31,6 +32,7 @@ async fn a_new_leader_knows_the_keys_of_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_pipe_stores_each_line_once_through_killed_leaders() {
     let mut servers = Servers::start().await;
     let mut command = Command::new(program());
@@ -65,6 +67,7 @@ async fn a_pipe_stores_each_line_once_through_killed_leaders() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_new_leader_knows_a_key_whose_record_it_cannot_read() {
     let servers = Servers::start().await;
     let leader = servers.leader().await;

@@ -90,6 +90,7 @@ async fn near_and_far<const N: usize>(link: &Arc<Link>, dir: &Path) -> (Nodes, [
 
 /// The two followers could elect another leader, which would be no faster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
     let link = Link::new(70_000);
     let dir = tempfile::tempdir().expect("a directory");
@@ -100,6 +101,7 @@ async fn a_transfer_that_outlasts_a_ping_is_not_cancelled() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_round_trip_of_260_ms_works_and_a_longer_one_is_named() {
     let link = Link::new(u32::MAX);
     let dir = tempfile::tempdir().expect("a directory");
@@ -122,6 +124,7 @@ async fn a_round_trip_of_260_ms_works_and_a_longer_one_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_pause_below_the_election_timeout_causes_no_election() {
     let servers = Servers::start_with(&["--election-timeout=4s"]).await;
     servers.append(&["before"]).await;

@@ -26,6 +26,7 @@ async fn churn(servers: &Servers, through: usize, number: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_catches_up_under_creates_deletes_trims_and_a_leader_change() {
     let mut servers = Servers::start_with(&["--wal-bytes=32KiB"]).await;
     let leader = servers.leader().await;

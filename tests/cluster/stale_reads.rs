@@ -53,6 +53,7 @@ async fn n_fresh_reads(servers: &Servers, number: usize) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_restarted_node_without_a_leader_shows_its_offsets_only_as_unconfirmed() {
     let mut servers = Servers::start().await;
     servers.append(&["old"]).await;
@@ -86,6 +87,7 @@ async fn a_restarted_node_without_a_leader_shows_its_offsets_only_as_unconfirmed
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_paused_leader_does_not_report_its_old_end() {
     let servers = Servers::start().await;
     servers.append(&["old"]).await;
@@ -101,6 +103,7 @@ async fn a_paused_leader_does_not_report_its_old_end() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_removed_node_does_not_report_its_old_end() {
     let servers = Servers::start().await;
     servers.append(&["old"]).await;

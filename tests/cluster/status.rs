@@ -41,6 +41,7 @@ async fn retention_that_differs_is_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_calls_but_can_not_be_called_is_a_problem() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;
@@ -53,6 +54,7 @@ async fn a_node_that_calls_but_can_not_be_called_is_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_with_an_old_disk_says_itself_that_it_is_fenced() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;
@@ -87,6 +89,7 @@ async fn a_node_with_an_old_disk_says_itself_that_it_is_fenced() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
     let mut servers = Servers::start().await;
     servers.append(&["x"]).await;
@@ -111,6 +114,7 @@ async fn a_node_of_the_old_cluster_is_not_told_to_recover() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB"]).await;
     servers.end(1, Signal::TERM);
@@ -163,6 +167,7 @@ async fn failed_handshakes_on_the_peer_port_are_logged_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_lag_includes_what_the_wal_has_purged() {
     // The same node has to lead all the time, also on a busy machine.
     let mut servers = Servers::start_with(&["--wal-bytes=1MiB", "--election-timeout=4s"]).await;

@@ -54,6 +54,7 @@ async fn nothing_follows_a_batch_that_the_leader_rejects() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_failover_leaves_no_hole() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;

@@ -28,6 +28,7 @@ fn n_directories(servers: &Servers, number: usize) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_failover_leaves_a_topic_whole() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;
@@ -59,6 +60,7 @@ async fn a_failover_leaves_a_topic_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn an_import_goes_through_a_failover_without_loss_or_duplicates() {
     let mut servers = Servers::start().await;
     let leader = servers.leader().await;

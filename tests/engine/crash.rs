@@ -126,6 +126,7 @@ fn assert_there(dir: &Path, printed: &BTreeMap<u64, String>) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn what_was_printed_before_a_kill_is_there() {
     let mut moments = Rng::with_seed(seed());
     let runs: Vec<u64> = (0..from_environment("PROGLOG_KILLS", 20)).collect();

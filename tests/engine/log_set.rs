@@ -118,6 +118,7 @@ fn state_of(dir: &Path) -> Result<State, LogError> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_keeps_what_was_acknowledged_and_nothing_deleted_comes_back() {
     let seed = seed();
     for at in 0.. {

@@ -288,6 +288,7 @@ proptest! {
     #![proptest_config(settings())]
 
     #[test]
+    #[ignore = "slow; .ci/run runs it"]
     fn a_log_is_a_vector_that_survives(
         config in config(),
         operations in prop::collection::vec(operation(), 1..40),

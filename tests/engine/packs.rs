@@ -77,6 +77,7 @@ fn pack_fully(log: &Log, options: &PackOptions) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn any_passes_keep_each_keys_newest_record() {
     let seed = seed();
     for seed in (0..20).map(|number| seed.wrapping_add(number)) {

@@ -49,6 +49,7 @@ fn at_each_power_cut(sync: SyncPolicy, check: impl Fn(&LogDir, &Transcript, &str
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_costs_nothing_that_was_acknowledged_as_synced() {
     at_each_power_cut(SyncPolicy::Always, |after, transcript, what| {
         assert_eq!(transcript.n_durable, transcript.n_acknowledged, "{what}");
@@ -57,6 +58,7 @@ fn a_power_cut_costs_nothing_that_was_acknowledged_as_synced() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_without_syncs_leaves_a_whole_beginning() {
     at_each_power_cut(SyncPolicy::Never, |after, transcript, what| {
         assert_goes_on(&after.path(), transcript, transcript.n_durable, what);

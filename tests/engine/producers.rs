@@ -57,6 +57,7 @@ async fn send_all(disk: Option<&Disk>, dir: &Path) -> Vec<Receipt> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn blind_retries_after_a_power_cut_leave_each_batch_once() {
     let runtime = Runtime::new().expect("a runtime");
     let seed = seed();

@@ -98,6 +98,7 @@ fn assert_is_intact(dir: &Path, acknowledged: &[Vec<u8>], what: &str) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_disk_that_was_full_is_written_on_without_a_new_open() {
     for copies_on_write in [false, true] {
         for sync in [SyncPolicy::Always, SyncPolicy::Never] {
@@ -144,6 +145,7 @@ fn open_explicit(disk: &Disk, dir: &LogDir) -> Log {
 
 /// With five records kept, the truncation also cuts a batch in two.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_truncation_that_found_a_full_disk_is_finished_by_resuming() {
     let mut n_resumed = 0;
     for (n_kept, copies_on_write) in [(5, false), (6, false), (5, true), (6, true)] {

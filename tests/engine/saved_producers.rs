@@ -353,6 +353,7 @@ async fn retry_all(dir: &LogDir, n_durable: u64, what: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_power_cut_lets_a_saved_table_double_or_swallow_a_retry() {
     let runtime = Runtime::new().expect("a runtime");
     let seed = seed();

@@ -139,6 +139,7 @@ fn write_go_segment(dir: &LogDir, n_records: u32) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_segment_with_more_records_than_its_size_asks_for_can_be_truncated_and_continued() {
     const N_RECORDS: u32 = 3_500_000;
     let dir = LogDir::quick();

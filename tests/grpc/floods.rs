@@ -89,6 +89,7 @@ async fn survives(name: &str, next: impl FnMut(u32) -> Vec<u8>) {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn streams_that_are_reset_at_once() {
     let block = header("/log.v1.Log/GetLog");
     survives("rapid reset", |number| {
@@ -100,6 +101,7 @@ async fn streams_that_are_reset_at_once() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_header_without_an_end() {
     let block = header("/log.v1.Log/GetLog");
     survives("continuation", |number| {
@@ -113,6 +115,7 @@ async fn a_header_without_an_end() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn empty_continuations() {
     let block = header("/log.v1.Log/GetLog");
     survives("empty continuation", |number| {
@@ -122,6 +125,7 @@ async fn empty_continuations() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn pings_are_acknowledged_but_not_hoarded() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());

@@ -53,6 +53,7 @@ async fn works(client: &mut Client, offset: u64) {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn malformed_messages_are_rejected_and_append_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());
@@ -81,6 +82,7 @@ fn record_of(fields: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn messages_of_nothing_but_records_or_headers_cost_little() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());
@@ -108,6 +110,7 @@ async fn messages_of_nothing_but_records_or_headers_cost_little() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn rough_clients_leave_neither_files_nor_memory_behind() {
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(dir.path());

@@ -142,6 +142,7 @@ async fn the_log_and_its_server_tell_of_themselves() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_server_on_all_addresses_names_one_that_clients_can_use() {
     let dir = tempfile::tempdir().expect("a directory");
     for (flags, expected) in

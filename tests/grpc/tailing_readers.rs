@@ -111,6 +111,7 @@ async fn each_of_many_readers_sees_every_record_once_and_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn stalled_readers_cost_a_buffer_and_slow_nobody() {
     const N_STUCK: usize = 50;
     const N_RECORDS: u64 = 2000;

@@ -79,6 +79,7 @@ fn damage_aborts_a_response_after_the_records_before_it() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn all_records_before_the_damage_come_however_many_there_are() {
     let dir = much(LogConfig::default());
     flip_a_bit(dir.path(), b"the last");
@@ -160,6 +161,7 @@ fn a_stalled_reader_gets_a_reset() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_complete_response_ends_without_a_reset() {
     let dir = much(LogConfig::default());
     let server = Server::of_dir(dir.path());

@@ -74,6 +74,7 @@ fn each_form_of_a_record_is_accepted() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn pages_stay_small_enough_when_their_records_are_all_headers() {
     let dir = tempfile::tempdir().expect("a directory");
     // None of these counts for `max_bytes`, and together they are more than a request may have.

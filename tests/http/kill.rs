@@ -111,6 +111,7 @@ fn assert_served(serving: &Serving, acknowledged: &Acknowledged) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn what_was_acknowledged_to_any_client_before_a_kill_is_there() {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("a time");
     let seed = from_environment("PROGLOG_SEED", now.as_micros() as u64);

@@ -170,6 +170,7 @@ fn a_client_of_http_1_0_is_told_that_its_connection_ends() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_idle_connection_makes_way_for_one_that_waits() {
     for config in [
         ServerConfig { max_connections_per_address: 1, ..defaults() },

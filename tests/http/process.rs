@@ -257,6 +257,7 @@ fn begin_cluster(dir: &Path) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_only_node_of_a_cluster_resumes_after_a_full_disk() {
     let dir = tempfile::tempdir().expect("a directory");
     begin_cluster(dir.path());

@@ -66,6 +66,7 @@ fn password(user: &str, password: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_password_works_in_the_file_of_kafkas_tools_and_in_that_of_kcat() {
     let source = Secured::start(&format!("{TLS} --users-file @/users"));
     for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {

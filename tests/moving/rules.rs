@@ -134,6 +134,7 @@ fn only_the_selected_topics_are_copied() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_record_that_is_too_large_fails_its_topic_with_its_offset() {
     let mut moving = Move::start(&["--max-record-bytes", "8MiB"]);
     moving.create("small", &[]);

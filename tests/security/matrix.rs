@@ -378,12 +378,14 @@ fn the_anonymous_subject_has_only_its_own_rules_and_only_on_its_listener() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn tokens_over_tls() {
     let mode = Mode { certificates: false, tokens: true, users: false };
     try_everybody(mode, |callers| with_tokens(callers, None)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn certificates() {
     let mode = Mode { certificates: true, tokens: false, users: false };
     try_everybody(mode, |callers| {
@@ -397,6 +399,7 @@ async fn certificates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn certificates_and_tokens() {
     let mode = Mode { certificates: true, tokens: true, users: false };
     try_everybody(mode, |callers| {
@@ -408,6 +411,7 @@ async fn certificates_and_tokens() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn passwords_and_tokens() {
     let callers = Callers::new();
     let mode = Mode { certificates: false, tokens: true, users: true };

@@ -121,6 +121,7 @@ async fn serve_together(dir: &TempDir, collector: SocketAddr) -> [Serving; 2] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn an_append_is_traced_from_the_server_that_was_asked_to_the_leader() {
     const AT_LEADER: &str = "proglog.cluster.v1.Peers/Append";
     let (collector, address) = Collector::start().await;

@@ -209,6 +209,7 @@ fn the_committed_records_never_begin_after_their_end() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn who_learns_that_an_entry_is_committed_can_read_its_records() {
     const N_BATCHES: u64 = 20_000;
     let (_dir, member) = new_member();

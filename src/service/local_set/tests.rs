@@ -117,11 +117,13 @@ fn a_crash_of_a_command_leaves_a_topic_whole_or_absent() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_crash_of_a_server_leaves_a_topic_whole_or_absent() {
     assert_whole_on_a_server(0);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_crash_of_a_server_that_appends_to_its_catalog_leaves_a_topic_whole_or_absent() {
     assert_whole_on_a_server(2);
 }

@@ -78,6 +78,7 @@ fn a_zombie_does_not_close_the_connection_of_its_successor() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_new_leader_continues_a_transaction_but_closes_connections_from_before_its_term() {
     let (servers, old) = start_cluster(&["--election-timeout=4s"]);
     let new = (old + 1) % NAMES.len();

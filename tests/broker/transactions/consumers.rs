@@ -209,6 +209,7 @@ fn the_cache_serves_only_committed_batches() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_cluster_treats_consumers_as_a_standalone_server_does() {
     let (servers, leader) = fetcher::cluster();
     Connection::to(&leader).create_topic(TOPIC, 1, &[]).expect("created");

@@ -102,6 +102,7 @@ fn assert_others_intact(all: &[Record], seen: (Vec<Record>, Vec<u64>), offset: u
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_flipped_bit_is_found_and_costs_one_record() {
     let dir = LogDir::quick();
     write_small(&dir, SyncPolicy::Always).close().expect("a clean close");
@@ -126,6 +127,7 @@ fn assert_corrupt(outcome: Result<Record, LogError>, place: &FramePlace) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn opening_never_mends_rot_in_a_clean_log() {
     let dir = LogDir::quick();
     write_small(&dir, SyncPolicy::Always).close().expect("a clean close");
@@ -170,6 +172,7 @@ fn the_last_frame_of_a_clean_log_is_not_taken_for_a_torn_tail() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn rot_in_a_killed_log_takes_no_other_acknowledged_record_with_it() {
     let dir = LogDir::quick();
     let log = write_small(&dir, SyncPolicy::Always);

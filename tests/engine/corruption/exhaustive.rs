@@ -200,11 +200,13 @@ fn try_every(kind: &str, damages: impl Fn(&Original) -> Vec<Damage>) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_flipped_bit_is_harmless_or_found() {
     try_every("flip", flips);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_zeroed_range_is_harmless_or_found() {
     try_every("range", zeros);
 }

@@ -114,11 +114,13 @@ fn a_clean_log_with_an_index_lost_or_shuffled_is_whole() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_clean_log_with_an_index_cut_anywhere_is_whole() {
     assert_indexes_are_a_cache(&build(&small_segments(), N_RECORDS), cuts);
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_clean_log_with_a_bit_of_an_index_flipped_is_whole() {
     assert_indexes_are_a_cache(&build(&small_segments(), N_RECORDS), flips);
 }
@@ -129,6 +131,7 @@ fn a_killed_log_with_an_index_lost_or_shuffled_is_whole() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_killed_log_with_an_index_cut_anywhere_near_its_entries_is_whole() {
     let cuts_near_entries = |index: &[u8]| cuts(&index[..index.len().min(400)]);
     assert_indexes_are_a_cache(&build_and_kill(&small_segments(), N_RECORDS), cuts_near_entries);

@@ -151,6 +151,7 @@ fn value_with_a_log_in_it() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_torn_record_that_holds_a_log_is_a_torn_tail() {
     let value = value_with_a_log_in_it();
     let dir = LogDir::quick();

@@ -157,6 +157,7 @@ pub(crate) fn at_each_call(
 const EIO: i32 = 5;
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_call_costs_nothing_that_was_acknowledged() {
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
         at_each_call(Fault::Once(EIO), sync, |dir, _, transcript, what| {
@@ -181,6 +182,7 @@ fn assert_is_durable(disk: &Disk, dir: &LogDir, config: &LogConfig, what: &str) 
 
 /// The system treats pages as clean that a failed sync couldn't write.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_sync_is_not_believed_since_the_next_one_works() {
     at_each_call(Fault::Once(EIO), SyncPolicy::Always, |dir, disk, _, what| {
         if disk.hit().is_some() {
@@ -209,6 +211,7 @@ fn what_a_failed_sync_left_is_found_without_the_index() {
 /// Without syncs the system writes pages when it likes. Nobody who opens the log later learns that
 /// this has failed.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_writeback_is_not_believed_since_a_sync_works() {
     const N_RECORDS: u64 = 130;
     let dir = LogDir::quick();
@@ -230,6 +233,7 @@ fn a_failed_writeback_is_not_believed_since_a_sync_works() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_full_disk_costs_nothing_that_was_acknowledged() {
     for sync in [SyncPolicy::Always, SyncPolicy::Never] {
         at_each_call(Fault::Full, sync, |dir, _, transcript, what| {

@@ -21,6 +21,7 @@ const POLICIES: [SyncPolicy; 2] = [SyncPolicy::Always, SyncPolicy::Never];
 const REPEATED: [Call; 3] = [Call::Write, Call::Reserve, Call::Read];
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_interrupted_call_is_repeated_or_an_error() {
     for sync in POLICIES {
         at_each_call(Fault::Once(EINTR), sync, |dir, disk, transcript, what| {
@@ -42,6 +43,7 @@ fn a_short_write_is_completed() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn short_and_interrupted_reads_are_completed() {
     for fault in [Fault::ShortReads, Fault::OnceReading(EINTR)] {
         at_each_call(fault, SyncPolicy::Never, |dir, disk, transcript, what| {
@@ -53,6 +55,7 @@ fn short_and_interrupted_reads_are_completed() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_look_costs_nothing_that_was_acknowledged() {
     for sync in POLICIES {
         at_each_call(Fault::OnceReading(EIO), sync, |dir, _, transcript, what| {

@@ -123,6 +123,7 @@ fn at_each_call(fault: Fault, check: impl Fn(&LogDir, &Disk, &World, &str)) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_call_breaks_no_promise() {
     at_each_call(Fault::Once(EIO), |dir, _, world, what| {
         let mut promises = world.promises.clone();
@@ -133,6 +134,7 @@ fn a_failed_call_breaks_no_promise() {
 /// The system treats pages as clean that a failed sync couldn't write. So the next start must not believe what it
 /// reads.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_call_and_a_power_cut_after_the_next_start_break_no_promise() {
     at_each_call(Fault::Once(EIO), |dir, disk, world, what| {
         disk.free_space();
@@ -146,6 +148,7 @@ fn a_failed_call_and_a_power_cut_after_the_next_start_break_no_promise() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_full_disk_breaks_no_promise() {
     at_each_call(Fault::Full, |dir, _, world, what| {
         let mut promises = world.promises.clone();
@@ -154,6 +157,7 @@ fn a_full_disk_breaks_no_promise() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_breaks_no_promise() {
     let seed = seed();
     at_each_call(Fault::PowerCut, |dir, disk, world, what| {
@@ -168,6 +172,7 @@ fn a_power_cut_breaks_no_promise() {
 
 /// What the first program has written, but not synced, is there when the next one starts. The power may fail later.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_kill_and_a_power_cut_after_the_next_start_break_no_promise() {
     at_each_call(Fault::PowerCut, |dir, disk, world, what| {
         disk.free_space();
@@ -329,6 +334,7 @@ fn has_old_segment(log: &MemberLog, dir: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn segments_that_could_not_be_removed_go_with_the_next_call() {
     let mut n_left = 0;
     for at in 0.. {

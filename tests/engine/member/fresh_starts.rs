@@ -122,6 +122,7 @@ fn a_failed_call_leaves_the_old_member_or_the_new_one() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_leaves_the_old_member_or_the_new_one() {
     let seed = seed();
     at_each_call(Fault::PowerCut, |dir, disk, all, what| {

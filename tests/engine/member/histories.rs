@@ -449,6 +449,7 @@ fn run(seeds: impl Iterator<Item = u64>) -> Tally {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_member_keeps_its_promises_through_random_histories() {
     let seed = seed();
     let n_histories = from_environment("PROGLOG_HISTORIES", 200);

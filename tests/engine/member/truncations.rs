@@ -136,6 +136,7 @@ fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
 /// The node is killed before a call of a tail truncation, and the power fails before a call of the next start. What the
 /// truncation had to keep is there afterwards.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_while_a_killed_truncation_is_recovered_damages_nothing() {
     const KEPT: u64 = 3;
     let dir = Path::new("/log");

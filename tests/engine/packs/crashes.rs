@@ -44,6 +44,7 @@ fn at_each_call(fault: Fault, check: impl Fn(&LogDir, &Disk, &[Record], &str)) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_power_cut_in_a_pass_loses_nothing() {
     let seed = seed();
     at_each_call(Fault::PowerCut, |dir, disk, history, what| {

@@ -115,6 +115,7 @@ fn content(fs: Arc<dyn FileSystem>, dir: &Path) -> Vec<(LogEntry, Vec<Record>)> 
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
     back_up_with_crashes(grow);
 }
@@ -226,6 +227,7 @@ fn a_backup_moves_its_end_when_the_source_is_compacted_meanwhile() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_that_ends_within_compacted_records_is_marked() {
     const KEYS: &str = "abcdefghdiefgha";
     let older = tempfile::tempdir().unwrap();

@@ -69,17 +69,20 @@ async fn cut_off_leaders(broadcast: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn of_competing_rounds_one_is_executed() {
     cut_off_leaders(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn of_competing_rounds_one_is_executed_also_if_they_are_sent_at_once() {
     cut_off_leaders(true).await;
 }
 
 /// openraft stops for good after an error of its storage, so a full disk must not be one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn members_continue_by_themselves_once_their_disks_have_space() {
     let cluster = Arc::new(Cluster::new(config()).await);
     let writers = Writers::start(&cluster, 8);

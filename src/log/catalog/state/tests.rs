@@ -24,6 +24,7 @@ fn cursors_are_set_all_or_none() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_catalog_reserves_its_end_for_known_names_and_fits_its_limit() {
     let mut catalog = Catalog::default();
     let long = |n: u64| CursorUpdate {

@@ -16,6 +16,7 @@ use crate::log::{Commit, LogError, LogId, Observer, ObserverHandle, Offset, Reco
 const N_ROUNDS: usize = 30;
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn every_acknowledged_entry_survives_a_crash_and_a_second_one() {
     for seed in seeds() {
         let history = History::random(seed, N_ROUNDS);

@@ -75,6 +75,7 @@ fn a_migration_keeps_entries_vote_and_incarnation() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_interrupted_migration_leaves_a_node_that_the_right_version_opens() {
     let random = &mut Random::new(1);
     let mut n_old = 0;
@@ -141,6 +142,7 @@ fn standalone(disk: &MemoryDisk) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn an_interrupted_init_leaves_a_standalone_directory_or_a_whole_node() {
     let adopt = |disk: &MemoryDisk| {
         let boundary =

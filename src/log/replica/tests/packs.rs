@@ -219,6 +219,7 @@ fn install_with_crashes(leader: &Replica, updates: &Updates, before: usize, duri
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_that_has_missed_a_purged_marker_replaces_its_log() {
     let updates = Updates::random(1, N_ROUNDS);
     install_with_crashes(&updates.purged_node(), &updates, 6, 6);
@@ -231,6 +232,7 @@ fn entries_that_are_applied_during_a_copy_bring_no_deleted_key_back() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn packs_continue_the_records_of_a_node() {
     let updates = Updates::random(3, N_ROUNDS);
     let leader = updates.node(&MemoryDisk::new(true), N_ROUNDS);
@@ -413,6 +415,7 @@ fn step(
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_key_keeps_its_newest_value_through_passes_snapshots_and_power_cuts() {
     let mut n_installed = 0;
     let mut n_purged = 0;

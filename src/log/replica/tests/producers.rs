@@ -87,6 +87,7 @@ fn a_restarted_node_needs_no_scan() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_crash_lets_a_saved_table_double_or_swallow_a_retry() {
     const N_KEYS: u64 = 13;
     let history = with_keys(N_KEYS);

@@ -67,16 +67,19 @@ fn install_with_crashes(seed: u64, before: usize, during: usize) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_new_node_installs_a_snapshot() {
     seeds().for_each(|seed| install_with_crashes(seed, 0, 0));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_with_unsynced_records_installs_a_snapshot() {
     seeds().for_each(|seed| install_with_crashes(seed, 18, 18));
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_node_that_applies_entries_while_it_copies_installs_a_snapshot() {
     seeds().for_each(|seed| install_with_crashes(seed, 15, 22));
 }

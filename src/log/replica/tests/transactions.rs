@@ -201,6 +201,7 @@ fn mixed() -> Script {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_crash_around_a_save_or_a_checkpoint_shows_an_aborted_record() {
     let script = mixed();
     let work = |disk: &MemoryDisk, n_calls| {
