@@ -48,6 +48,9 @@
 #[cfg(test)]
 extern crate self as proglog;
 
+#[cfg(feature = "directory")]
+#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "some of it is for Kafka"))]
+mod backup;
 #[cfg(feature = "program")]
 mod bucket;
 #[cfg(feature = "directory")]

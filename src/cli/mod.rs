@@ -17,12 +17,12 @@
 mod args;
 mod commands;
 mod entry;
-mod parsing;
-mod reporting;
+pub(crate) mod parsing;
+pub(crate) mod reporting;
 #[cfg(feature = "simulation")]
 pub mod simulation;
-mod system;
-mod target;
+pub(crate) mod system;
+pub(crate) mod target;
 
 #[cfg(feature = "program")]
 mod server_commands;

@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 16] = [
+const LAYERS: [(&str, &[&str]); 17] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -19,9 +19,11 @@ const LAYERS: [(&str, &[&str]); 16] = [
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
     ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
+    ("backup", &["cli", "server", "client", "log", "text"]),
     (
         "cli",
         &[
+            "backup",
             "server",
             "client",
             "cluster",
@@ -157,7 +159,7 @@ pub(crate) fn foreign_crates(source: &Source, dependencies: &[String]) -> Vec<St
     let forbidden = |name: &str| match layer {
         "log" => !CRATES_OF_LOG.contains(&name),
         _ if name == "openraft" => !is_consensus,
-        "cli" | "main" => false,
+        "backup" | "cli" | "main" => false,
         _ => name == "anyhow",
     };
     let mut violations = Vec::new();

@@ -1,22 +1,18 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
 mod destination;
-#[cfg(feature = "program")]
-mod kafka;
-mod mismatch;
-mod outcome;
-mod pass;
-mod session;
-mod source;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use self::outcome::{Outcome, is_of_one_log};
-use self::pass::BackupPass;
-use self::session::{Options, is_signal, open_backup};
+#[cfg(feature = "program")]
+use crate::backup::kafka;
+use crate::backup::outcome::{Outcome, is_of_one_log};
+use crate::backup::pass::BackupPass;
+use crate::backup::session::{self, Options, is_signal, open_backup};
+use crate::backup::{mismatch, source};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;

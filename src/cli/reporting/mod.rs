@@ -4,19 +4,19 @@
 //! - Errors: `failure` and `exit` (exit codes); `log_failure` and `client_failure` add hints to library errors.
 //! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `retention_notes`, `held_back`.
 
-pub(super) mod context;
-pub(super) mod exit;
-pub(super) mod failure;
+pub(crate) mod context;
+pub(crate) mod exit;
+pub(crate) mod failure;
 pub(super) mod held_back;
 pub(super) mod log_failure;
 pub(super) mod log_rows;
 pub(super) mod logging;
-pub(super) mod output;
-pub(super) mod place;
-pub(super) mod progress;
+pub(crate) mod output;
+pub(crate) mod place;
+pub(crate) mod progress;
 pub(super) mod recovery_notes;
 pub(super) mod retention_notes;
-pub(super) mod streams;
+pub(crate) mod streams;
 pub(super) mod topic_notes;
 
 #[cfg(feature = "program")]

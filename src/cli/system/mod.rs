@@ -6,11 +6,11 @@
 //! - `temporary_file` writes files of keys and users, so that they appear whole.
 
 pub(super) mod file_limit;
-pub(super) mod log_dir;
+pub(crate) mod log_dir;
 pub(super) mod log_files;
 pub(super) mod named_log;
 pub(super) mod signals;
-pub(super) mod stop;
+pub(crate) mod stop;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;

@@ -20,10 +20,10 @@ mod truncation;
 
 use std::path::Path;
 
-pub(super) use self::cut::Cut;
+pub(crate) use self::cut::Cut;
 use self::directory::Directory;
 pub(super) use self::logs::entry_of;
-pub(super) use self::records::Bounds;
+pub(crate) use self::records::Bounds;
 pub(super) use self::scans::{Gap, ScanRequest};
 pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use super::reporting::place::Place;

@@ -23,9 +23,9 @@ use std::sync::Arc;
 
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
-use super::outcome::Outcome;
-use super::pass::BackupPass;
-use super::session::Options;
+use crate::backup::outcome::Outcome;
+use crate::backup::pass::BackupPass;
+use crate::backup::session::Options;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::OutputFormat;
@@ -217,7 +217,8 @@ fn a_backup_moves_its_end_when_the_source_is_compacted_meanwhile() {
     let disk = MemoryDisk::new(true);
     update_and_compact(dir.path(), "abc");
     let copied = with_pass(dir.path(), &disk, |pass, outcome| {
-        let entry = super::source::logs(pass.source, Some(&LogName::new("kv").unwrap()))?.remove(0);
+        let entry =
+            crate::backup::source::logs(pass.source, Some(&LogName::new("kv").unwrap()))?.remove(0);
         let checked = pass.check(&entry, &pass.backup.catalog().unwrap())?;
         update_and_compact(dir.path(), "adbe");
         pass.copy(checked, false, &indicatif::ProgressBar::hidden(), outcome).map(drop)

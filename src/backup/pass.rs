@@ -34,17 +34,17 @@ use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
 
-pub(super) struct BackupPass<'a> {
-    pub(super) source: &'a Target,
-    pub(super) backup: &'a BackupDir,
-    pub(super) path: &'a Path,
-    pub(super) options: &'a Options,
-    pub(super) context: &'a Context,
-    pub(super) stop: &'a Stop,
+pub(crate) struct BackupPass<'a> {
+    pub(crate) source: &'a Target,
+    pub(crate) backup: &'a BackupDir,
+    pub(crate) path: &'a Path,
+    pub(crate) options: &'a Options,
+    pub(crate) context: &'a Context,
+    pub(crate) stop: &'a Stop,
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
-pub(super) struct Finished {
+pub(crate) struct Finished {
     /// The log's entry for the backup's catalog.
     entry: LogEntry,
     /// The offset up to which the source had compacted the new frames.
@@ -72,7 +72,7 @@ impl Finished {
 }
 
 /// A log that has passed the check against its source, and may be copied.
-pub(super) struct Checked {
+pub(crate) struct Checked {
     /// The log's catalog entry in the source. Its cursors were read before `bounds`, so they don't point at records
     /// that were appended later.
     entry: LogEntry,
@@ -99,7 +99,7 @@ impl Checked {
 impl BackupPass<'_> {
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
     /// to `outcome`.
-    pub(super) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+    pub(crate) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
         for n_attempts in 1.. {
             let earlier = mem::take(outcome).logs;
             let overtaken = self.attempt(is_first, n_attempts, outcome)?;
@@ -215,7 +215,7 @@ impl BackupPass<'_> {
         self.session().own(result)
     }
 
-    pub(super) const fn session(&self) -> Session<'_> {
+    pub(crate) const fn session(&self) -> Session<'_> {
         let &BackupPass { backup, path, options, context, stop, .. } = self;
         Session { backup, path, options, context, stop }
     }

@@ -16,41 +16,41 @@ use crate::cli::reporting::streams::stderr;
 use crate::log::{LogName, Offset};
 
 #[derive(Default)]
-pub(super) struct Outcome {
+pub(crate) struct Outcome {
     /// The number of logs that were to be copied.
-    pub(super) n_logs: usize,
-    pub(super) logs: Vec<Copied>,
+    pub(crate) n_logs: usize,
+    pub(crate) logs: Vec<Copied>,
     /// At most one failure per log. A failure's field `log` names the log.
-    pub(super) failures: Vec<Failure>,
+    pub(crate) failures: Vec<Failure>,
     /// Whether a later pass may copy something, even if every log has failed in this one.
-    pub(super) may_recover: bool,
+    pub(crate) may_recover: bool,
     /// The logs of the backup that the source neither lists nor has deleted, because its ACL hides them.
-    pub(super) hidden: Vec<LogName>,
+    pub(crate) hidden: Vec<LogName>,
     /// Why the source hasn't sent all its transactional ids, if a copied log has transactions.
-    pub(super) cause_of_missing_ids: Option<&'static str>,
+    pub(crate) cause_of_missing_ids: Option<&'static str>,
 }
 
 /// What a pass has changed in the backup of one log.
 #[derive(Default)]
-pub(super) struct Copied {
-    pub(super) name: LogName,
+pub(crate) struct Copied {
+    pub(crate) name: LogName,
     /// The durable records in the backup; `None` if the log was deleted.
-    pub(super) offsets: Option<Range<Offset>>,
-    pub(super) n_copied: u64,
-    pub(super) n_lost: u64,
-    pub(super) n_pruned: u64,
+    pub(crate) offsets: Option<Range<Offset>>,
+    pub(crate) n_copied: u64,
+    pub(crate) n_lost: u64,
+    pub(crate) n_pruned: u64,
     /// Whether the copy had records, but none that the source has, too.
-    pub(super) is_uncompared: bool,
+    pub(crate) is_uncompared: bool,
     /// Whether the log has transactions, and the source hasn't sent all its transactional ids.
-    pub(super) may_lack_ids: bool,
+    pub(crate) may_lack_ids: bool,
     /// If the source has deleted this log and created it again: the directory in which the old log's copy was set
     /// aside.
-    pub(super) set_aside: Option<PathBuf>,
+    pub(crate) set_aside: Option<PathBuf>,
 }
 
 /// Whether the failure concerns only one log, so that the others can still be copied. An unreachable server or a full
 /// disk, for example, concerns all logs.
-pub(super) fn is_of_one_log(failure: &Failure) -> bool {
+pub(crate) fn is_of_one_log(failure: &Failure) -> bool {
     match failure.exit {
         Exit::Damaged | Exit::NotInLog => true,
         Exit::Precondition => failure.code != "upgrade_needed",
@@ -60,12 +60,12 @@ pub(super) fn is_of_one_log(failure: &Failure) -> bool {
 
 impl Outcome {
     /// Whether `--follow` has a reason to run another pass.
-    pub(super) const fn may_continue(&self) -> bool {
+    pub(crate) const fn may_continue(&self) -> bool {
         self.may_recover || self.failures.len() < self.n_logs
     }
 
     /// Adds what an `earlier` attempt of the same pass has changed.
-    pub(super) fn add_earlier(&mut self, earlier: Vec<Copied>) {
+    pub(crate) fn add_earlier(&mut self, earlier: Vec<Copied>) {
         let positions =
             self.logs.iter().enumerate().map(|(position, log)| (log.name.clone(), position));
         let positions = BTreeMap::from_iter(positions);
@@ -83,12 +83,12 @@ impl Outcome {
     }
 
     /// The position in `failures` of the first log whose backup doesn't match its source.
-    pub(super) fn find_mismatch(&self) -> Option<usize> {
+    pub(crate) fn find_mismatch(&self) -> Option<usize> {
         self.failures.iter().position(|failure| failure.code == mismatch::CODE)
     }
 
     /// Prints the failures, except those that the previous pass had, too.
-    pub(super) fn report_failures(&self, previous: &[Failure], context: &Context) {
+    pub(crate) fn report_failures(&self, previous: &[Failure], context: &Context) {
         for failure in &self.failures {
             let log = failure.fields.get("log");
             if !previous.iter().any(|old| old.code == failure.code && old.fields.get("log") == log)
@@ -99,7 +99,7 @@ impl Outcome {
     }
 
     /// Warns of the copies that couldn't be compared with the source, unless this run has `warned` of them already.
-    pub(super) fn warn_of_uncompared(&self, warned: &mut BTreeSet<LogName>) {
+    pub(crate) fn warn_of_uncompared(&self, warned: &mut BTreeSet<LogName>) {
         let uncompared = self.logs.iter().filter(|log| log.is_uncompared).map(|log| &log.name);
         let new = Vec::from_iter(
             uncompared.filter(|name| warned.insert(LogName::clone(name))).map(LogName::as_str),
@@ -124,7 +124,7 @@ impl Outcome {
     }
 
     /// Warns of missing transactional ids, unless the `previous` pass has lacked them for the same reason.
-    pub(super) fn warn_of_missing_ids(&self, previous: &Outcome) {
+    pub(crate) fn warn_of_missing_ids(&self, previous: &Outcome) {
         let Some(cause) = self.cause_of_missing_ids else { return };
         if previous.cause_of_missing_ids != Some(cause) {
             tracing::warn!(
@@ -134,14 +134,14 @@ impl Outcome {
     }
 
     /// Whether the pass has removed records or logs from the backup.
-    pub(super) fn has_pruned(&self) -> bool {
+    pub(crate) fn has_pruned(&self) -> bool {
         self.logs
             .iter()
             .any(|log| log.n_pruned > 0 || (log.offsets.is_none() && log.set_aside.is_none()))
     }
 
     /// Takes the failure with the highest exit code.
-    pub(super) fn take_worst(&mut self) -> Option<Failure> {
+    pub(crate) fn take_worst(&mut self) -> Option<Failure> {
         let worst =
             (0..self.failures.len()).max_by_key(|number| self.failures[*number].exit.code());
         worst.map(|number| self.failures.remove(number))
@@ -149,13 +149,13 @@ impl Outcome {
 }
 
 impl Copied {
-    pub(super) const fn has_changed(&self) -> bool {
+    pub(crate) const fn has_changed(&self) -> bool {
         self.offsets.is_none()
             || self.set_aside.is_some()
             || self.n_copied + self.n_lost + self.n_pruned > 0
     }
 
-    pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    pub(crate) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
         let Copied { name, offsets, n_copied, n_lost, n_pruned, set_aside, .. } = self;
         if context.is_json() {
             let mut document = json!({

@@ -12,11 +12,7 @@ use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
-    pub(in crate::cli::commands::backup) fn check(
-        &self,
-        log: &LogEntry,
-        catalog: &Catalog,
-    ) -> Result<Checked, Failure> {
+    pub(crate) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
         let entry = log.clone();
         if catalog.find(&log.name, Some(log.id)).is_ok() {
             return self.check_copy(entry);

@@ -11,7 +11,7 @@ use crate::log::{CatalogReader, LogEntry, LogName};
 
 /// Warns if the source is the directory of a cluster node, which may lag behind its cluster. Rejects such a source if
 /// the backup `prunes`.
-pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
+pub(crate) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
     if CatalogReader::open(dir)?.check_standalone().is_ok() {
         return Ok(());
     }
@@ -29,7 +29,7 @@ pub(super) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<
 
 /// Lists all logs of the source, or those that `only` covers. Fails if the source is an unfinished copy, or if a server
 /// shows the caller no log, because the backup would look complete although it isn't.
-pub(super) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
+pub(crate) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
     check_complete(source)?;
     let logs = only.map_or_else(|| source.logs(None), |only| source.logs_covered_by(only))?;
     if logs.is_empty() {
@@ -46,7 +46,7 @@ fn check_complete(source: &Target) -> Result<(), Failure> {
 
 /// Whether the source has certainly deleted the log. A log that the caller merely has no permission to see doesn't
 /// count as deleted.
-pub(super) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
+pub(crate) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
     !log.name.is_default()
         && match check_complete(source).and_then(|()| source.logs(Some(&log.name))) {
             Ok(found) => found.iter().all(|found| found.id != log.id),

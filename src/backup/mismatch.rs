@@ -11,9 +11,9 @@ use crate::log::backup::outcomes::Conflict;
 use crate::log::{Catalog, LogError, LogName, Offset};
 
 /// The error code for a backup that doesn't match the start of the source's log.
-pub(super) const CODE: &str = "backup_mismatch";
+pub(crate) const CODE: &str = "backup_mismatch";
 
-pub(super) const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new \
+pub(crate) const NEW_BACKUP: &str = "check that this is the right source. If it is, keep this backup and start a new \
                                      one in another directory";
 
 fn describe(offsets: &Range<Offset>) -> String {
@@ -24,19 +24,19 @@ fn describe(offsets: &Range<Offset>) -> String {
     }
 }
 
-pub(super) fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
+pub(crate) fn about(failure: Failure, log: &LogName, offsets: &Range<Offset>) -> Failure {
     let failure = failure.field("log", log.as_str());
     failure.field("first_offset", offsets.start.0).field("end_offset", offsets.end.0)
 }
 
-pub(super) fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
+pub(crate) fn mismatch(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     let message =
         format!("the backup of {log} doesn't match the start of the source's log: {reason}");
     about(Failure::new(Exit::Precondition, CODE, message), log, offsets).hint(NEW_BACKUP)
 }
 
 /// The source and the backup have different records at `offset`. `copied` is the range of offsets in the backup.
-pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
+pub(crate) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
     let reason = format!(
         "the backup holds {}, but the source has a different record at offset {offset}. The source is a different \
          log, or was restored from an older backup",
@@ -46,7 +46,7 @@ pub(super) fn other_record(log: &LogName, copied: &Range<Offset>, offset: Offset
 }
 
 /// Only one side has a record at `offset`, and compaction doesn't explain why the other lacks it.
-pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
+pub(crate) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Offset) -> Failure {
     let reason = format!(
         "the backup holds {}, and only one of the two logs has a record at offset {offset}. Compaction doesn't \
          explain that, because the other log has no newer record with that key. The source is a different log, or \
@@ -57,7 +57,7 @@ pub(super) fn unmatched_record(log: &LogName, copied: &Range<Offset>, offset: Of
 }
 
 /// The backup has the offsets `beyond`, which lie past the end of the source.
-pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
+pub(crate) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
     let reason = format!(
         "the source ends before {}, which the backup holds. The source is a different log, or was restored from an \
          older backup",
@@ -67,7 +67,7 @@ pub(super) fn shorter(log: &LogName, beyond: &Range<Offset>) -> Failure {
 }
 
 /// The source has the offsets `deleted`, which the backup hides because its source had deleted them.
-pub(super) fn undeleted(log: &LogName, deleted: &Range<Offset>) -> Failure {
+pub(crate) fn undeleted(log: &LogName, deleted: &Range<Offset>) -> Failure {
     let reason = format!(
         "the source has {}, which an earlier run has found deleted. The source is the directory of a node that lags, \
          or was restored from an older backup",
@@ -77,7 +77,7 @@ pub(super) fn undeleted(log: &LogName, deleted: &Range<Offset>) -> Failure {
 }
 
 /// The source and the backup disagree about a transaction.
-pub(super) fn other_transactions(
+pub(crate) fn other_transactions(
     log: &LogName,
     copied: &Range<Offset>,
     conflict: Conflict,
@@ -96,7 +96,7 @@ pub(super) fn other_transactions(
 }
 
 /// In each attempt of a pass, the source has compacted this log beyond the transactions that the attempt has copied.
-pub(super) fn overtaken(log: &LogName) -> Failure {
+pub(crate) fn overtaken(log: &LogName) -> Failure {
     let message = format!(
         "the source compacts {log} as fast as it is copied, so the backup has kept its earlier cursors and transactions"
     );
@@ -106,7 +106,7 @@ pub(super) fn overtaken(log: &LogName) -> Failure {
 }
 
 /// In the last attempt of a pass, the source has deleted records that weren't copied, and that a copied cursor needs.
-pub(super) fn passed_cursor(log: &LogName) -> Failure {
+pub(crate) fn passed_cursor(log: &LogName) -> Failure {
     let message = format!(
         "the source deletes records of {log} as fast as they are copied, so the backup lacks some that one of its \
          cursors has yet to read"
@@ -117,7 +117,7 @@ pub(super) fn passed_cursor(log: &LogName) -> Failure {
 }
 
 /// A server has sent records of transactions, but not its catalog.
-pub(super) fn no_catalog(log: &LogName) -> Failure {
+pub(crate) fn no_catalog(log: &LogName) -> Failure {
     let message = format!(
         "{log} has transactions, but the call GetCatalog has failed: a proxy doesn't pass it, or the server was \
          upgraded during this run"
@@ -126,12 +126,12 @@ pub(super) fn no_catalog(log: &LogName) -> Failure {
 }
 
 /// The backup has rejected the source's frames, because they are invalid or don't continue its last record.
-pub(super) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
+pub(crate) fn rejected(log: &LogName, offsets: &Range<Offset>, reason: &str) -> Failure {
     mismatch(log, offsets, &format!("the backup can't append {}: {reason}", describe(offsets)))
 }
 
 /// The source has removed these offsets, and the backup doesn't have them.
-pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
+pub(crate) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
     let message =
         format!("the source has removed {} of {log}, which the backup lacks", describe(lost));
     let hint = match lost.end.since(lost.start) <= MAX_GAP_RECORDS {
@@ -146,7 +146,7 @@ pub(super) fn gap(log: &LogName, lost: &Range<Offset>) -> Failure {
 }
 
 /// The source has purged delete markers among these offsets, so the backup may keep keys that were deleted.
-pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Failure {
+pub(crate) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Failure {
     let message = format!(
         "the source has purged delete markers among {} of {log}, which the backup lacks. The backup may therefore \
          still have keys that were deleted",
@@ -163,7 +163,7 @@ pub(super) fn stale(log: &LogName, offsets: &Range<Offset>, backup: &Path) -> Fa
 }
 
 /// A repair has discarded the newest records of a compacted log's copy, and the source hasn't lost them.
-pub(super) fn lost_end(log: &LogName, backup: &Path) -> Failure {
+pub(crate) fn lost_end(log: &LogName, backup: &Path) -> Failure {
     let message = format!(
         "a repair has discarded the newest records of the backup of {log}, so the backup may lack keys, or still have \
          keys that were deleted"
@@ -183,7 +183,7 @@ fn copy_anew(log: &LogName, backup: &Path) -> String {
 
 /// The copy of a compacted log has ended too early. The source had removed some old records, and the copy hasn't
 /// reached the newer records with the same keys, so those keys are missing.
-pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
+pub(crate) fn partial(log: &LogName, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     let message = format!("the copy of {log} in {dir} hasn't finished: some keys may be missing");
     Failure::new(Exit::Damaged, "incomplete_copy", message).field("log", log.as_str()).hint(
@@ -196,7 +196,7 @@ pub(super) fn partial(log: &LogName, backup: &Path) -> Failure {
 
 /// The source lacks some logs of the backup, and nothing shows that the backup was made from it. It may be the wrong
 /// source, or a server that has started on an empty disk.
-pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
+pub(crate) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: &Path) -> Failure {
     let lacking = &all_lacking[0];
     let topic = lacking.topic_name();
     let partitions = own.topic(&topic).unwrap_or_default();
@@ -218,14 +218,14 @@ pub(super) fn nothing_in_common(all_lacking: &[LogName], own: &Catalog, backup: 
 }
 
 /// The backup was made from Kafka, and the source is proglog.
-pub(super) fn of_kafka(backup: &Path) -> Failure {
+pub(crate) fn of_kafka(backup: &Path) -> Failure {
     let message = format!("{} is a backup of a Kafka cluster", quoted(backup.as_os_str()));
     Failure::new(Exit::Precondition, CODE, message)
         .hint("continue it with --kafka, or name another directory as DEST")
 }
 
 /// The destination has transactional ids that no backup has copied, which only a server's own directory has.
-pub(super) fn of_server(backup: &Path) -> Failure {
+pub(crate) fn of_server(backup: &Path) -> Failure {
     let backup = quoted(backup.as_os_str());
     let message =
         format!("{backup} has transactional ids of its own, so it is a server's directory");
@@ -233,7 +233,7 @@ pub(super) fn of_server(backup: &Path) -> Failure {
 }
 
 /// If `failure` is a mismatch with a copy that was set aside in `dir`, gives it a hint for that case.
-pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
+pub(crate) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
     if failure.code != CODE {
         return failure;
     }
@@ -245,7 +245,7 @@ pub(super) fn of_set_aside(failure: Failure, dir: &Path) -> Failure {
 
 /// An interrupted run has begun to copy this log and the current run has left it out, so the backup is still
 /// incomplete.
-pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
+pub(crate) fn unfinished(log: &LogName, backup: &Path) -> Failure {
     let dir = quoted(backup.as_os_str());
     let message = format!(
         "the first copy into {dir} hasn't finished: an earlier run began to copy {log}, and this run left that log \
@@ -261,7 +261,7 @@ pub(super) fn unfinished(log: &LogName, backup: &Path) -> Failure {
 
 /// Converts an error in the backup's own files. It gets different hints, because the usual ones would refer to the
 /// source.
-pub(super) fn in_backup(error: &LogError, backup: &Path) -> Failure {
+pub(crate) fn in_backup(error: &LogError, backup: &Path) -> Failure {
     let failure = Failure::from(error);
     let dir = quoted(backup.as_os_str());
     match error {

@@ -60,7 +60,7 @@ const RETRY_AFTER_SIGNAL: Duration = Duration::from_secs(2);
 
 /// The flags for Kafka as the source.
 #[derive(Args, Clone, Debug)]
-pub(super) struct KafkaArgs {
+pub(crate) struct KafkaArgs {
     /// Copy from the Apache Kafka cluster with these brokers: a:9092,b:9092
     #[arg(long, value_name = "HOST:PORT")]
     kafka: Option<String>,
@@ -71,11 +71,11 @@ pub(super) struct KafkaArgs {
 
     /// The last run of a move from Kafka: fail if a transaction is open, an end moves, or a group has members
     #[arg(long = "final")]
-    pub(super) is_final: bool,
+    pub(crate) is_final: bool,
 }
 
 /// A backup of Kafka whose flags are valid.
-pub(super) struct KafkaRun {
+pub(crate) struct KafkaRun {
     config: KafkaConfig,
     follows: bool,
     is_final: bool,
@@ -83,7 +83,7 @@ pub(super) struct KafkaRun {
 
 impl KafkaArgs {
     /// Only the command line counts here, because the environment may have defaults for other commands.
-    pub(super) fn check_flags(&self, matches: &ArgMatches) -> Result<(), Failure> {
+    pub(crate) fn check_flags(&self, matches: &ArgMatches) -> Result<(), Failure> {
         let is_said = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
         let has_kafka = self.kafka.is_some();
         flag_requirements::check(&[
@@ -107,7 +107,7 @@ impl KafkaArgs {
     }
 
     /// `None` without `--kafka`.
-    pub(super) fn to_run(
+    pub(crate) fn to_run(
         &self,
         follows: bool,
         retry_for: Option<Duration>,
@@ -128,7 +128,7 @@ impl KafkaArgs {
 
 impl KafkaRun {
     /// Runs the passes, and prints the summary. The destination is created only once Kafka has responded.
-    pub(super) fn copy_to(
+    pub(crate) fn copy_to(
         &self,
         path: &Path,
         options: &Options,

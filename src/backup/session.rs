@@ -25,25 +25,25 @@ use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The field of a failure which says that the source's log has lost its outcomes, so that nothing of it was copied.
-pub(super) const LOST_OUTCOMES: &str = "lost_outcomes";
+pub(crate) const LOST_OUTCOMES: &str = "lost_outcomes";
 
 #[derive(Default)]
-pub(super) struct Options {
-    pub(super) only: Option<LogName>,
-    pub(super) excluded: Vec<LogName>,
-    pub(super) prunes: bool,
-    pub(super) accepts_loss: bool,
-    pub(super) compresses: bool,
+pub(crate) struct Options {
+    pub(crate) only: Option<LogName>,
+    pub(crate) excluded: Vec<LogName>,
+    pub(crate) prunes: bool,
+    pub(crate) accepts_loss: bool,
+    pub(crate) compresses: bool,
     /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
     /// because it is meant to replace a lost directory.
-    pub(super) is_restore: bool,
+    pub(crate) is_restore: bool,
     /// Whether this is the last run of a move from Kafka.
     #[cfg(feature = "program")]
-    pub(super) is_final: bool,
+    pub(crate) is_final: bool,
 }
 
 impl Options {
-    pub(super) fn selects(&self, name: &LogName) -> bool {
+    pub(crate) fn selects(&self, name: &LogName) -> bool {
         self.only.as_ref().is_none_or(|only| only.covers(name))
             && !self.excluded.iter().any(|excluded| excluded.covers(name))
     }
@@ -51,16 +51,16 @@ impl Options {
 
 /// One run of a backup or a restore.
 #[derive(Clone, Copy)]
-pub(super) struct Session<'a> {
-    pub(super) backup: &'a BackupDir,
-    pub(super) path: &'a Path,
-    pub(super) options: &'a Options,
-    pub(super) context: &'a Context,
-    pub(super) stop: &'a Stop,
+pub(crate) struct Session<'a> {
+    pub(crate) backup: &'a BackupDir,
+    pub(crate) path: &'a Path,
+    pub(crate) options: &'a Options,
+    pub(crate) context: &'a Context,
+    pub(crate) stop: &'a Stop,
 }
 
 /// Opens the destination, or creates it with a default log that begins at `first_offset`.
-pub(super) fn open_backup(
+pub(crate) fn open_backup(
     path: &Path,
     options: &Options,
     first_offset: Offset,
@@ -73,17 +73,17 @@ pub(super) fn open_backup(
 }
 
 /// Lets only their owner read the files that this process creates from now on.
-pub(super) fn make_files_private() {
+pub(crate) fn make_files_private() {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
-pub(super) fn is_signal(failure: &Failure) -> bool {
+pub(crate) fn is_signal(failure: &Failure) -> bool {
     failure.code == "interrupted"
 }
 
 impl Session<'_> {
     /// Runs one pass. With `follows`, runs more passes until a signal arrives, a whole pass fails, or every log fails.
-    pub(super) fn repeat(
+    pub(crate) fn repeat(
         &self,
         mut pass: impl FnMut(bool, &mut Outcome) -> Result<(), Failure>,
         follows: bool,
@@ -133,12 +133,12 @@ impl Session<'_> {
     }
 
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.
-    pub(super) fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
+    pub(crate) fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
         result.map_err(|error| mismatch::in_backup(&error, self.path))
     }
 
     /// Makes a failure name the log that it concerns.
-    pub(super) fn of_log(&self, mut failure: Failure, log: &LogName) -> Failure {
+    pub(crate) fn of_log(&self, mut failure: Failure, log: &LogName) -> Failure {
         if !failure.fields.contains_key("log") {
             failure.message = format!("{log} wasn't copied completely: {}", failure.message);
         }
@@ -149,7 +149,7 @@ impl Session<'_> {
 
     /// Takes the log `older` out of the backup's catalog, but keeps its files, and returns their directory. `recreated`
     /// names the log or topic that the source has deleted and created again, for the warning.
-    pub(super) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
+    pub(crate) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
         let dir = self.own(self.backup.set_aside(older))?;
         tracing::warn!(
             "{recreated} was deleted and created again, so its old copy is set aside. That copy stays until you \
@@ -167,7 +167,7 @@ impl Session<'_> {
     /// intact batch, and one that lacks a whole log because its outcomes are lost. The file also stays if an
     /// interrupted run has begun to copy a log that this run leaves out, because this run can't tell whether that copy
     /// is complete.
-    pub(super) fn finish_first_copy(
+    pub(crate) fn finish_first_copy(
         &self,
         catalog: &Catalog,
         outcome: &mut Outcome,

@@ -16,7 +16,7 @@ use crate::text::time::now_us;
 
 impl BackupPass<'_> {
     /// Copies a log's new records, and syncs them. Returns `None` if its copy couldn't be opened or created.
-    pub(in crate::cli::commands::backup) fn copy(
+    pub(crate) fn copy(
         &self,
         log: Checked,
         is_first: bool,
