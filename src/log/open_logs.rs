@@ -78,7 +78,7 @@ impl LogFiles {
     }
 }
 
-/// The named logs that are open. The default log doesn't count, and is never evicted.
+/// The named logs that are open. The default log doesn't count, and is never closed for another one.
 #[derive(Debug)]
 pub(crate) struct OpenLogs<L> {
     max_open: usize,
@@ -97,12 +97,12 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         }
     }
 
-    /// Calls `work` with the open log. If it is closed, `evict` first gets idle logs to close, and `open` opens it.
+    /// Calls `work` with the open log. If it is closed, `close_idle` first makes room, and `open` opens it.
     pub(crate) fn with_log<T>(
         &self,
         log: &Arc<L>,
         open: impl FnOnce() -> Result<Arc<Log>, LogError>,
-        evict: impl Fn(&L, &mut Files),
+        close_idle: impl Fn(&L, &mut Files),
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         let files = L::as_ref(log);
@@ -114,7 +114,7 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         let mut exclusive = files.lock.write();
         if exclusive.log().is_none() {
             let idle_for = Duration::from_nanos(now.saturating_sub(last_use));
-            if self.make_room_for(log, evict) && last_use > 0 && idle_for < BUSY_WITHIN {
+            if self.make_room_for(log, close_idle) && last_use > 0 && idle_for < BUSY_WITHIN {
                 self.warn_of_thrashing();
             }
             *exclusive = Files::Open(open().inspect_err(|_| self.remove(files.id))?);
@@ -122,8 +122,8 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         RwLockWriteGuard::downgrade(exclusive).log().map_or(Err(LogError::Closed), work)
     }
 
-    /// Counts a log as open, and evicts the least recently used ones beyond the limit. Returns whether there were any.
-    fn make_room_for(&self, log: &Arc<L>, evict: impl Fn(&L, &mut Files)) -> bool {
+    /// Counts a log as open, and closes the least recently used ones beyond the limit. Returns whether there were any.
+    fn make_room_for(&self, log: &Arc<L>, close_idle: impl Fn(&L, &mut Files)) -> bool {
         let id = L::as_ref(log).id;
         if id != LogId::default() {
             self.open.lock().insert(id, Arc::downgrade(log));
@@ -135,7 +135,7 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         others.sort_by_cached_key(|other| L::as_ref(other).last_use.load(Ordering::Relaxed));
         for other in others.iter().take_while(|_| self.len() > self.max_open) {
             if let Some(mut idle) = L::as_ref(other).lock.try_write() {
-                evict(other, &mut idle);
+                close_idle(other, &mut idle);
             }
         }
         true

@@ -73,24 +73,24 @@ mod tests {
 
     #[test]
     fn work_is_repeated_and_ends_with_its_owner() {
-        let (done, rounds) = mpsc::channel();
+        let (done, runs) = mpsc::channel();
         let work = move || done.send(()).expect("the test counts");
         let periodic =
             PeriodicThread::start("test", Duration::from_millis(1), work).expect("a thread");
         for _ in 0..3 {
-            rounds.recv_timeout(Duration::from_secs(30)).expect("it is done again");
+            runs.recv_timeout(Duration::from_secs(30)).expect("it is done again");
         }
         drop(periodic);
-        while rounds.try_recv().is_ok() {}
-        assert_eq!(rounds.try_recv(), Err(mpsc::TryRecvError::Disconnected));
+        while runs.try_recv().is_ok() {}
+        assert_eq!(runs.try_recv(), Err(mpsc::TryRecvError::Disconnected));
     }
 
     #[test]
     fn an_owner_does_not_wait_for_the_pause() {
-        let (done, rounds) = mpsc::channel();
+        let (done, runs) = mpsc::channel();
         let work = move || done.send(()).expect("the test counts");
         let periodic = PeriodicThread::start("test", Duration::MAX, work).expect("a thread");
-        rounds.recv_timeout(Duration::from_secs(30)).expect("it is done at once");
+        runs.recv_timeout(Duration::from_secs(30)).expect("it is done at once");
         drop(periodic);
     }
 }

@@ -73,7 +73,7 @@ impl Retention {
     /// Returns the offset before which to truncate the log; `None` if nothing is to be removed. `segments` are in
     /// order, and the last one is active. Without a wall-clock time, no segment is too old. A size limit removes the
     /// segments below `keep_from`.
-    fn cut(
+    fn new_start(
         &self,
         segments: &[SegmentFacts],
         now_us: Option<u64>,

@@ -40,7 +40,7 @@ pub(super) struct Partition {
     pub(super) is_resumed: bool,
     /// Whether the copy had no offsets when this pass began to write it.
     pub(super) is_fresh: bool,
-    /// Whether the next round of this pass has to copy the partition.
+    /// Whether the next attempt of this pass has to copy the partition.
     pub(super) is_due: bool,
     /// Whether this pass has opened the copy for writing.
     pub(super) is_written: bool,

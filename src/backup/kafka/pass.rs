@@ -6,7 +6,7 @@
 //! - The file says that a copy has reached an end only after those records are synced.
 //! - A partition that fails doesn't stop the others.
 
-mod rounds;
+mod attempts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -84,7 +84,7 @@ impl Transfer<'_> {
                     self.mark_lost(end)?
                 }
                 Err(error) => {
-                    // The bounds or the leader have moved. The next round reads them, and decides what that means.
+                    // The bounds or the leader have moved. The next attempt reads them, and decides what that means.
                     let has_moved = matches!(
                         error.kind,
                         KafkaErrorKind::OutOfRange { .. } | KafkaErrorKind::NewLeader
@@ -153,7 +153,7 @@ impl Transfer<'_> {
             partition.fail(errors::stale(log, &unread));
             return false;
         }
-        // The records were removed for newer ones, which may lie beyond the end that this round copies to.
+        // The records were removed for newer ones, which may lie beyond the end that this attempt copies to.
         partition.is_due |= chunk.offsets.last_stable > partition.source.last_stable;
         true
     }

@@ -3,12 +3,12 @@
 //! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
 //! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
 //! frames, `scans` reads records in parts, and `truncation` removes segments. `directory` keeps a directory's files
-//! open between calls, and `cut` has what only backups need.
+//! open between calls, and `backup_source` has what only backups need.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
+mod backup_source;
 mod cursors;
-mod cut;
 mod directory;
 mod groups;
 mod logs;
@@ -20,7 +20,7 @@ mod truncation;
 
 use std::path::Path;
 
-pub(crate) use self::cut::Cut;
+pub(crate) use self::backup_source::Cut;
 use self::directory::Directory;
 pub(super) use self::logs::entry_of;
 pub(crate) use self::records::Bounds;

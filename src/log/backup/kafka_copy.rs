@@ -197,7 +197,7 @@ impl KafkaCopy {
     /// Removes all offsets below `offset`. Unlike [`KafkaCopy::prune`], this may rewrite a segment.
     pub(crate) fn prune_exactly(&mut self, offset: Offset) -> Result<(), LogError> {
         self.end_pack()?;
-        self.copy.log().cut_before(offset.min(self.frames.next))
+        self.copy.log().rewrite_from(offset.min(self.frames.next))
     }
 
     /// Merges small packs, and then compresses the copy as its settings say. With `may_compact`, it also compacts a

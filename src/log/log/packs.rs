@@ -14,7 +14,7 @@ use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
 #[cfg(feature = "program")]
-use crate::log::packing::{cut, merge};
+use crate::log::packing::{merge, new_start};
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
@@ -178,7 +178,7 @@ impl Log {
     /// The rest of that segment is stored as a second pack. Recovery removes a segment that lies inside a pack, so
     /// the log begins at its old offset until the old pack is gone, and at `start` from then on.
     #[cfg(feature = "program")]
-    pub(in crate::log) fn cut_before(&self, start: Offset) -> Result<(), LogError> {
+    pub(in crate::log) fn rewrite_from(&self, start: Offset) -> Result<(), LogError> {
         let _packing = self.packing.lock();
         while self.truncate_before(start)? < start {
             self.permanent_rejection().map_or(Ok(()), Err)?;
@@ -188,11 +188,11 @@ impl Log {
                 self.seal()?;
             } else if first.pack.is_none() {
                 // Inside a plain segment, the second pack would count as damage.
-                let mut new = cut::write(&self.dir, first, first.base, start, unix_micros())?;
+                let mut new = new_start::write(&self.dir, first, first.base, start, unix_micros())?;
                 let pack = new.finish()?;
                 self.swap(std::slice::from_ref(first), &new, &pack)?;
             } else {
-                let mut new = cut::write(&self.dir, first, start, start, unix_micros())?;
+                let mut new = new_start::write(&self.dir, first, start, start, unix_micros())?;
                 let pack = new.finish()?;
                 // The old pack must not be removed in any other way while both exist, so a failure stops all writing.
                 let replaced = self.replace_oldest(first.base, &new, &pack);

@@ -144,12 +144,12 @@
 //! holds. `docs/format.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
-#[cfg(feature = "program")]
-pub(in crate::log) mod cut;
 mod key_map;
 #[cfg(feature = "program")]
 pub(in crate::log) mod merge;
 pub(in crate::log) mod new_pack;
+#[cfg(feature = "program")]
+pub(in crate::log) mod new_start;
 pub(in crate::log) mod options;
 pub(in crate::log) mod pass;
 mod plan;

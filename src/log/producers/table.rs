@@ -30,8 +30,8 @@ pub(crate) struct ProducerTable {
     capacities: [usize; 2],
     /// The offset from which all batches were noted.
     start: Offset,
-    /// The offset after the newest batch that was evicted.
-    evicted_before: Offset,
+    /// The offset after the newest batch that was forgotten.
+    forgotten_before: Offset,
     is_rebuilt: bool,
 }
 
@@ -51,7 +51,7 @@ impl ProducerTable {
             by_age: Default::default(),
             capacities: CAPACITIES,
             start,
-            evicted_before: Offset(0),
+            forgotten_before: Offset(0),
             is_rebuilt: false,
         }
     }
@@ -68,7 +68,7 @@ impl ProducerTable {
     }
 
     pub(super) fn horizon(&self) -> Offset {
-        self.start.max(self.evicted_before)
+        self.start.max(self.forgotten_before)
     }
 
     /// Whether a rebuild has nothing to add.
@@ -162,7 +162,7 @@ impl ProducerTable {
             && let Some((offset, oldest)) = self.by_age[kind].pop_first()
         {
             self.producers.remove(&oldest);
-            self.evicted_before = self.evicted_before.max(offset.next());
+            self.forgotten_before = self.forgotten_before.max(offset.next());
         }
     }
 
@@ -181,8 +181,8 @@ impl ProducerTable {
         newer.retain(|batch| batch.first_offset >= end);
         newer.sort_unstable_by_key(|batch| batch.first_offset);
         older.capacities = self.capacities;
-        older.evicted_before = older.evicted_before.max(self.evicted_before);
-        // A producer that was evicted here may have newer batches than `older` knows. These evict it there, too.
+        older.forgotten_before = older.forgotten_before.max(self.forgotten_before);
+        // A producer that was forgotten here may have newer batches than `older` knows. So `older` forgets it, too.
         newer.into_iter().for_each(|batch| older.note_stored(batch));
         *self = older;
         self.is_rebuilt = true;

@@ -29,9 +29,9 @@ impl Replica {
         // deleted one.
         log.check_exists()?;
         // If closing an idle log fails, `close_log` records the failure, and the next entry or checkpoint reports it.
-        let evict = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
+        let close_idle = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));
-        let done = self.open.with_log(log, || self.open_log(log), evict, work);
+        let done = self.open.with_log(log, || self.open_log(log), close_idle, work);
         done.map_err(|error| self.explain_loss(log, error))
     }
 

@@ -105,7 +105,7 @@ impl FileSlot {
         self.let_close();
     }
 
-    /// Allows the files to be closed later, to free descriptors for others. If too many are open now, evicts the least
+    /// Allows the files to be closed later, to free descriptors for others. If too many are open now, closes the least
     /// recently used ones.
     pub(in crate::log) fn let_close(self: &Arc<Self>) {
         // Dropped after the lock is released: closing the last handle of a removed file may take
@@ -114,7 +114,7 @@ impl FileSlot {
         let mut closable = CLOSABLE.lock();
         closable.push_back(Arc::downgrade(self));
         let most = most_open_segments(getrlimit(Resource::Nofile).current);
-        // Second-chance (CLOCK) eviction: a recently used slot is spared once, so two rounds find enough.
+        // Second-chance (CLOCK) replacement: a recently used slot is spared once, so two turns find enough.
         let mut n_turns = 2 * closable.len();
         while closable.len() > most && n_turns > 0 {
             n_turns -= 1;

@@ -189,7 +189,7 @@ impl Slot {
             return self.if_open(work).unwrap_or(Err(LogError::Closed));
         };
         let check_end = || self.state.borrow().end.clone().map_or(Ok(()), Err);
-        // A deleted log must not evict another one. The default log stays readable after its end.
+        // A deleted log must not make another one close. The default log stays readable after its end.
         if !self.name.is_default() {
             check_end()?;
         }
@@ -197,7 +197,7 @@ impl Slot {
             check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };
-        owner.open_logs().with_log(self, open, Slot::evict, work)
+        owner.open_logs().with_log(self, open, Slot::close_idle, work)
     }
 
     /// Works with the log if it is open. That doesn't count as a use.
@@ -263,7 +263,7 @@ impl Slot {
     }
 
     /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
-    fn evict(&self, files: &mut Files) {
+    fn close_idle(&self, files: &mut Files) {
         if self.state.borrow().refusal.is_none() {
             // The failure is logged, and the next use recovers the log.
             let _ = self.close_files(files);

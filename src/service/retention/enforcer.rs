@@ -163,8 +163,10 @@ impl RetentionEnforcer {
         };
         let kept: Vec<SegmentFacts> = segments.iter().map(facts).collect();
         let stable = kept.iter().map(|kept| kept.next).take_while(|next| *next <= keep_from.stable);
-        if let Some(cut) = retention.cut(&kept, now_us, keep_from.for_size).min(stable.last()) {
-            let lowest = log.truncate_before(cut)?;
+        if let Some(new_start) =
+            retention.new_start(&kept, now_us, keep_from.for_size).min(stable.last())
+        {
+            let lowest = log.truncate_before(new_start)?;
             self.removed_to = lowest;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];
             let segments = gone.len();

@@ -28,7 +28,7 @@ fn by_bytes(max_bytes: u64) -> Retention {
 #[test]
 fn everything_is_kept_unless_something_is_limited() {
     let segments = segments(&[(u64::MAX, Some(0)), (u64::MAX, Some(0)), (1, Some(0))]);
-    assert_eq!(Retention::default().cut(&segments, Some(u64::MAX), FITS), None);
+    assert_eq!(Retention::default().new_start(&segments, Some(u64::MAX), FITS), None);
     assert!(Retention::default().keeps_all());
     assert!(!by_age(0).keeps_all() && !by_bytes(0).keeps_all());
 }
@@ -46,7 +46,7 @@ fn a_compacted_log_has_only_its_own_retention() {
 #[test]
 fn a_segment_goes_when_its_newest_record_is_too_old() {
     let segments = segments(&[(1, Some(100)), (1, Some(200)), (1, Some(300))]);
-    for (now, cut) in [
+    for (now, new_start) in [
         (0, None),
         (150, None),
         (151, Some(10)),
@@ -55,31 +55,38 @@ fn a_segment_goes_when_its_newest_record_is_too_old() {
         // The active segment stays, however old it is.
         (u64::MAX, Some(20)),
     ] {
-        assert_eq!(by_age(50).cut(&segments, Some(now), FITS), cut.map(Offset), "{now}");
+        assert_eq!(
+            by_age(50).new_start(&segments, Some(now), FITS),
+            new_start.map(Offset),
+            "{now}"
+        );
     }
-    assert_eq!(by_age(50).cut(&segments, None, FITS), None, "nobody knows what time it is");
+    assert_eq!(by_age(50).new_start(&segments, None, FITS), None, "nobody knows what time it is");
 }
 
 #[test]
 fn a_segment_without_a_time_goes_with_one_after_it() {
     let segments = segments(&[(1, None), (1, None), (1, Some(100)), (1, None), (1, None)]);
-    assert_eq!(by_age(50).cut(&segments, Some(150), FITS), None);
-    assert_eq!(by_age(50).cut(&segments, Some(151), FITS), Some(Offset(30)));
+    assert_eq!(by_age(50).new_start(&segments, Some(150), FITS), None);
+    assert_eq!(by_age(50).new_start(&segments, Some(151), FITS), Some(Offset(30)));
 }
 
 #[test]
 fn the_limit_that_removes_more_decides() {
     let segments = segments(&[(1, Some(0)), (1, Some(0)), (1, Some(100)), (1, Some(100))]);
-    for (keep_from, cut) in [(0, 20), (10, 20), (30, 30), (40, 30)] {
-        assert_eq!(by_age(1).cut(&segments, Some(100), Offset(keep_from)), Some(Offset(cut)));
+    for (keep_from, new_start) in [(0, 20), (10, 20), (30, 30), (40, 30)] {
+        assert_eq!(
+            by_age(1).new_start(&segments, Some(100), Offset(keep_from)),
+            Some(Offset(new_start))
+        );
     }
 }
 
 #[test]
 fn a_log_of_one_segment_keeps_it() {
     let both = Retention { max_age: Some(Duration::ZERO), max_bytes: Some(0) };
-    assert_eq!(both.cut(&segments(&[(1000, Some(0))]), Some(u64::MAX), Offset(10)), None);
-    assert_eq!(both.cut(&[], Some(u64::MAX), FITS), None);
+    assert_eq!(both.new_start(&segments(&[(1000, Some(0))]), Some(u64::MAX), Offset(10)), None);
+    assert_eq!(both.new_start(&[], Some(u64::MAX), FITS), None);
 }
 
 #[test]

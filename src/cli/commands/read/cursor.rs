@@ -1,4 +1,4 @@
-//! `read --cursor`: prints what is new, in rounds, and moves the cursor after each.
+//! `read --cursor`: prints what is new, in steps, and moves the cursor after each.
 //!
 //! Invariant: the cursor moves only past records that were written, and by compare-and-set, so that of two readers only
 //! one moves it.
@@ -89,9 +89,9 @@ pub(super) fn read(
     // After a failure the next run has to start here, too, wherever `--offset` points by then.
     consumer.commit()?;
     let stopping = if args.follow { stop_flag()? } else { Default::default() };
-    consumer.round(&stopping, out)?;
+    consumer.step(&stopping, out)?;
     while args.follow && consumer.wait(&stopping)? {
-        consumer.round(&stopping, out)?;
+        consumer.step(&stopping, out)?;
     }
     Ok(if consumer.has_skipped { Exit::Damaged } else { Exit::Done })
 }
@@ -106,7 +106,7 @@ const fn without_start(spec: OffsetSpec) -> OffsetSpec {
 
 impl Consumer<'_> {
     /// Handles the records that are there now, in batches.
-    fn round(&mut self, stopping: &AtomicBool, out: &mut impl Write) -> anyhow::Result<()> {
+    fn step(&mut self, stopping: &AtomicBool, out: &mut impl Write) -> anyhow::Result<()> {
         let Bounds { offsets, stop, .. } = self.bounds()?;
         let stable = offsets.end;
         let end = self.range.to.map_or(stable, |to| to.min(stable)).max(self.range.from);
@@ -267,7 +267,7 @@ impl Consumer<'_> {
         Ok(stop.map_or(end, ReadStop::offset))
     }
 
-    /// Waits for another record. `false` if there is to be no further round.
+    /// Waits for another record. `false` if there is to be no further step.
     fn wait(&self, stopping: &AtomicBool) -> anyhow::Result<bool> {
         let ReadRange { from, to } = self.range;
         if self.remaining == Some(0)

@@ -80,7 +80,7 @@ impl<'a> Latest<'a> {
         if is_stale(&before, &after) { Err(stale(&log.name)) } else { Ok(end) }
     }
 
-    /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a round with a
+    /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a scan with a
     /// gap, another one reads what was appended meanwhile.
     fn scan_to_end(&mut self, target: &Target, log: &LogEntry) -> Result<Offset, Failure> {
         let Bounds { mut offsets, stop, .. } = target.bounds(log, Offset(0))?;

@@ -82,7 +82,7 @@ fn a_leader_adds_only_its_batches_that_are_not_applied_yet() {
 }
 
 #[test]
-fn many_new_producers_do_not_evict_the_older_keys() {
+fn many_new_producers_do_not_displace_the_older_keys() {
     let key = producer(9, KEY_EPOCH, 0);
     let mut older = ProducerTable::new(Offset(0));
     older.note(key.stamp, content(1), Offset(0));
@@ -91,8 +91,8 @@ fn many_new_producers_do_not_evict_the_older_keys() {
     (2..7).for_each(|id| table.note(producer(id, 0, 1).stamp, content(1), Offset(id)));
     table.rebuild(older, Offset(2));
     assert_eq!(table.apply_rules(&key, content(1), NEXT), Ok(Decision::Duplicate(Offset(0))));
-    let evicted = Claim { not_before: Some(Offset(2)), ..producer(2, 0, 1) };
-    assert_eq!(code(&table, evicted), Err("producer_unknown"));
+    let forgotten = Claim { not_before: Some(Offset(2)), ..producer(2, 0, 1) };
+    assert_eq!(code(&table, forgotten), Err("producer_unknown"));
 }
 
 /// A tiny table, which restarts and rebuilds from a few batches, gets retries of all earlier batches.

@@ -1,8 +1,8 @@
 //! Brings the copies of a pass up to Kafka's ends.
 //!
-//! That usually takes one round. A partition needs another one if it has got a new leader meanwhile, if Kafka's
+//! That usually takes one attempt. A partition needs another one if it has got a new leader meanwhile, if Kafka's
 //! retention has moved its start, or if Kafka's compaction has removed records whose successors lie beyond the end that
-//! the round has copied to.
+//! the attempt has copied to.
 
 use indicatif::ProgressBar;
 
@@ -15,26 +15,27 @@ use crate::log::backup::kafka_source::Progress;
 use crate::log::{Catalog, LogEntry, Offset};
 use crate::text::time::now_us;
 
-/// A pass ends after this many rounds that finish no partition, even if Kafka's compaction keeps up with the producers.
-/// The other rounds don't count: in a large cluster, retention moves the start of many partitions while they wait.
-const MAX_FRUITLESS_ROUNDS: usize = 5;
+/// A pass ends after this many attempts that finish no partition, even if Kafka's compaction keeps up with the
+/// producers. The other attempts don't count: in a large cluster, retention moves the start of many partitions while
+/// they wait.
+const MAX_FRUITLESS_ATTEMPTS: usize = 5;
 
 fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
     partitions.iter_mut().filter(|partition| partition.is_due).collect()
 }
 
-/// Calls `round` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
+/// Calls `attempt` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
 fn repeat(
     partitions: &mut [Partition],
-    mut round: impl FnMut(usize, &mut [Partition]) -> Result<(), Failure>,
+    mut attempt: impl FnMut(usize, &mut [Partition]) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let mut n_fruitless = 0;
     for number in 0.. {
         let n_due = due(partitions).len();
-        if n_due == 0 || n_fruitless == MAX_FRUITLESS_ROUNDS {
+        if n_due == 0 || n_fruitless == MAX_FRUITLESS_ATTEMPTS {
             break;
         }
-        round(number, partitions)?;
+        attempt(number, partitions)?;
         n_fruitless += usize::from(due(partitions).len() == n_due);
     }
     for partition in due(partitions) {
@@ -64,12 +65,12 @@ impl KafkaPass<'_> {
             true => progress::of_records(session.context, "copying", n_missing),
             false => ProgressBar::hidden(),
         };
-        let copied = repeat(partitions, |round, partitions| {
-            if round > 0 {
+        let copied = repeat(partitions, |attempt, partitions| {
+            if attempt > 0 {
                 self.read_bounds(due(partitions))?;
                 self.check(due(partitions))?;
             }
-            self.copy_round(due(partitions), &bar)
+            self.copy_once(due(partitions), &bar)
         });
         bar.finish_and_clear();
         copied?;
@@ -119,7 +120,7 @@ impl KafkaPass<'_> {
         self.session.own(self.session.backup.create_all(&logs))
     }
 
-    fn copy_round(
+    fn copy_once(
         &mut self,
         partitions: Vec<&mut Partition>,
         bar: &ProgressBar,
@@ -191,14 +192,14 @@ mod tests {
     use crate::client::kafka::PartitionId;
 
     #[test]
-    fn rounds_go_on_while_they_finish_partitions_and_then_the_rest_fails() {
+    fn attempts_go_on_while_they_finish_partitions_and_then_the_rest_fails() {
         let new = |partition: u32| {
             let id = PartitionId { topic: "a".to_owned(), partition };
             Partition::new(id, None, LogEntry::default())
         };
         let mut partitions = Vec::from_iter((0..21).map(new));
-        let repeated = repeat(&mut partitions, |round, partitions| {
-            partitions[round.min(19)].is_due = false;
+        let repeated = repeat(&mut partitions, |attempt, partitions| {
+            partitions[attempt.min(19)].is_due = false;
             Ok(())
         });
         assert!(repeated.is_ok());
