@@ -9,6 +9,8 @@ pub(crate) mod calendar_time;
 pub(crate) mod catalog_json;
 pub(crate) mod decode;
 #[cfg(feature = "directory")]
+pub(crate) mod error_class;
+#[cfg(feature = "directory")]
 pub(crate) mod filter;
 pub(crate) mod format;
 pub(crate) mod go_json;
@@ -44,6 +46,8 @@ pub(crate) mod topic_json;
 pub(crate) mod transaction_summary;
 pub(crate) mod unix_time;
 pub(crate) mod values;
+#[cfg(feature = "directory")]
+pub(crate) mod words;
 
 pub use new_record::{NewRecord, TopicRecord};
 #[cfg(feature = "program")]

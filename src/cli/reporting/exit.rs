@@ -4,6 +4,8 @@ use std::process::ExitCode;
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
+use crate::text::error_class::ErrorClass;
+
 /// The exit code of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -80,6 +82,20 @@ impl Exit {
             SIGINT => Exit::Interrupted,
             SIGQUIT => Exit::Quit,
             _ => Exit::Terminated,
+        }
+    }
+}
+
+impl From<ErrorClass> for Exit {
+    fn from(class: ErrorClass) -> Exit {
+        match class {
+            ErrorClass::Failed => Exit::Failed,
+            ErrorClass::Usage => Exit::Usage,
+            ErrorClass::Damaged => Exit::Damaged,
+            ErrorClass::NotInLog => Exit::NotInLog,
+            ErrorClass::Precondition => Exit::Precondition,
+            ErrorClass::InUse => Exit::InUse,
+            ErrorClass::Interrupted => Exit::Interrupted,
         }
     }
 }

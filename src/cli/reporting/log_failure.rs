@@ -9,6 +9,7 @@ use super::exit::Exit;
 use super::failure::Failure;
 use super::output::quoted;
 use crate::log::{CatalogError, LogError};
+use crate::text::error_class::ErrorClass;
 
 /// The hint for a record that exceeds a limit which this command line can raise.
 pub(crate) const RAISE_RECORD_LIMIT: &str = "raise --max-record-bytes if it is meant to fit";
@@ -19,12 +20,7 @@ impl From<&LogError> for Failure {
         let fields = fields(error);
         let hint = hint(error).or_else(|| hint_by_code(code, &fields));
         Failure {
-            // A directory that doesn't exist has the same code as a named log that doesn't.
-            exit: if matches!(error, LogError::NoSuchLog { .. }) {
-                Exit::Failed
-            } else {
-                exit_by_code(code)
-            },
+            exit: ErrorClass::of(error).into(),
             code: code.into(),
             message: error.to_string(),
             hint,
@@ -41,49 +37,7 @@ impl From<LogError> for Failure {
 
 /// The exit code for a failure of a log, which a directory and a server name by the same codes.
 pub(crate) fn exit_by_code(code: &str) -> Exit {
-    match code {
-        "offset_out_of_range"
-        | "lost"
-        | "compacted"
-        | "evicted"
-        | "aborted"
-        | "log_replaced"
-        | "no_such_segment" => Exit::NotInLog,
-        "corrupt" | "damaged" | "gap_too_wide" | "member_damaged" | "catalog_damaged"
-        | "bucket_damaged" | "log_missing" => Exit::Damaged,
-        "in_use" => Exit::InUse,
-        "offset_mismatch"
-        | "committed"
-        | "cluster_member"
-        | "no_such_log"
-        | "log_exists"
-        | "too_many_logs"
-        | "no_such_topic"
-        | "no_such_partition"
-        | "partitioner_mismatch"
-        | "topic_exists"
-        | "topic_has_hole"
-        | "too_many_partitions"
-        | "catalog_full"
-        | "no_such_cursor"
-        | "cursor_mismatch"
-        | "no_such_group"
-        | "no_such_offset"
-        | "group_active"
-        | "no_such_transaction"
-        | "transaction_not_open"
-        | "transaction_open"
-        | "too_many_transactions"
-        | "bucket_rejected"
-        | "upgrade_needed"
-        | "sequence_reused"
-        | "producer_unknown"
-        | "producer_fenced"
-        | "sequence_out_of_order" => Exit::Precondition,
-        "config" | "bad_log_name" | "bad_log_settings" | "bad_cursor" | "bad_topic_name"
-        | "bad_partitions" | "bad_group" | "bad_transaction" => Exit::Usage,
-        _ => Exit::Failed,
-    }
+    ErrorClass::of_code(code).into()
 }
 
 /// The hint for a request that an open transaction is in the way of.

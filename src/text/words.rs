@@ -1,0 +1,60 @@
+//! Counts, names, limits and paths as messages write them.
+
+use std::borrow::Cow;
+use std::ffi::OsStr;
+
+/// `1 record`, `2000 records`.
+pub(crate) fn counted(number: u64, noun: &str) -> String {
+    let plural = if number == 1 { "" } else { "s" };
+    format!("{number} {noun}{plural}")
+}
+
+/// `topic a`, `topics a and b`, `topics a, b, c and 997 more`. `None` if there are no names.
+pub(crate) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
+    const MAX_NAMED: usize = 3;
+    let word = |name: &str| if name.is_empty() { "\"\"".to_owned() } else { name.to_owned() };
+    let mut words = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| word(name.as_ref())));
+    words.extend((names.len() > MAX_NAMED).then(|| format!("{} more", names.len() - MAX_NAMED)));
+    let last = words.pop()?;
+    Some(match words.is_empty() {
+        true => format!("{noun} {last}"),
+        false => format!("{noun}s {} and {last}", words.join(", ")),
+    })
+}
+
+/// A limit as its flag takes it, without rounding: `4095KiB`.
+pub(crate) fn exact_bytes(bytes: u64) -> String {
+    let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(size, _)| bytes >= *size && bytes.is_multiple_of(*size)) {
+        Some((size, unit)) => format!("{}{unit}", bytes / size),
+        None => bytes.to_string(),
+    }
+}
+
+/// The word quoted for a shell, if it needs quotes.
+pub(crate) fn quoted(word: &OsStr) -> String {
+    let word = word.to_string_lossy();
+    let quoted = shlex::try_quote(&word).map(Cow::into_owned);
+    // A command line has no zero bytes.
+    quoted.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_is_singular() {
+        assert_eq!(counted(1, "record"), "1 record");
+        assert_eq!(counted(2000, "record"), "2000 records");
+        assert_eq!(counted(0, "record"), "0 records");
+    }
+
+    #[test]
+    fn a_limit_parses_back_exactly() {
+        assert_eq!(exact_bytes(4095 << 10), "4095KiB");
+        for bytes in [0, 1, 1000, 1024, 1025, 4095 << 10, 3 << 20, (1 << 30) - 1024, 5 << 30] {
+            assert_eq!(crate::text::values::parse_bytes(&exact_bytes(bytes)), Ok(bytes));
+        }
+    }
+}
