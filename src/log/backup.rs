@@ -10,6 +10,7 @@
 
 #[cfg(feature = "program")]
 mod bucket_copy;
+pub(crate) mod cut;
 mod deletion;
 #[cfg(feature = "program")]
 pub(crate) mod kafka_copy;

@@ -1,4 +1,4 @@
-//! Makes a backup a cut: a state of all logs and cursors that has each transaction whole or not at all.
+//! Makes a backup a cut, by the rule of `src/log/backup/cut.rs`.
 //!
 //! The source's catalog, as the pass has first read it, defines the cut. The copy's catalog gets its cursors and its
 //! numbers in one write, after all frames. Until then, the frames of newer transactions count as undecided in the copy,
@@ -83,14 +83,13 @@ impl BackupPass<'_> {
         Ok(())
     }
 
-    /// Finds a log whose new frames the source may have compacted in favor of records that the cut hasn't decided. A
-    /// restore would abort those, and their keys would be left without their last committed values.
+    /// Finds a log whose new frames the source may have compacted in favor of records that the cut hasn't decided.
     pub(super) fn find_overtaken<'a>(
         &self,
         cut: &Cut,
         logs: &'a [Finished],
     ) -> Result<Option<&'a LogName>, Failure> {
-        let is_beyond = |log: &&Finished| log.compacted_to > cut.decided_to(&log.entry);
+        let is_beyond = |log: &&Finished| cut.decided(&log.entry).is_overtaken(log.compacted_to);
         if !logs.iter().any(|log| is_beyond(&log)) {
             return Ok(None);
         }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::Target;
 use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
+use crate::log::backup::cut::{Decided, StableOffsets};
 use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogError, LogId, LogName, Offset};
@@ -33,10 +34,10 @@ impl Cut {
         entry.with_definition(listed.definition.clone())
     }
 
-    /// An offset below which this cut has decided every record of a log.
-    pub(crate) fn decided_to(&self, log: &LogEntry) -> Offset {
-        let of = |(log, stable): &(LogEntry, Offset)| log.numbers.stable_limit().unwrap_or(*stable);
-        self.logs.get(&log.id).map(of).unwrap_or_default()
+    /// How far this cut has decided the records of a log.
+    pub(crate) fn decided(&self, log: &LogEntry) -> Decided {
+        let decided = self.logs.get(&log.id).map(|(log, stable)| Decided::new(log, *stable));
+        decided.unwrap_or_default()
     }
 
     /// Whether any of the logs has been in a transaction.
@@ -90,18 +91,15 @@ impl Directory {
         // The frames of a node or of a backup may be ahead of its catalog, so its end says nothing about that catalog.
         let is_standalone = reader.check_standalone().is_ok();
         let stable_offset = |log: &LogEntry| {
-            let log =
-                (is_standalone && log.needs_stable_offset()).then(|| self.refreshed(log))?.ok()?;
+            let log = self.refreshed(log).ok()?;
             (!log.outcomes().is_backup()).then(|| log.next_offset())
         };
         let earlier = reader.load()?;
         let logs = earlier.logs().filter(is_wanted);
-        let stable =
-            BTreeMap::from_iter(logs.filter_map(|log| Some((log.id, stable_offset(log)?))));
-        let with_stable =
-            |log: &LogEntry| (log.clone(), stable.get(&log.id).copied().unwrap_or_default());
+        let logs = logs.filter(|log| is_standalone && log.needs_stable_offset());
+        let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
-        let logs = catalog.logs().filter(is_wanted).map(with_stable);
+        let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
         Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog))))
     }
 }

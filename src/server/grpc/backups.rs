@@ -34,7 +34,8 @@ pub(super) async fn catalog(
     let only =
         (!only.is_empty()).then(|| target::log_name(&service.admission, only)).transpose()?;
     let logs = service.logs.set().map_err(|error| status(&error))?;
-    let (stable, catalog) = logs.cut().await.map_err(|error| status(&error))?;
+    let cut = logs.cut(LogEntry::needs_stable_offset).await;
+    let (stable, catalog) = cut.map_err(|error| status(&error))?;
     let wants_ids = request.get_ref().with_transactional_ids;
     let ids = wants_ids.then(|| id_parts(Arc::clone(&catalog), target::caller(&request)));
     let is_wanted = move |name: &LogName| {
@@ -46,17 +47,17 @@ pub(super) async fn catalog(
         last = Some(log.name.clone());
         Some(log)
     });
-    let parts = logs.flat_map(move |log| parts(stable.get(&log.id).copied(), log));
+    let parts = logs.flat_map(move |log| parts(stable.of(&log), log));
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
 /// The messages for one log. The first has its numbers, and each has some of its cursors.
-fn parts(stable: Option<Offset>, log: LogEntry) -> impl Iterator<Item = extended::CatalogPart> {
+fn parts(stable: Offset, log: LogEntry) -> impl Iterator<Item = extended::CatalogPart> {
     let numbers = &log.numbers;
     let mut first = Some(extended::CatalogPart {
         log: log.name.to_string(),
         log_id: log.id.to_string(),
-        stable_offset: stable.unwrap_or_default().0,
+        stable_offset: stable.0,
         deleted_to: log.deleted_to.0,
         next_number: numbers.next(),
         open_numbers: numbers.open().map(|(number, end)| (number, end.0)).collect(),

@@ -1,27 +1,23 @@
-//! One version of the catalog, which defines the state that a backup copies.
+//! Reads the first two steps of a cut, as `src/log/backup/cut.rs` describes them, for both kinds of backup.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::service::Logs;
-use crate::log::{Catalog, LogEntry, LogId, Offset};
+use crate::log::backup::cut::StableOffsets;
+use crate::log::{Catalog, LogEntry};
 use crate::service::ServiceError;
 
 impl Logs {
-    /// Reads the stable offsets of the logs whose backups need them, and then the catalog. So that catalog has decided
-    /// every record below those offsets.
+    /// Reads the stable offsets of the wanted logs, and then the catalog. So that catalog has decided every record
+    /// below those offsets.
     pub(crate) async fn cut(
         &self,
-    ) -> Result<(BTreeMap<LogId, Offset>, Arc<Catalog>), ServiceError> {
-        let stable = self.with_table(|table| {
-            let stable_offset =
-                |log: &LogEntry| Some((log.id, table.log(log).ok()?.stable_offset()));
+        is_wanted: fn(&LogEntry) -> bool,
+    ) -> Result<(StableOffsets, Arc<Catalog>), ServiceError> {
+        let stable = self.with_table(move |table| {
             let catalog = table.catalog()?;
-            Ok(catalog
-                .logs()
-                .filter(|log| log.needs_stable_offset())
-                .filter_map(stable_offset)
-                .collect())
+            let logs = catalog.logs().filter(|log| is_wanted(log));
+            Ok(StableOffsets::read(logs, |log| Some(table.log(log).ok()?.stable_offset())))
         });
         Ok((stable.await?, self.backend.read_barrier().await?))
     }

@@ -1,5 +1,5 @@
-//! A cut: one version of the catalog, and the offsets that the logs had after it. A backup that has all records
-//! between these offsets has each transaction of that catalog whole, and no cursor beyond its log.
+//! The cut that a cycle uploads: one version of the catalog, and the offsets that the logs had after it.
+//! `src/log/backup/cut.rs` has the rule that makes it consistent.
 //!
 //! A log *misses* the cut if its records are removed before their upload, or if the upload of a pack fails. The cut is
 //! then abandoned for a newer one. If that happens too often in a row, the cut is finished with the log marked as
@@ -14,6 +14,7 @@ use futures_util::{StreamExt, stream};
 
 use super::context::Context;
 use super::pressure::{self, EarlyPacks};
+use crate::log::backup::cut::Decided;
 use crate::log::bucket::{BucketCopy, Key, Manifest, ManifestLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
@@ -58,8 +59,7 @@ pub(super) struct CutLog {
     pub(super) start: Offset,
     first_local: Offset,
     pub(super) end: Offset,
-    /// The cut's catalog has decided the transactions of all records below this offset.
-    pub(super) decided_to: Offset,
+    pub(super) decided: Decided,
     /// They cover all records from `start` to `end`. Later outcomes might lack the aborts of removed records.
     pub(super) outcomes: Option<Outcomes>,
     pub(super) segments: Arc<[SegmentInfo]>,
@@ -84,9 +84,8 @@ impl Cut {
         let early = logs
             .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
-        let stable = logs.with_table(stable_offsets).await?;
         let n_truncations = served.n_truncations();
-        let catalog = logs.backend.read_barrier().await?;
+        let (stable, catalog) = logs.cut(|_| true).await?;
         let time_us = now_us();
         let listed = Arc::clone(&catalog);
         let known = served.manifests.loaded().unwrap_or_default();
@@ -115,8 +114,7 @@ impl Cut {
                     continue;
                 }
             };
-            log.decided_to =
-                entry.numbers.stable_limit().or(stable.get(&entry.id).copied()).unwrap_or_default();
+            log.decided = Decided::new(entry, stable.of(entry));
             log.packs_early = early.contains(&entry.id);
             log.may_be_rewritten = entry.may_be_compacted()
                 && segment_hashes.get(&entry.id) != Some(&log.segment_hash());
@@ -203,7 +201,7 @@ impl CutLog {
             start: offsets.start,
             first_local: log.first_local(),
             end: offsets.end,
-            decided_to: Offset(0),
+            decided: Decided::default(),
             outcomes: None,
             segments: log.segments().into(),
             lost_packs: BTreeSet::new(),
@@ -277,13 +275,8 @@ impl CutLog {
         stored
             .replacement
             .as_ref()
-            .is_some_and(|new| new.end >= self.end && new.compacted_to <= self.decided_to)
+            .is_some_and(|new| new.end >= self.end && !self.decided.is_overtaken(new.compacted_to))
     }
-}
-
-fn stable_offsets(table: &dyn LogTable) -> Result<BTreeMap<LogId, Offset>, LogError> {
-    let stable_offset = |log: &LogEntry| Some((log.id, table.log(log).ok()?.stable_offset()));
-    Ok(table.catalog()?.logs().filter_map(stable_offset).collect())
 }
 
 /// About the size of the part of a segment that lies in a range.
