@@ -1,13 +1,12 @@
-//! `proglog backup --kafka`: copies the topics of a Kafka cluster with their offsets, settings and groups' offsets.
+//! Copies the topics of a Kafka cluster with their offsets, settings and groups' offsets.
 //!
 //! `pass` runs one pass. It learns from `source` what Kafka has, and gives each `partition` to `check` and `transfer`,
 //! which run in `lanes`. `settings` and `groups` translate what goes into the catalog, and `removed` handles the topics
-//! that Kafka has deleted. `discarded` tracks the compacted partitions that are copied again. At the end of a run,
+//! that Kafka has deleted. `unfinished` tracks the compacted partitions whose copies may lack keys. At the end of a run,
 //! `summary` compares both sides, and `final_check` judges that.
 
 mod check;
-mod errors;
-mod final_check;
+pub(crate) mod final_check;
 mod groups;
 mod lanes;
 mod notes;
@@ -20,176 +19,7 @@ mod summary;
 mod transfer;
 mod unfinished;
 
-use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-use clap::parser::ValueSource;
-use clap::{ArgMatches, Args};
-
-use self::lanes::Lanes;
-use self::pass::KafkaPass;
-use self::source::Source;
-use self::summary::Comparison;
-use super::session::{Options, Session, is_signal, open_backup};
-use crate::cli::parsing::flag_requirements;
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::stop::Stop;
-use crate::client::kafka::{KafkaClient, KafkaConfig};
-use crate::log::Offset;
-
-/// The flags for a directory or a server of proglog as the source, by their ids in clap.
-const OF_OTHER_SOURCES: [&str; 9] = [
-    "dir",
-    "server",
-    "tls_ca",
-    "client_cert",
-    "client_key",
-    "tls_server_name",
-    "token_file",
-    "user",
-    "password_file",
-];
-
-/// With `--follow`, the next pass retries anyway, so a partition without a leader delays the others only this long.
-const RETRY_WHILE_FOLLOWING: Duration = Duration::from_secs(10);
-
-/// After a signal, the summary doesn't wait long for Kafka.
-const RETRY_AFTER_SIGNAL: Duration = Duration::from_secs(2);
-
-/// The flags for Kafka as the source.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct KafkaArgs {
-    /// Copy from the Apache Kafka cluster with these brokers: a:9092,b:9092
-    #[arg(long, value_name = "HOST:PORT")]
-    kafka: Option<String>,
-
-    /// TLS and the login for --kafka: a properties file as Kafka's tools or kcat take it
-    #[arg(long, env = "PROGLOG_KAFKA_CONFIG", value_name = "FILE")]
-    kafka_config: Option<PathBuf>,
-
-    /// The last run of a move from Kafka: fail if a transaction is open, an end moves, or a group has members
-    #[arg(long = "final")]
-    pub(crate) is_final: bool,
-}
-
-/// A backup of Kafka whose flags are valid.
-pub(crate) struct KafkaRun {
-    config: KafkaConfig,
-    follows: bool,
-    is_final: bool,
-}
-
-impl KafkaArgs {
-    /// Only the command line counts here, because the environment may have defaults for other commands.
-    pub(crate) fn check_flags(&self, matches: &ArgMatches) -> Result<(), Failure> {
-        let is_said = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-        let has_kafka = self.kafka.is_some();
-        flag_requirements::check(&[
-            ("--kafka-config", is_said("kafka_config"), "--kafka", has_kafka),
-            ("--final", self.is_final, "--kafka", has_kafka),
-        ])?;
-        match OF_OTHER_SOURCES.into_iter().find(|id| has_kafka && is_said(id)) {
-            Some(id @ ("dir" | "server")) => {
-                let message = format!("--kafka and --{id} name two sources");
-                Err(Failure::usage(message).hint("leave one out; the copy is written to DEST"))
-            }
-            Some(id) => {
-                let message =
-                    format!("--{} is for --server, not for --kafka", id.replace('_', "-"));
-                Err(Failure::usage(message).hint(
-                    "give TLS and the login for Kafka in a properties file, with --kafka-config",
-                ))
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// `None` without `--kafka`.
-    pub(crate) fn to_run(
-        &self,
-        follows: bool,
-        retry_for: Option<Duration>,
-    ) -> Result<Option<KafkaRun>, Failure> {
-        let Some(brokers) = &self.kafka else { return Ok(None) };
-        if follows && self.is_final {
-            return Err(Failure::usage("--final can't be used with --follow").hint(
-                "stop the run with --follow, and then run the command with --final instead",
-            ));
-        }
-        let config = KafkaConfig::load(Some(brokers), self.kafka_config.as_deref());
-        let mut config = config.map_err(errors::failure)?;
-        let default = if follows { RETRY_WHILE_FOLLOWING } else { config.retry_for };
-        config.retry_for = retry_for.unwrap_or(default);
-        Ok(Some(KafkaRun { config, follows, is_final: self.is_final }))
-    }
-}
-
-impl KafkaRun {
-    /// Runs the passes, and prints the summary. The destination is created only once Kafka has responded.
-    pub(crate) fn copy_to(
-        &self,
-        path: &Path,
-        options: &Options,
-        context: &Context,
-        stop: &Stop,
-        out: &mut impl Write,
-    ) -> anyhow::Result<()> {
-        self.config.notes.iter().for_each(|note| context.note(note));
-        let lanes = &Lanes::new(&self.config, stop)?;
-        let source = Source::new(lanes.client(), options, self.follows, context);
-        let source = source.map_err(|failure| errors::unless_stopped(failure, stop))?;
-        let backup = &open_backup(path, options, Offset(0))?;
-        let session = Session { backup, path, options, context, stop };
-        let mut pass = KafkaPass::new(session, lanes, source, self.follows)?;
-        let result =
-            session.repeat(|is_first, outcome| pass.run(is_first, outcome), self.follows, out);
-        let stopped = stop.check();
-        let is_stopped = stopped.is_err();
-        // A closed standard output counts as success, so it must not hide that the copy isn't final.
-        let checks_final =
-            self.is_final && !result.as_ref().is_err_and(anyhow::Error::is::<Failure>);
-        if checks_final {
-            // A signal may have come after the pass has last looked for one.
-            stopped?;
-        }
-        if !pass.has_finished_once || (is_stopped && !self.follows) {
-            return result;
-        }
-        let comparison = match self.compare(&pass, is_stopped) {
-            Ok(comparison) => comparison,
-            Err(failure) if checks_final => return Err(failure.into()),
-            Err(failure) if is_signal(&failure) => {
-                return result.and(Err(failure.into()));
-            }
-            Err(failure) => {
-                tracing::warn!("the copy can't be compared with Kafka: {}", failure.message);
-                return result;
-            }
-        };
-        let printed = comparison.print(context, out);
-        if checks_final {
-            final_check::note_left_out(&session)?;
-            final_check::check(&comparison)?;
-        }
-        result.and(printed.map_err(Into::into))
-    }
-
-    /// Compares the copy with what Kafka has now.
-    fn compare(&self, pass: &KafkaPass<'_>, is_stopped: bool) -> Result<Comparison, Failure> {
-        let Session { backup, options, stop, .. } = pass.session;
-        let catalog = pass.session.own(backup.catalog())?;
-        let read = |client: &KafkaClient| {
-            Comparison::read(client, &|name| options.selects(name), &catalog, &pass.offsets())
-        };
-        if !is_stopped {
-            let read = read(pass.lanes.client()).map_err(errors::failure);
-            return read.map_err(|failure| errors::unless_stopped(failure, stop));
-        }
-        // The signal has ended all calls of the other clients.
-        let mut config = self.config.clone();
-        config.retry_for = RETRY_AFTER_SIGNAL;
-        KafkaClient::new(config, || false).and_then(|client| read(&client)).map_err(errors::failure)
-    }
-}
+pub(crate) use self::lanes::Lanes;
+pub(crate) use self::pass::KafkaPass;
+pub(crate) use self::source::SourceCluster;
+pub(crate) use self::summary::{ComparedGroup, ComparedPartition, ComparedTopic, Comparison};

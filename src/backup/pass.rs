@@ -18,29 +18,25 @@ use std::mem;
 use std::ops::Range;
 use std::path::Path;
 
-use indicatif::ProgressBar;
-
-use super::outcome::{Copied, Outcome, is_of_one_log};
-use super::session::{Options, Session};
-use super::{mismatch, source};
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::progress;
-use crate::cli::system::stop::Stop;
-use crate::cli::target::{Bounds, Cut, Target};
+use super::error::BackupError;
+use super::observer::{Observer, Stop};
+use super::outcome::{Copied, Outcome};
+use super::session::{Options, Session, open_backup};
+use super::source::{self, Bounds, Cut, Source};
 use crate::log::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
 
+/// The passes of one run, from a directory or a server.
 pub(crate) struct BackupPass<'a> {
-    pub(crate) source: &'a Target,
+    pub(crate) source: &'a dyn Source,
     pub(crate) backup: &'a BackupDir,
-    pub(crate) path: &'a Path,
-    pub(crate) options: &'a Options,
-    pub(crate) context: &'a Context,
-    pub(crate) stop: &'a Stop,
+    path: &'a Path,
+    options: &'a Options,
+    observer: &'a dyn Observer,
+    stop: &'a Stop,
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
@@ -96,22 +92,74 @@ impl Checked {
     }
 }
 
-impl BackupPass<'_> {
+/// Opens the destination for a directory or a server. It is created only if the source has something to copy.
+pub(crate) fn open_destination(
+    path: &Path,
+    source: &dyn Source,
+    options: &Options,
+    observer: &dyn Observer,
+) -> Result<BackupDir, BackupError> {
+    let logs = source::logs(source, options.only.as_ref())?;
+    if !logs.iter().any(|log| options.selects(&log.name)) {
+        return Err(BackupError::AllExcluded);
+    }
+    for name in
+        options.excluded.iter().filter(|name| !logs.iter().any(|log| name.covers(&log.name)))
+    {
+        observer.note(&format!("--exclude {name} matches no log"));
+    }
+    if options.only.as_ref().is_none_or(|only| only.partition_number() == 0) {
+        observer.note_topics(&logs);
+    }
+    let default = logs.iter().find(|log| log.name.is_default());
+    let first_offset = match default.map(|log| source.bounds_to_copy(log, Offset(0))) {
+        Some(Ok(bounds)) => bounds.offsets.start,
+        Some(Err(failure)) if logs.len() == 1 || !failure.is_of_one_log() => return Err(failure),
+        // If only the default log can't be read, continue: the pass reports that failure and copies the other logs.
+        _ => Offset(0),
+    };
+    let backup = open_backup(path, options, first_offset)?;
+    if backup.is_of_kafka() {
+        return Err(BackupError::BackupOfKafka { backup: path.to_owned() });
+    }
+    // A server's producers could end transactions that the source's outcomes have decided otherwise.
+    if backup.catalog().is_ok_and(|catalog| catalog.has_own_transactional_ids()) {
+        return Err(BackupError::DirectoryOfServer { backup: path.to_owned() });
+    }
+    if !options.is_restore {
+        backup.omit_cluster_id();
+    }
+    Ok(backup)
+}
+
+impl<'a> BackupPass<'a> {
+    pub(crate) const fn new(session: Session<'a>, source: &'a dyn Source) -> BackupPass<'a> {
+        let Session { backup, path, options, observer, stop } = session;
+        BackupPass { source, backup, path, options, observer, stop }
+    }
+
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
     /// to `outcome`.
-    pub(crate) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+    pub(crate) fn run(&self, is_first: bool, outcome: &mut Outcome) -> Result<(), BackupError> {
         for n_attempts in 1.. {
             let earlier = mem::take(outcome).logs;
             let overtaken = self.attempt(is_first, n_attempts, outcome)?;
             outcome.add_earlier(earlier);
             match overtaken {
                 Some(_) if n_attempts < MAX_ATTEMPTS => continue,
-                Some(log) => outcome.failures.push(mismatch::overtaken(&log)),
+                Some(log) => outcome.failures.push(BackupError::Overtaken { log }),
                 None => {}
             }
             break;
         }
         Ok(())
+    }
+
+    /// Runs the pass of a restore, and then aborts the transactions that the backup hasn't decided. If the process is
+    /// killed in between, the copy is complete, and its next writer aborts them.
+    pub(crate) fn restore(&self, outcome: &mut Outcome) -> Result<(), BackupError> {
+        self.run(true, outcome)?;
+        if outcome.failures.is_empty() { self.own(self.backup.settle()) } else { Ok(()) }
     }
 
     /// Copies one cut. If compaction or a deletion has overtaken a log, leaves the backup at its previous cut, and
@@ -121,7 +169,7 @@ impl BackupPass<'_> {
         is_first: bool,
         n_attempts: usize,
         outcome: &mut Outcome,
-    ) -> Result<Option<LogName>, Failure> {
+    ) -> Result<Option<LogName>, BackupError> {
         let is_first_attempt = n_attempts == 1;
         let catalog = self.own(self.backup.catalog())?;
         let only = self.options.only.as_ref();
@@ -135,10 +183,10 @@ impl BackupPass<'_> {
         if has_transactions && shows_notes {
             self.note_left_out(&excluded);
         }
-        let checked = self.prepare(logs, (cut.as_ref(), &catalog), shows_notes, outcome)?;
+        let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
         let finished = self.copy_all(checked, is_first, outcome)?;
         if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
-            return Err(mismatch::no_catalog(&log.entry.name));
+            return Err(BackupError::NoCatalog { log: log.entry.name.clone() });
         }
         if is_first && is_first_attempt {
             self.note_stopped(&finished);
@@ -169,10 +217,11 @@ impl BackupPass<'_> {
     fn prepare(
         &self,
         mut logs: Vec<LogEntry>,
-        (cut, catalog): (Option<&Cut>, &Catalog),
+        cut: Option<&Cut>,
+        catalog: &Catalog,
         is_first: bool,
         outcome: &mut Outcome,
-    ) -> Result<Vec<Checked>, Failure> {
+    ) -> Result<Vec<Checked>, BackupError> {
         // Copy the default log first. Its copy was created at the source's lowest offset when the backup was opened, so
         // there would be a gap if the source's retention removed records before they are copied.
         logs.sort_by_key(|log| !log.name.is_default());
@@ -198,26 +247,24 @@ impl BackupPass<'_> {
         checked: Vec<Checked>,
         is_first: bool,
         outcome: &mut Outcome,
-    ) -> Result<Vec<Finished>, Failure> {
-        let n_missing = checked.iter().map(Checked::n_missing).sum();
-        let bar = match is_first {
-            true => progress::of_records(self.context, "copying", n_missing),
-            false => ProgressBar::hidden(),
-        };
-        let copied = checked.into_iter().map(|log| self.copy(log, is_first, &bar, outcome));
+    ) -> Result<Vec<Finished>, BackupError> {
+        if is_first {
+            self.observer.begin_progress(checked.iter().map(Checked::n_missing).sum());
+        }
+        let copied = checked.into_iter().map(|log| self.copy(log, is_first, outcome));
         let finished = copied.filter_map(Result::transpose).collect();
-        bar.finish_and_clear();
+        self.observer.end_progress();
         finished
     }
 
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.
-    fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
+    fn own<T>(&self, result: Result<T, LogError>) -> Result<T, BackupError> {
         self.session().own(result)
     }
 
-    pub(crate) const fn session(&self) -> Session<'_> {
-        let &BackupPass { backup, path, options, context, stop, .. } = self;
-        Session { backup, path, options, context, stop }
+    const fn session(&self) -> Session<'_> {
+        let &BackupPass { backup, path, options, observer, stop, .. } = self;
+        Session { backup, path, options, observer, stop }
     }
 
     /// Lets the pass continue after a failure that concerns only this log: adds the failure to `outcome`, and returns
@@ -225,18 +272,18 @@ impl BackupPass<'_> {
     fn tolerate<T>(
         &self,
         log: &LogEntry,
-        result: Result<T, Failure>,
+        result: Result<T, BackupError>,
         outcome: &mut Outcome,
-    ) -> Result<Option<T>, Failure> {
+    ) -> Result<Option<T>, BackupError> {
         let failure = match result {
             Ok(value) => return Ok(Some(value)),
-            Err(failure) if !is_of_one_log(&failure) => return Err(failure),
+            Err(failure) if !failure.is_of_one_log() => return Err(failure),
             Err(_) if self.options.only.is_none() && source::has_deleted(self.source, log) => {
                 return Ok(None);
             }
             Err(failure) => failure,
         };
-        outcome.failures.push(self.session().of_log(failure, &log.name));
+        outcome.failures.push(failure.in_log(&log.name));
         Ok(None)
     }
 
@@ -247,7 +294,7 @@ impl BackupPass<'_> {
         catalog: &Catalog,
         listed: &[LogEntry],
         outcome: &mut Outcome,
-    ) -> Result<Vec<LogName>, Failure> {
+    ) -> Result<Vec<LogName>, BackupError> {
         let selected = catalog.logs().filter(|own| self.options.selects(&own.name));
         let unlisted = selected.filter(|own| listed.iter().all(|log| log.id != own.id));
         let mut lacking = Vec::new();
@@ -262,13 +309,22 @@ impl BackupPass<'_> {
         if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),
-                None => mismatch::nothing_in_common(&lacking, catalog, self.path),
+                None => self.nothing_in_common(&lacking, catalog),
             });
         }
         // A log that was deleted and created again doesn't count as deleted. Its old copy is set aside later, not
         // pruned.
         lacking.retain(|name| listed.iter().all(|log| log.name != *name));
         Ok(lacking)
+    }
+
+    /// The error for a source that lacks these logs of the backup, whose catalog is `own`. It names the first of them.
+    fn nothing_in_common(&self, lacking: &[LogName], own: &Catalog) -> BackupError {
+        let log = lacking[0].clone();
+        let partitions = own.topic(&log.topic_name()).unwrap_or_default();
+        let lacks_whole_topic =
+            partitions.len() > 1 && partitions.iter().all(|log| lacking.contains(&log.name));
+        BackupError::NothingInCommon { log, lacks_whole_topic, backup: self.path.to_owned() }
     }
 
     fn has_prunable(&self, log: &Checked) -> bool {
@@ -286,7 +342,7 @@ impl BackupPass<'_> {
         catalog: &Catalog,
         checked: &[Checked],
         outcome: &mut Outcome,
-    ) -> Result<Vec<LogName>, Failure> {
+    ) -> Result<Vec<LogName>, BackupError> {
         let is_recreated =
             |log: &&LogEntry| catalog.get(&log.name).is_ok_and(|own| own.id != log.id);
         let recreated = checked.iter().map(|log| &log.entry).filter(is_recreated);
@@ -311,7 +367,7 @@ impl BackupPass<'_> {
         deleted: Vec<LogName>,
         is_first: bool,
         outcome: &mut Outcome,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         // Don't prune after a mismatch. The source may have been restored from an older backup that never had these
         // logs, and these may be their only copies.
         let prunes = self.options.prunes && outcome.find_mismatch().is_none();
@@ -320,7 +376,8 @@ impl BackupPass<'_> {
                 self.own(self.backup.delete(&name))?;
                 outcome.logs.push(Copied { name, ..Copied::default() });
             } else if is_first {
-                self.context.note(&format!("the source no longer has {name}; the backup keeps it"));
+                self.observer
+                    .note(&format!("the source no longer has {name}; the backup keeps it"));
             }
         }
         Ok(())

@@ -1,32 +1,18 @@
-//! What the passes of a backup have in common, whether the source is proglog or Kafka: the options, the destination,
-//! and the loop of `--follow`.
+//! What the passes of a backup have in common, whether the source is proglog or Kafka: the options and the destination.
 
-use std::collections::BTreeSet;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
-use rustix::fs::Mode;
-
-use super::mismatch;
+use super::error::BackupError;
+use super::observer::{Observer, Stop};
 use super::outcome::Outcome;
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::quoted;
-use crate::cli::reporting::place::Place;
-use crate::cli::system::stop::Stop;
 use crate::log::backup::BackupDir;
 use crate::log::fs::OsFileSystem;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
+use crate::text::error_class::ErrorClass;
+use crate::text::words::quoted;
 
-/// The pause between two passes of `--follow`.
-const PAUSE: Duration = Duration::from_millis(500);
-
-/// The field of a failure which says that the source's log has lost its outcomes, so that nothing of it was copied.
-pub(crate) const LOST_OUTCOMES: &str = "lost_outcomes";
-
+/// What a run copies, and what it may change in the backup.
 #[derive(Default)]
 pub(crate) struct Options {
     pub(crate) only: Option<LogName>,
@@ -43,7 +29,7 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    pub(crate) fn selects(&self, name: &LogName) -> bool {
+    pub(super) fn selects(&self, name: &LogName) -> bool {
         self.only.as_ref().is_none_or(|only| only.covers(name))
             && !self.excluded.iter().any(|excluded| excluded.covers(name))
     }
@@ -55,7 +41,7 @@ pub(crate) struct Session<'a> {
     pub(crate) backup: &'a BackupDir,
     pub(crate) path: &'a Path,
     pub(crate) options: &'a Options,
-    pub(crate) context: &'a Context,
+    pub(crate) observer: &'a dyn Observer,
     pub(crate) stop: &'a Stop,
 }
 
@@ -64,92 +50,30 @@ pub(crate) fn open_backup(
     path: &Path,
     options: &Options,
     first_offset: Offset,
-) -> Result<BackupDir, Failure> {
-    make_files_private();
+) -> Result<BackupDir, BackupError> {
     let mut backup = BackupDir::open_on(Arc::new(OsFileSystem), path, first_offset)
-        .map_err(|error| mismatch::in_backup(&error, path))?;
+        .map_err(|error| in_destination(error, path))?;
     backup.compresses = options.compresses;
     Ok(backup)
 }
 
-/// Lets only their owner read the files that this process creates from now on.
-pub(crate) fn make_files_private() {
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
-}
-
-pub(crate) fn is_signal(failure: &Failure) -> bool {
-    failure.code == "interrupted"
+fn in_destination(error: LogError, path: &Path) -> BackupError {
+    BackupError::Destination { error: Box::new(error), backup: path.to_owned() }
 }
 
 impl Session<'_> {
-    /// Runs one pass. With `follows`, runs more passes until a signal arrives, a whole pass fails, or every log fails.
-    pub(crate) fn repeat(
-        &self,
-        mut pass: impl FnMut(bool, &mut Outcome) -> Result<(), Failure>,
-        follows: bool,
-        out: &mut impl Write,
-    ) -> anyhow::Result<()> {
-        let context = self.context;
-        let mut previous = Outcome::default();
-        let mut is_first = true;
-        let mut warned = BTreeSet::new();
-        loop {
-            let mut outcome = Outcome::default();
-            let paused = if is_first { Ok(()) } else { self.stop.sleep(PAUSE) };
-            let mut ended = paused.and_then(|()| pass(is_first, &mut outcome));
-            if !follows {
-                ended =
-                    ended.and_then(|()| self.backup.close().map_err(|error| Failure::from(&error)));
-            }
-            outcome.warn_of_uncompared(&mut warned);
-            outcome.warn_of_missing_ids(&previous);
-            if outcome.has_pruned() && !context.is_json() {
-                context.note(&format!("the backup was pruned ({})", Place::directory(self.path)));
-            }
-            let mut changed = outcome.logs.iter().filter(|log| is_first || log.has_changed());
-            let printed = match ended {
-                Ok(()) => changed.try_for_each(|log| log.print(context, out)),
-                Err(_) => Ok(()),
-            };
-            if follows && ended.is_ok() && printed.is_ok() && outcome.may_continue() {
-                outcome.report_failures(&previous.failures, context);
-                previous = outcome;
-                is_first = false;
-                continue;
-            }
-            // A signal or a closed standard output may lead to exit code 0. If a log has failed, return that failure
-            // instead, so that the exit code shows it.
-            let failure = match ended {
-                Ok(()) => outcome.take_worst(),
-                Err(signal) if is_signal(&signal) => {
-                    outcome.take_worst().or_else(|| previous.take_worst()).or(Some(signal))
-                }
-                Err(failure) => Some(failure),
-            };
-            outcome.report_failures(&previous.failures, context);
-            failure.map_or(Ok(()), Err)?;
-            return Ok(printed?);
-        }
-    }
-
     /// Converts the result of an operation on the backup's own files, as opposed to the source's.
-    pub(crate) fn own<T>(&self, result: Result<T, LogError>) -> Result<T, Failure> {
-        result.map_err(|error| mismatch::in_backup(&error, self.path))
-    }
-
-    /// Makes a failure name the log that it concerns.
-    pub(crate) fn of_log(&self, mut failure: Failure, log: &LogName) -> Failure {
-        if !failure.fields.contains_key("log") {
-            failure.message = format!("{log} wasn't copied completely: {}", failure.message);
-        }
-        let context = Context { log: log.clone(), ..self.context.clone() };
-        failure.hint = failure.hint.map(|hint| context.for_log(&hint));
-        failure.field("log", log.as_str())
+    pub(crate) fn own<T>(&self, result: Result<T, LogError>) -> Result<T, BackupError> {
+        result.map_err(|error| in_destination(error, self.path))
     }
 
     /// Takes the log `older` out of the backup's catalog, but keeps its files, and returns their directory. `recreated`
     /// names the log or topic that the source has deleted and created again, for the warning.
-    pub(crate) fn set_aside(&self, older: &LogEntry, recreated: &str) -> Result<PathBuf, Failure> {
+    pub(super) fn set_aside(
+        &self,
+        older: &LogEntry,
+        recreated: &str,
+    ) -> Result<PathBuf, BackupError> {
         let dir = self.own(self.backup.set_aside(older))?;
         tracing::warn!(
             "{recreated} was deleted and created again, so its old copy is set aside. That copy stays until you \
@@ -167,23 +91,23 @@ impl Session<'_> {
     /// intact batch, and one that lacks a whole log because its outcomes are lost. The file also stays if an
     /// interrupted run has begun to copy a log that this run leaves out, because this run can't tell whether that copy
     /// is complete.
-    pub(crate) fn finish_first_copy(
+    pub(super) fn finish_first_copy(
         &self,
         catalog: &Catalog,
         outcome: &mut Outcome,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let accepts_damage = !self.options.is_restore && !self.backup.is_of_kafka();
-        let is_final = |failure: &Failure| {
-            accepts_damage
-                && failure.exit == Exit::Damaged
-                && !failure.fields.contains_key(LOST_OUTCOMES)
+        let is_final = |failure: &BackupError| {
+            accepts_damage && failure.class() == ErrorClass::Damaged && !failure.has_lost_outcomes()
         };
         if !outcome.failures.iter().all(is_final) {
             return Ok(());
         }
         if let Some(log) = self.own(self.backup.find_partial())? {
             if outcome.failures.is_empty() {
-                outcome.failures.push(mismatch::partial(&log, self.path));
+                outcome
+                    .failures
+                    .push(BackupError::MissingKeys { log, backup: self.path.to_owned() });
             }
             return Ok(());
         }
@@ -192,7 +116,10 @@ impl Session<'_> {
             catalog.logs().find(|own| !self.options.selects(&own.name) && is_begun(&own.name));
         let Some(own) = left_out else { return self.own(self.backup.mark_complete()) };
         if self.own(self.backup.is_incomplete())? {
-            outcome.failures.push(mismatch::unfinished(&own.name, self.path));
+            let log = own.name.clone();
+            outcome
+                .failures
+                .push(BackupError::LeftUnfinished { log, backup: self.path.to_owned() });
         }
         Ok(())
     }

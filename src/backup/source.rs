@@ -1,55 +1,112 @@
-//! The checks that a backup makes of its source.
+//! What a backup reads from a directory or a server.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::ops::Range;
 
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::log_dir;
-use crate::cli::target::Target;
-use crate::log::{CatalogReader, LogEntry, LogName};
+use super::error::BackupError;
+use crate::log::backup::cut::Decided;
+use crate::log::backup::kept_ids::KeptIds;
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::{Frames, LogEntry, LogId, LogName, Offset};
+use crate::text::error_class::ErrorClass;
 
-/// Warns if the source is the directory of a cluster node, which may lag behind its cluster. Rejects such a source if
-/// the backup `prunes`.
-pub(crate) fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
-    if CatalogReader::open(dir)?.check_standalone().is_ok() {
-        return Ok(());
+/// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
+pub(crate) trait Source: Sync {
+    /// Fails if the source is itself a copy that hasn't finished.
+    fn check_complete(&self) -> Result<(), BackupError>;
+
+    /// The logs that the caller may see, or those of them that `only` covers.
+    fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError>;
+
+    /// The id of the log that has this name now, or the error `no_such_log`.
+    fn id_of(&self, name: &LogName) -> Result<LogId, BackupError>;
+
+    /// Reads the stable offsets and then the catalog, for the logs that the caller may consume, or those that `only`
+    /// covers. `None` from a server that is too old for that, and so has no transactions.
+    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError>;
+
+    /// A listed log with its cursors, for a source that has no cut.
+    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError>;
+
+    /// The offsets of a log, of which the records before `seen` were read earlier.
+    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError>;
+
+    /// Fails if a log doesn't know the outcomes of its transactions.
+    fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError>;
+
+    /// Reads the outcomes of a log of a [`Cut`]. The log has reported `end` before.
+    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError>;
+
+    /// The first frames of a range within the log's bounds: at least one, unless the range is empty.
+    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError>;
+
+    /// The saved producer table of a log that has reached `end`. It is empty if there is none.
+    fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError>;
+}
+
+/// The records of a source's log that a backup copies.
+pub(crate) struct Bounds {
+    /// From the log start offset to the append offset. So they include evicted records and open transactions.
+    pub(crate) offsets: Range<Offset>,
+    /// Damage that opening the log has found.
+    pub(crate) damage: Option<BackupError>,
+}
+
+/// The cursors and the transactions of logs at one moment.
+#[derive(Default)]
+pub(crate) struct Cut {
+    /// Each log's entry, and a stable offset that the log had no later than that. The settings aren't filled in.
+    logs: BTreeMap<LogId, (LogEntry, Offset)>,
+    /// `None` from a server that is too old to send its transactional ids.
+    pub(super) ids: Option<KeptIds>,
+}
+
+impl Cut {
+    pub(crate) fn new(logs: Vec<(LogEntry, Offset)>, ids: Option<KeptIds>) -> Cut {
+        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids }
     }
-    if prunes {
-        let message = "--prune is unsafe on a node's directory: it would delete the backups of logs that \
-                       this node hasn't received yet";
-        return Err(Failure::usage(message).hint("back up the cluster with --server"));
+
+    /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.
+    pub(super) fn entry(&self, listed: &LogEntry) -> LogEntry {
+        let mut entry = self.logs.get(&listed.id).map(|(it, _)| it.clone()).unwrap_or_default();
+        entry.name = listed.name.clone();
+        entry.id = listed.id;
+        entry.settings = listed.settings;
+        entry.with_definition(listed.definition.clone())
     }
-    context.note(
-        "this directory belongs to a node of a cluster, and may lack the newest records, logs and cursors. \
-         Back up the cluster with --server to get them",
-    );
-    Ok(())
+
+    /// How far this cut has decided the records of a log.
+    pub(super) fn decided(&self, log: &LogEntry) -> Decided {
+        let decided = self.logs.get(&log.id).map(|(log, stable)| Decided::new(log, *stable));
+        decided.unwrap_or_default()
+    }
+
+    /// Whether any of the logs has been in a transaction.
+    pub(super) fn has_transactions(&self) -> bool {
+        self.logs.values().any(|(log, _)| !log.numbers.is_unused())
+    }
 }
 
 /// Lists all logs of the source, or those that `only` covers. Fails if the source is an unfinished copy, or if a server
 /// shows the caller no log, because the backup would look complete although it isn't.
-pub(crate) fn logs(source: &Target, only: Option<&LogName>) -> Result<Vec<LogEntry>, Failure> {
-    check_complete(source)?;
-    let logs = only.map_or_else(|| source.logs(None), |only| source.logs_covered_by(only))?;
-    if logs.is_empty() {
-        let message = "the server lists no log that you are allowed to read";
-        return Err(Failure::new(Exit::Failed, "permission_denied", message)
-            .hint("ask the server's administrator for the permission `consume`"));
-    }
-    Ok(logs)
-}
-
-fn check_complete(source: &Target) -> Result<(), Failure> {
-    source.root().map_or(Ok(()), log_dir::check_complete)
+pub(super) fn logs(
+    source: &dyn Source,
+    only: Option<&LogName>,
+) -> Result<Vec<LogEntry>, BackupError> {
+    source.check_complete()?;
+    let logs = source.list(only)?;
+    if logs.is_empty() { Err(BackupError::NothingPermitted) } else { Ok(logs) }
 }
 
 /// Whether the source has certainly deleted the log. A log that the caller merely has no permission to see doesn't
 /// count as deleted.
-pub(crate) fn has_deleted(source: &Target, log: &LogEntry) -> bool {
-    !log.name.is_default()
-        && match check_complete(source).and_then(|()| source.logs(Some(&log.name))) {
-            Ok(found) => found.iter().all(|found| found.id != log.id),
-            Err(failure) => failure.code == "no_such_log" && !failure.fields.contains_key("dir"),
-        }
+pub(super) fn has_deleted(source: &dyn Source, log: &LogEntry) -> bool {
+    if log.name.is_default() {
+        return false;
+    }
+    match source.check_complete().and_then(|()| source.id_of(&log.name)) {
+        Ok(id) => id != log.id,
+        // A missing directory has the same code, but another class.
+        Err(error) => error.class_and_code() == (ErrorClass::Precondition, "no_such_log"),
+    }
 }

@@ -17,12 +17,12 @@
 mod args;
 mod commands;
 mod entry;
-pub(crate) mod parsing;
-pub(crate) mod reporting;
+mod parsing;
+mod reporting;
 #[cfg(feature = "simulation")]
 pub mod simulation;
-pub(crate) mod system;
-pub(crate) mod target;
+mod system;
+mod target;
 
 #[cfg(feature = "program")]
 mod server_commands;

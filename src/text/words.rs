@@ -1,7 +1,10 @@
-//! Counts, names, limits and paths as messages write them.
+//! Counts, names, offsets, limits and paths as messages write them.
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
+use std::ops::Range;
+
+use crate::log::Offset;
 
 /// `1 record`, `2000 records`.
 pub(crate) fn counted(number: u64, noun: &str) -> String {
@@ -20,6 +23,15 @@ pub(crate) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
         true => format!("{noun} {last}"),
         false => format!("{noun}s {} and {last}", words.join(", ")),
     })
+}
+
+/// `offset 3`, `offsets 3 to 9`, `no records`.
+pub(crate) fn offset_range(offsets: &Range<Offset>) -> String {
+    match offsets.end.since(offsets.start) {
+        0 => "no records".to_owned(),
+        1 => format!("offset {}", offsets.start),
+        _ => format!("offsets {} to {}", offsets.start, offsets.end.0 - 1),
+    }
 }
 
 /// A limit as its flag takes it, without rounding: `4095KiB`.

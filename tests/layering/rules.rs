@@ -19,7 +19,7 @@ const LAYERS: [(&str, &[&str]); 17] = [
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
     ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
-    ("backup", &["cli", "server", "client", "log", "text"]),
+    ("backup", &["server", "client", "log", "text"]),
     (
         "cli",
         &[
@@ -159,7 +159,7 @@ pub(crate) fn foreign_crates(source: &Source, dependencies: &[String]) -> Vec<St
     let forbidden = |name: &str| match layer {
         "log" => !CRATES_OF_LOG.contains(&name),
         _ if name == "openraft" => !is_consensus,
-        "backup" | "cli" | "main" => false,
+        "cli" | "main" => false,
         _ => name == "anyhow",
     };
     let mut violations = Vec::new();

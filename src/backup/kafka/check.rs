@@ -3,11 +3,12 @@
 
 use std::ops::Range;
 
-use super::super::session::Session;
-use super::errors;
 use super::partition::{CopyState, Partition};
 use super::transfer::to_stored;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::mismatch;
+use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind, PartitionRange};
 use crate::log::Offset;
 use crate::log::backup::kafka_copy::Found;
@@ -42,7 +43,7 @@ pub(super) fn check_all(
     session: &Session<'_>,
     client: &KafkaClient,
     batch: &mut [&mut Partition],
-) -> Result<(), Failure> {
+) -> Result<(), BackupError> {
     let mut searches = Vec::new();
     for (number, partition) in batch.iter_mut().enumerate() {
         session.stop.check()?;
@@ -72,7 +73,7 @@ fn inspect(
     session: &Session<'_>,
     partition: &mut Partition,
     number: usize,
-) -> Result<Search, Failure> {
+) -> Result<Search, BackupError> {
     let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
     let needed_bytes = copy.size_from(partition.log_start());
     let last = Offset(copy.offsets().end.0.saturating_sub(1));
@@ -81,7 +82,7 @@ fn inspect(
     partition.copy =
         Some(CopyState { offsets: offsets.clone(), needed_bytes, ..CopyState::default() });
     if offsets.end > partition.progress.max_end {
-        return Err(errors::changed(&partition.entry.name, session.path));
+        return Err(KafkaCopyError::changed(&partition.entry.name, session.path).into());
     }
     let start = offsets.start.max(partition.log_start());
     let rest = start..offsets.end.min(Offset(partition.source.last_stable)).max(start);
@@ -94,13 +95,13 @@ fn read_windows(
     batch: &mut [&mut Partition],
     searches: &mut [Search],
     width: u64,
-) -> Result<(), Failure> {
+) -> Result<(), BackupError> {
     let windows = searches.iter_mut().map(|it| PartitionRange {
         expects_gap: it.expects_gap,
         ..batch[it.number].range(&it.take_window(width))
     });
     let mut chunks = client.read(windows.collect());
-    while let Some((index, chunk)) = chunks.next_chunk().map_err(errors::failure)? {
+    while let Some((index, chunk)) = chunks.next_chunk()? {
         let search = &mut searches[index];
         let partition = &mut *batch[search.number];
         match chunk {
@@ -119,7 +120,7 @@ fn read_windows(
                 search.rest.end = search.rest.start;
                 // If Kafka's retention has just removed the records, they can't be compared.
                 if !matches!(error.kind, KafkaErrorKind::OutOfRange { .. }) {
-                    partition.fail(errors::failure(error));
+                    partition.fail(error.into());
                 }
             }
         }
@@ -132,12 +133,12 @@ fn compare(
     partition: &mut Partition,
     offset: Offset,
     digest: u64,
-) -> Result<(), Failure> {
+) -> Result<(), BackupError> {
     let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
     let found = session.own(copy.find(offset))?;
     partition.report.is_uncompared |= found == Found::Unknown;
     if found == Found::Record(digest) || found == Found::Unknown {
         return Ok(());
     }
-    Err(errors::other_record(&partition.entry.name, &partition.copied(), offset))
+    Err(mismatch::other_record_in_kafka(&partition.entry.name, &partition.copied(), offset))
 }

@@ -2,37 +2,35 @@
 
 use std::collections::BTreeSet;
 
-use super::super::session::Session;
 use super::summary::{ComparedGroup, ComparedTopic, Comparison};
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::named;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::session::Session;
 use crate::log::GroupChange;
+use crate::text::words::named;
 
 /// One reason why a copy isn't final, and what to do about it.
 type Obstacle = (String, &'static str);
 
 /// Fails with every reason why clients can't move to the copy yet.
-pub(super) fn check(comparison: &Comparison) -> Result<(), Failure> {
+pub(crate) fn check(comparison: &Comparison) -> Result<(), BackupError> {
     let obstacles = of_topics(comparison).into_iter().chain(of_groups(comparison)).flatten();
     let (reasons, remedies): (Vec<_>, Vec<_>) = obstacles.unzip();
     if reasons.is_empty() {
         return Ok(());
     }
-    let message = format!("the copy isn't final: {}", reasons.join("; "));
-    let hint = format!("{}; then run the command again", remedies.join("; "));
-    Err(Failure::new(Exit::Precondition, "not_final", message).hint(hint))
+    Err(KafkaCopyError::NotFinal { reasons, remedies }.into())
 }
 
 /// Names the topics that the copy has from earlier runs, and that this run has neither copied nor checked.
-pub(super) fn note_left_out(session: &Session<'_>) -> Result<(), Failure> {
+pub(crate) fn note_left_out(session: &Session<'_>) -> Result<(), BackupError> {
     let catalog = session.own(session.backup.catalog())?;
     let left_out =
         catalog.logs().filter(|log| !log.name.is_default() && !session.options.selects(&log.name));
     let names = BTreeSet::from_iter(left_out.map(|log| log.name.topic()));
     if let Some(topics) = named("topic", &Vec::from_iter(names)) {
         session
-            .context
+            .observer
             .note(&format!("{topics}: left out of this run, so the copy may be out of date"));
     }
     Ok(())

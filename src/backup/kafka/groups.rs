@@ -8,12 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::Notes;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::named;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
 use crate::client::kafka::{CommittedOffset, Groups, KafkaError};
-use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogEntry, LogError, LogName, Offset};
+use crate::log::{Catalog, Cursor, CursorUpdate, GroupChange, LogEntry, LogName, Offset};
 use crate::text::time::now_us;
+use crate::text::words::named;
 
 /// The age at which a cursor gets a new time although it hasn't moved. A server with `--group-retention` counts a
 /// group's idle time from there, and must not expire at its first start a group that Kafka still had.
@@ -35,19 +35,15 @@ pub(super) fn with_offsets(
     groups: &Groups,
     catalog: &Catalog,
     notes: &mut Notes,
-) -> Result<Vec<LogEntry>, Failure> {
+) -> Result<Vec<LogEntry>, BackupError> {
     let offsets = Offsets::of(groups, now_us());
     let logs = Vec::from_iter(logs.into_iter().map(|(log, end)| offsets.apply(&log, end, notes)));
-    catalog.check_room_for(&logs).map_err(|error| {
-        let hint =
-            "delete the groups that nobody uses in Kafka, or leave topics out with --exclude";
-        Failure::from(&LogError::from(error)).hint(hint)
-    })?;
+    catalog.check_room_for(&logs).map_err(KafkaCopyError::TooManyOffsets)?;
     Ok(logs)
 }
 
 /// The failure to report if some groups couldn't be read. Their cursors stay as they are.
-pub(super) fn failure(groups: &Groups) -> Option<Failure> {
+pub(super) fn failure(groups: &Groups) -> Option<BackupError> {
     let failed =
         groups.groups.iter().filter_map(|group| Some((&group.name, group.error.as_ref()?)));
     let (names, errors): (Vec<_>, Vec<_>) = failed.unzip();
@@ -56,7 +52,10 @@ pub(super) fn failure(groups: &Groups) -> Option<Failure> {
 }
 
 /// The failure to report if no cursor can have the name or the metadata of a group's offset in a selected topic.
-pub(super) fn unstorable(groups: &Groups, selects: impl Fn(&LogName) -> bool) -> Option<Failure> {
+pub(super) fn unstorable(
+    groups: &Groups,
+    selects: impl Fn(&LogName) -> bool,
+) -> Option<BackupError> {
     let is_lacking = |group: &str, committed: &CommittedOffset| {
         let cursor = cursor_for(group, committed, Offset(u64::MAX), &mut Notes::default());
         cursor.is_none_or(|cursor| cursor.note != committed.metadata)
@@ -66,21 +65,13 @@ pub(super) fn unstorable(groups: &Groups, selects: impl Fn(&LogName) -> bool) ->
         .groups
         .iter()
         .filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
-    let names = named("group", &Vec::from_iter(lacking.map(|group| &group.name)))?;
-    let message = format!(
-        "the offsets of {names} weren't copied completely: the name isn't allowed, or the metadata exceeds 4096 bytes"
-    );
-    Some(Failure::new(Exit::Precondition, "unstorable_group", message).hint(
-        "commit those offsets under another name or with less metadata, and delete the old ones in Kafka; or add \
-         --accept-loss",
-    ))
+    let groups = named("group", &Vec::from_iter(lacking.map(|group| &group.name)))?;
+    Some(KafkaCopyError::UnstorableGroups { groups }.into())
 }
 
 /// The failure for `groups`, which says in words whose offsets couldn't be read.
-pub(super) fn unreadable(groups: &str, error: &KafkaError) -> Failure {
-    let message = format!("the offsets of {groups} weren't copied: {error}");
-    let failure = Failure::new(Exit::Failed, "groups_unreadable", message);
-    failure.hint(error.hint.as_deref().unwrap_or("run the command again"))
+pub(super) fn unreadable(groups: &str, error: &KafkaError) -> BackupError {
+    KafkaCopyError::UnreadableGroups { groups: groups.to_owned(), cause: error.clone() }.into()
 }
 
 impl<'a> Offsets<'a> {

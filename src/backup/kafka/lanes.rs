@@ -7,10 +7,9 @@ use std::cmp::Reverse;
 use std::panic::resume_unwind;
 use std::thread;
 
-use super::errors;
 use super::partition::Partition;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::system::stop::Stop;
+use crate::backup::error::BackupError;
+use crate::backup::observer::Stop;
 use crate::client::kafka::{KafkaClient, KafkaConfig};
 use crate::locks::Mutex;
 
@@ -20,24 +19,24 @@ const N_LANES: usize = 4;
 const MAX_BATCH_PARTITIONS: usize = 64;
 const MAX_BATCH_OFFSETS: u64 = 100_000;
 
-pub(super) struct Lanes {
+pub(crate) struct Lanes {
     first: KafkaClient,
     others: Vec<KafkaClient>,
 }
 
 impl Lanes {
     /// A client connects only when it is first used.
-    pub(super) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Lanes, Failure> {
+    pub(crate) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Lanes, BackupError> {
         let client = || {
             let stop = stop.clone();
-            KafkaClient::new(config.clone(), move || stop.check().is_err()).map_err(errors::failure)
+            KafkaClient::new(config.clone(), move || stop.is_requested())
         };
         let others = (1..N_LANES).map(|_| client()).collect::<Result<_, _>>()?;
         Ok(Lanes { first: client()?, others })
     }
 
     /// The client for calls outside of [`Lanes::run`].
-    pub(super) const fn client(&self) -> &KafkaClient {
+    pub(crate) const fn client(&self) -> &KafkaClient {
         &self.first
     }
 
@@ -45,8 +44,8 @@ impl Lanes {
     pub(super) fn run(
         &self,
         mut partitions: Vec<&mut Partition>,
-        work: impl Fn(&KafkaClient, &mut [&mut Partition]) -> Result<(), Failure> + Sync,
-    ) -> Result<(), Failure> {
+        work: impl Fn(&KafkaClient, &mut [&mut Partition]) -> Result<(), BackupError> + Sync,
+    ) -> Result<(), BackupError> {
         partitions.sort_by_key(|partition| Reverse(partition.n_missing()));
         let n_helpers = partitions.len().saturating_sub(1);
         let max_partitions = partitions.len().div_ceil(N_LANES).min(MAX_BATCH_PARTITIONS);

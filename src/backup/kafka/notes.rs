@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::output::named;
+use crate::backup::observer::Observer;
+use crate::text::words::named;
 
 /// The notes of a whole run.
 #[derive(Default)]
@@ -34,9 +34,9 @@ impl Notes {
         }
     }
 
-    /// Prints what was added since the last call, and wasn't printed before.
-    pub(super) fn print(&mut self, context: &Context) {
-        self.take().iter().for_each(|note| context.note(note));
+    /// Passes on what was added since the last call, and wasn't passed on before.
+    pub(super) fn report(&mut self, observer: &dyn Observer) {
+        self.take().iter().for_each(|note| observer.note(note));
     }
 
     pub(super) fn take(&mut self) -> Vec<String> {

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::super::mismatch;
-use super::super::outcome::{Copied, is_of_one_log};
-use super::errors;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::mismatch;
+use crate::backup::outcome::Copied;
 use crate::client::kafka::{Offsets, PartitionId, PartitionRange};
 use crate::log::backup::kafka_source::Progress;
 use crate::log::{BatchCodec, LogEntry, LogSettings, Offset};
@@ -49,7 +49,7 @@ pub(super) struct Partition {
     /// The size of the largest record that this pass has stored.
     pub(super) largest_frame_bytes: u64,
     pub(super) report: Copied,
-    pub(super) failure: Option<Failure>,
+    pub(super) failure: Option<BackupError>,
 }
 
 impl Partition {
@@ -135,7 +135,10 @@ impl Partition {
     /// When Kafka may purge a delete marker that it gets at `time_us`, at the earliest. `None` if it never does.
     fn purge_time(&self, time_us: u64) -> Option<u64> {
         let LogSettings { compact, retain_deletes, .. } = self.entry.settings;
-        let micros = retain_deletes.filter(|_| compact)?.as_micros();
+        if !compact {
+            return None;
+        }
+        let micros = retain_deletes?.as_micros();
         Some(time_us.saturating_add(micros.try_into().unwrap_or(u64::MAX)))
     }
 
@@ -159,7 +162,7 @@ impl Partition {
     }
 
     /// Fails if Kafka ends before the copy does.
-    pub(super) fn check_end(&self) -> Result<(), Failure> {
+    pub(super) fn check_end(&self) -> Result<(), BackupError> {
         let beyond = Offset(self.source.high_watermark)..self.copied().end;
         if beyond.is_empty() { Ok(()) } else { Err(mismatch::shorter(&self.entry.name, &beyond)) }
     }
@@ -168,27 +171,35 @@ impl Partition {
     ///
     /// A copy that `is_resumed` fails as soon as it is late. One that this run has kept current fails only if it then
     /// meets offsets that compaction has removed, so that `--follow` works with any `delete.retention.ms`.
-    pub(super) fn find_loss(&self, now_us: u64) -> Option<Failure> {
+    pub(super) fn find_loss(&self, now_us: u64) -> Option<BackupError> {
         let name = &self.entry.name;
         let lost = self.copied().end..self.log_start();
         if !lost.is_empty() && !self.is_unbegun() {
-            return Some(errors::gap(name, &lost, self.entry.settings.compact));
+            let is_compacted = self.entry.settings.compact;
+            return Some(KafkaCopyError::Gap { log: name.clone(), lost, is_compacted }.into());
         }
         let may_lack_markers = !self.copied().is_empty() && self.n_missing() > 0;
-        (self.is_resumed && may_lack_markers && self.is_late(now_us))
-            .then(|| errors::stale(name, &self.missing()))
+        if self.is_resumed && may_lack_markers && self.is_late(now_us) {
+            return Some(
+                KafkaCopyError::MissedDeletes { log: name.clone(), offsets: self.missing() }.into(),
+            );
+        }
+        None
     }
 
     /// Ends the work on this partition for this pass.
-    pub(super) fn fail(&mut self, failure: Failure) {
+    pub(super) fn fail(&mut self, failure: BackupError) {
         self.failure.get_or_insert(failure);
         self.is_due = false;
     }
 
     /// Lets the pass continue after a failure of the backup's files that concerns only this log.
-    pub(super) fn tolerate<T>(&mut self, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    pub(super) fn tolerate<T>(
+        &mut self,
+        result: Result<T, BackupError>,
+    ) -> Result<Option<T>, BackupError> {
         match result {
-            Err(failure) if is_of_one_log(&failure) => {
+            Err(failure) if failure.is_of_one_log() => {
                 self.fail(failure);
                 Ok(None)
             }
@@ -221,7 +232,7 @@ mod tests {
     fn a_compacted_partition_with_new_records_is_a_gap_after_its_delete_retention() {
         let mut partition = compacted();
         assert!(partition.find_loss(1_100).is_none());
-        assert_eq!(partition.find_loss(1_101).unwrap().code, "backup_gap");
+        assert_eq!(partition.find_loss(1_101).unwrap().code(), "backup_gap");
         partition.source.last_stable = 10;
         assert!(partition.find_loss(9_000).is_none());
     }

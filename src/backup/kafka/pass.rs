@@ -9,55 +9,55 @@
 mod attempts;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
-use super::super::mismatch;
-use super::super::outcome::{Copied, Outcome, is_of_one_log};
-use super::super::session::Session;
+use super::groups;
 use super::lanes::Lanes;
 use super::notes::Notes;
 use super::partition::{CopyState, Partition};
 use super::removed::OldLogs;
 use super::settings::{CopyFacts, translate};
-use super::source::{Listing, Source, SourceTopic};
+use super::source::{Listing, SourceCluster, SourceTopic};
+use super::summary::Comparison;
 use super::unfinished::Unfinished;
-use super::{errors, groups};
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::counted;
-use crate::client::kafka::PartitionId;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::error::kafka::{BEHIND, UNAVAILABLE};
+use crate::backup::outcome::{Copied, Outcome};
+use crate::backup::session::Session;
+use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::log::backup::kafka_source::KafkaSource;
 use crate::log::replica::MAX_FRAME_BYTES;
-use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
+use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
 
 /// What the passes of one run share.
-pub(super) struct KafkaPass<'a> {
-    pub(super) session: Session<'a>,
-    pub(super) lanes: &'a Lanes,
-    source: Source<'a>,
+pub(crate) struct KafkaPass<'a> {
+    session: Session<'a>,
+    lanes: &'a Lanes,
+    source: SourceCluster<'a>,
     follows: bool,
     /// The file `kafka-source` as it should be. While no record is copied, it is written only now and then.
     saved: KafkaSource,
     copies: BTreeMap<LogId, (LogName, CopyState)>,
     unfinished: Unfinished,
     notes: Notes,
-    pub(super) has_finished_once: bool,
+    pub(crate) has_finished_once: bool,
 }
 
 impl<'a> KafkaPass<'a> {
     /// Fails unless the backup is new, or was made from Kafka.
-    pub(super) fn new(
+    pub(crate) fn new(
         session: Session<'a>,
         lanes: &'a Lanes,
-        source: Source<'a>,
+        source: SourceCluster<'a>,
         follows: bool,
-    ) -> Result<KafkaPass<'a>, Failure> {
+    ) -> Result<KafkaPass<'a>, BackupError> {
         let backup = session.backup;
         let saved = match session.own(backup.kafka_source())? {
             Some(saved) => saved,
             None if backup.has_default_records()
                 || session.own(backup.catalog())?.n_named() > 0 =>
             {
-                return Err(errors::other_source(None, &source.cluster_id, session.path));
+                return Err(KafkaCopyError::NotFromKafka { backup: session.path.to_owned() }.into());
             }
             None => KafkaSource { cluster_id: source.cluster_id.clone(), ..KafkaSource::default() },
         };
@@ -76,33 +76,44 @@ impl<'a> KafkaPass<'a> {
         })
     }
 
-    /// The offsets of the copies that this run has seen.
-    pub(super) fn offsets(&self) -> BTreeMap<LogName, Range<Offset>> {
-        self.copies.values().map(|(name, copy)| (name.clone(), copy.offsets.clone())).collect()
+    /// Compares the copy with what Kafka has now.
+    pub(crate) fn compare(&self, client: &KafkaClient) -> Result<Comparison, BackupError> {
+        let session = self.session;
+        let catalog = session.own(session.backup.catalog())?;
+        let offsets = self.copies.values().map(|(name, copy)| (name.clone(), copy.offsets.clone()));
+        Ok(Comparison::read(
+            client,
+            &|name| session.options.selects(name),
+            &catalog,
+            &offsets.collect(),
+        )?)
     }
 
     /// Runs a pass. Returns an error only for a failure that concerns all logs. With `--follow`, an outage of Kafka
     /// isn't one, because a later pass may succeed.
-    pub(super) fn run(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+    pub(crate) fn run(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), BackupError> {
         let result = self.copy_topics(is_first, outcome);
-        self.notes.print(self.session.context);
+        self.notes.report(self.session.observer);
         match result {
-            Err(failure) if self.follows && failure.code == errors::UNAVAILABLE => {
+            Err(failure) if self.follows && failure.code() == UNAVAILABLE => {
                 self.copies.values_mut().for_each(|(_, copy)| copy.is_checked = false);
                 outcome.failures.push(failure);
                 outcome.may_recover = true;
                 Ok(())
             }
-            other => other.map_err(|failure| errors::unless_stopped(failure, self.session.stop)),
+            other => other,
         }
     }
 
-    fn copy_topics(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), Failure> {
+    fn copy_topics(&mut self, is_first: bool, outcome: &mut Outcome) -> Result<(), BackupError> {
         let session = self.session;
         let mut listing = self.source.list()?;
         if listing.cluster_id != self.saved.cluster_id {
-            let own_id = Some(&*self.saved.cluster_id);
-            return Err(errors::other_source(own_id, &listing.cluster_id, session.path));
+            let own_id = self.saved.cluster_id.clone();
+            let backup = session.path.to_owned();
+            return Err(
+                KafkaCopyError::OtherCluster { own_id, id: listing.cluster_id, backup }.into()
+            );
         }
         self.make_way(&mut listing, outcome)?;
         let catalog = session.own(session.backup.catalog())?;
@@ -118,13 +129,13 @@ impl<'a> KafkaPass<'a> {
             self.save_progress()?;
         }
         self.unfinished.finish(&session, &partitions)?;
-        self.report(partitions, outcome);
+        report(partitions, outcome);
         self.finish(listing, outcome)
     }
 
     /// Handles the copies of topics that were created again. A topic whose name stays taken counts as failed.
     /// The whole pass fails, before it has written anything, if a server has used the backup.
-    fn make_way(&self, listing: &mut Listing, outcome: &mut Outcome) -> Result<(), Failure> {
+    fn make_way(&self, listing: &mut Listing, outcome: &mut Outcome) -> Result<(), BackupError> {
         let session = &self.session;
         let catalog = &session.own(session.backup.catalog())?;
         let old = OldLogs { session, catalog, saved: &self.saved };
@@ -134,7 +145,7 @@ impl<'a> KafkaPass<'a> {
         for topic in std::mem::take(&mut listing.topics) {
             match old.make_way_for(&topic, outcome) {
                 Ok(()) => listing.topics.push(topic),
-                Err(failure) if is_of_one_log(&failure) => {
+                Err(failure) if failure.is_of_one_log() => {
                     listing.failed.push((topic.name, failure))
                 }
                 Err(failure) => return Err(failure),
@@ -183,12 +194,12 @@ impl<'a> KafkaPass<'a> {
         }
     }
 
-    fn save(&self) -> Result<(), Failure> {
+    fn save(&self) -> Result<(), BackupError> {
         self.session.own(self.session.backup.save_kafka_source(&self.saved))
     }
 
     /// Saves the file `kafka-source` without the logs that have left the backup.
-    fn save_progress(&mut self) -> Result<(), Failure> {
+    fn save_progress(&mut self) -> Result<(), BackupError> {
         let catalog = self.session.own(self.session.backup.catalog())?;
         let listed = BTreeSet::from_iter(catalog.logs().map(|log| log.id));
         self.saved.logs.retain(|id, _| listed.contains(id));
@@ -201,7 +212,7 @@ impl<'a> KafkaPass<'a> {
         &mut self,
         listing: &Listing,
         partitions: &[Partition],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let session = self.session;
         let catalog = session.own(session.backup.catalog())?;
         let mut entries = Vec::new();
@@ -242,7 +253,7 @@ impl<'a> KafkaPass<'a> {
         catalog: &Catalog,
     ) -> Vec<LogEntry> {
         let is_mismatch =
-            |it: &Partition| it.failure.as_ref().is_some_and(|it| it.code == mismatch::CODE);
+            |it: &Partition| it.failure.as_ref().is_some_and(BackupError::is_mismatch);
         if partitions.iter().any(|partition| partition.copy.is_none() || is_mismatch(partition)) {
             return Vec::new();
         }
@@ -264,38 +275,14 @@ impl<'a> KafkaPass<'a> {
         partitions.iter().map(entry).collect::<Option<_>>().unwrap_or_default()
     }
 
-    /// Adds the partitions to the outcome. Failures of one kind in one topic are reported as one.
-    fn report(&self, partitions: Vec<Partition>, outcome: &mut Outcome) {
-        let mut failures = BTreeMap::new();
-        for Partition { entry, copy, report, failure, .. } in partitions {
-            outcome.may_recover |= failure.is_none();
-            outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
-            let Some(failure) = failure else { continue };
-            let kind = failures.entry((entry.name.topic_name(), failure.code.clone()));
-            kind.and_modify(|(_, n_more)| *n_more += 1)
-                .or_insert_with(|| (self.session.of_log(failure, &entry.name), 0));
-        }
-        for (mut failure, n_more) in failures.into_values() {
-            if n_more > 0 {
-                let others = counted(n_more, "other partition");
-                failure.message =
-                    format!("{}. The same kind of error occurs in {others}", failure.message);
-            }
-            outcome.failures.push(failure);
-        }
-    }
-
     /// Prunes deleted topics, reports the topics and groups that couldn't be read, and marks a first copy as complete.
-    fn finish(&mut self, mut listing: Listing, outcome: &mut Outcome) -> Result<(), Failure> {
+    fn finish(&mut self, mut listing: Listing, outcome: &mut Outcome) -> Result<(), BackupError> {
         let session = &self.session;
         let failed = std::mem::take(&mut listing.failed);
         let failed_names = Vec::from_iter(failed.iter().map(|(name, _)| name.clone()));
-        outcome
-            .failures
-            .extend(failed.into_iter().map(|(name, failure)| session.of_log(failure, &name)));
-        let may_pass = |it: &Failure| {
-            [errors::UNAVAILABLE, errors::BEHIND, "no_such_topic"].contains(&&*it.code)
-        };
+        outcome.failures.extend(failed.into_iter().map(|(name, failure)| failure.in_log(&name)));
+        let may_pass =
+            |it: &BackupError| [UNAVAILABLE, BEHIND, "no_such_topic"].contains(&it.code());
         outcome.may_recover |= outcome.failures.is_empty() || outcome.failures.iter().any(may_pass);
         let catalog = &session.own(session.backup.catalog())?;
         if listing.is_refreshed {
@@ -305,7 +292,7 @@ impl<'a> KafkaPass<'a> {
             self.source.note_refreshed();
         }
         if catalog.n_named() > DEFAULT_MAX_LOGS && !self.has_finished_once {
-            session.context.note(&format!(
+            session.observer.note(&format!(
                 "the backup has {} partitions, and by default a server creates logs only up to {DEFAULT_MAX_LOGS}. \
                  Start it with a higher --max-logs",
                 catalog.n_named()
@@ -326,5 +313,24 @@ impl<'a> KafkaPass<'a> {
         }
         self.has_finished_once = true;
         Ok(())
+    }
+}
+
+/// Adds the partitions to the outcome. Failures of one kind in one topic are reported as one.
+fn report(partitions: Vec<Partition>, outcome: &mut Outcome) {
+    let mut failures = BTreeMap::new();
+    for Partition { entry, copy, report, failure, .. } in partitions {
+        outcome.may_recover |= failure.is_none();
+        outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
+        let Some(failure) = failure else { continue };
+        let kind = failures.entry((entry.name.topic_name(), failure.code().to_owned()));
+        kind.and_modify(|(_, n_others)| *n_others += 1)
+            .or_insert_with(|| (failure.in_log(&entry.name), 0));
+    }
+    for (mut failure, n_others) in failures.into_values() {
+        if n_others > 0 {
+            failure = BackupError::InManyPartitions { n_others, cause: Box::new(failure) };
+        }
+        outcome.failures.push(failure);
     }
 }

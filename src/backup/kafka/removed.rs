@@ -5,13 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::mismatch;
-use super::super::outcome::{Copied, Outcome};
-use super::super::session::Session;
-use super::errors;
 use super::notes::Notes;
 use super::source::SourceTopic;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::outcome::{Copied, Outcome};
+use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind};
 use crate::log::backup::kafka_source::KafkaSource;
 use crate::log::{Catalog, LogEntry, LogName};
@@ -26,7 +25,7 @@ pub(super) struct OldLogs<'a> {
 impl OldLogs<'_> {
     /// Fails if a server has created or appended to a selected log. The directory is then in use, and a pass would set
     /// the offsets of its groups and the settings of its topics back to Kafka's.
-    pub(super) fn check_unused(&self) -> Result<(), Failure> {
+    pub(super) fn check_unused(&self) -> Result<(), BackupError> {
         let Session { options, stop, .. } = self.session;
         let logs = self.catalog.logs().filter(|log| !log.name.is_default());
         // The first changed log of each topic.
@@ -34,12 +33,14 @@ impl OldLogs<'_> {
         for log in logs.filter(|log| options.selects(&log.name)) {
             stop.check()?;
             // A log that can't be opened fails on its own, when the pass checks it.
-            if self.check_unchanged(log).is_err_and(|it| it.code == mismatch::CODE) {
+            if self.check_unchanged(log).is_err_and(|it| it.is_mismatch()) {
                 used.entry(log.name.topic()).or_insert(&log.name);
             }
         }
         let Some((_, first)) = used.pop_first() else { return Ok(()) };
-        Err(errors::all_changed(first, &Vec::from_iter(used.into_keys()), self.session.path))
+        let other_topics = used.into_keys().map(str::to_owned).collect();
+        let backup = self.session.path.to_owned();
+        Err(KafkaCopyError::Changed { log: first.clone(), other_topics, backup }.into())
     }
 
     /// Fails if the backup has logs under the topic's name that aren't its copies. With `--prune`, the copies of an
@@ -48,7 +49,7 @@ impl OldLogs<'_> {
         &self,
         topic: &SourceTopic,
         outcome: &mut Outcome,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let is_other = |log: &&LogEntry| log.id != topic.log_id(log.name.partition_number());
         let others = Vec::from_iter(self.catalog.logs_of_topic(&topic.name).filter(is_other));
         if others.is_empty() {
@@ -56,7 +57,7 @@ impl OldLogs<'_> {
         }
         others.iter().try_for_each(|log| self.check_unchanged(log))?;
         if !self.session.options.prunes {
-            return Err(errors::recreated(&topic.name));
+            return Err(KafkaCopyError::Recreated { topic: topic.name.clone() }.into());
         }
         for log in others {
             let set_aside =
@@ -73,7 +74,7 @@ impl OldLogs<'_> {
         listed: impl Iterator<Item = &'n LogName>,
         notes: &mut Notes,
         outcome: &mut Outcome,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         // After a mismatch, the source may not be what it seems, and these may be the only copies of the topics.
         let prunes = self.session.options.prunes && outcome.find_mismatch().is_none();
         for topic in self.deleted_topics(client, listed)? {
@@ -96,7 +97,7 @@ impl OldLogs<'_> {
         &self,
         client: &KafkaClient,
         listed: impl Iterator<Item = &'n LogName>,
-    ) -> Result<Vec<LogName>, Failure> {
+    ) -> Result<Vec<LogName>, BackupError> {
         let copies = self.catalog.logs().filter(|log| self.saved.logs.contains_key(&log.id));
         let mut unlisted = BTreeSet::from_iter(copies.map(|log| log.name.topic_name()));
         unlisted.retain(|name| self.session.options.selects(name));
@@ -107,7 +108,7 @@ impl OldLogs<'_> {
             return Ok(Vec::new());
         }
         let names = Vec::from_iter(unlisted.iter().map(LogName::to_string));
-        let topics = client.topics(&names).map_err(errors::failure)?.into_iter();
+        let topics = client.topics(&names)?.into_iter();
         let unknown = topics.filter(|it| {
             it.error.as_ref().is_some_and(|it| it.kind == KafkaErrorKind::UnknownTopic)
         });
@@ -116,11 +117,11 @@ impl OldLogs<'_> {
     }
 
     /// Fails unless all records of the log were copied from Kafka.
-    fn check_unchanged(&self, log: &LogEntry) -> Result<(), Failure> {
+    fn check_unchanged(&self, log: &LogEntry) -> Result<(), BackupError> {
         let end = self.session.own(self.session.backup.open_log(log))?.offsets().end;
         match self.saved.logs.get(&log.id) {
             Some(progress) if end <= progress.max_end => Ok(()),
-            _ => Err(errors::changed(&log.name, self.session.path)),
+            _ => Err(KafkaCopyError::changed(&log.name, self.session.path).into()),
         }
     }
 }

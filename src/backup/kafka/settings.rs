@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::Notes;
-use crate::cli::reporting::output::exact_bytes;
 use crate::client::kafka::{Setting, SettingSource, Topic};
 use crate::log::{
     BatchCodec, DEFAULT_MAX_RECORD_BYTES, Definition, LogEntry, LogSettings, TimeRules,
 };
 use crate::server::kafka::CopiedSettings;
+use crate::text::words::exact_bytes;
 
 const POLICY: &str = "cleanup.policy";
 const COMPRESSION: &str = "compression.type";
@@ -164,7 +164,8 @@ impl<'a> Values<'a> {
             self.values.remove(POLICY);
         }
         for name in [RETENTION_MS, RETENTION_BYTES] {
-            match self.get(name).parse::<u64>().ok().filter(|_| !keeps_all) {
+            let limit = if keeps_all { None } else { self.get(name).parse::<u64>().ok() };
+            match limit {
                 None => drop(self.values.insert(name, NO_RETENTION_LIMIT.to_owned())),
                 Some(limit) if deletes => self.keep_limit(name, limit, needed_bytes),
                 Some(limit) => {

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::super::session::Options;
-use super::errors;
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::observer::Observer;
+use crate::backup::session::Options;
 use crate::client::kafka::{
     Cluster, Groups, KafkaClient, KafkaError, KafkaErrorKind, Setting, Topic,
 };
@@ -25,7 +24,7 @@ const REFRESH_FACTOR: u32 = 10;
 type TopicKey = (String, Option<u128>);
 
 /// The cluster that is copied.
-pub(super) struct Source<'a> {
+pub(crate) struct SourceCluster<'a> {
     client: &'a KafkaClient,
     options: &'a Options,
     /// The id that the cluster had at the start of the run; empty if it tells none.
@@ -45,9 +44,9 @@ pub(super) struct Listing {
     /// The selected topics that can be copied.
     pub(super) topics: Vec<SourceTopic>,
     /// The selected topics that can't, each with the reason.
-    pub(super) failed: Vec<(LogName, Failure)>,
+    pub(super) failed: Vec<(LogName, BackupError)>,
     /// The error if a topic has a name that no log can have.
-    pub(super) bad_name: Option<Failure>,
+    pub(super) bad_name: Option<BackupError>,
     /// Whether the settings and the groups were read again.
     pub(super) is_refreshed: bool,
 }
@@ -69,26 +68,25 @@ impl SourceTopic {
     }
 }
 
-impl<'a> Source<'a> {
+impl<'a> SourceCluster<'a> {
     /// Contacts the cluster. Fails if it has nothing to copy, unless the run `follows` and can wait for topics.
-    pub(super) fn new(
+    pub(crate) fn new(
         client: &'a KafkaClient,
         options: &'a Options,
         follows: bool,
-        context: &Context,
-    ) -> Result<Source<'a>, Failure> {
+        observer: &dyn Observer,
+    ) -> Result<SourceCluster<'a>, BackupError> {
         if let Some(log) =
             options.only.iter().chain(&options.excluded).find(|it| it.partition_number() > 0)
         {
-            let message = format!("{log} is one partition, and --kafka copies only whole topics");
-            return Err(Failure::usage(message).hint(format!("name the topic {}", log.topic())));
+            return Err(KafkaCopyError::OnePartition { log: log.clone() }.into());
         }
-        let cluster = client.metadata().map_err(errors::failure)?;
+        let cluster = client.metadata()?;
         let is_listed = |name: &LogName| cluster.topics.iter().any(|it| it.name == name.as_str());
         for name in options.excluded.iter().filter(|name| !is_listed(name)) {
-            context.note(&format!("--exclude {name} matches no topic"));
+            observer.note(&format!("--exclude {name} matches no topic"));
         }
-        let source = Source {
+        let source = SourceCluster {
             client,
             options,
             cluster_id: cluster.id.clone().unwrap_or_default(),
@@ -99,24 +97,22 @@ impl<'a> Source<'a> {
             refresh_interval: REFRESH_INTERVAL,
         };
         if source.select(cluster)?.is_empty() && !follows {
-            let message = "Kafka lists no topic to copy";
-            return Err(Failure::new(Exit::Precondition, "no_such_topic", message).hint(
-                "check --exclude, and that Kafka's ACL lets the user describe and read the topics",
-            ));
+            return Err(KafkaCopyError::NoTopics.into());
         }
         Ok(source)
     }
 
     /// Lists the topics. The groups are read here, before the ends of the partitions, so that no group's offset lies
     /// beyond the copy.
-    pub(super) fn list(&mut self) -> Result<Listing, Failure> {
-        let cluster = self.client.metadata().map_err(errors::failure)?;
+    pub(super) fn list(&mut self) -> Result<Listing, BackupError> {
+        let cluster = self.client.metadata()?;
         let is_refreshed = self.refreshed_at.is_none_or(|at| at.elapsed() >= self.refresh_interval);
         let cluster_id = cluster.id.clone().unwrap_or_default();
         let mut listing = Listing { cluster_id, is_refreshed, ..Listing::default() };
-        let unnamed = cluster.topics.iter().find(|topic| name_of(topic).is_none());
-        listing.bad_name =
-            unnamed.filter(|_| self.options.only.is_none()).map(|it| bad_name(&it.name));
+        if self.options.only.is_none() {
+            let unnamed = cluster.topics.iter().find(|topic| name_of(topic).is_none());
+            listing.bad_name = unnamed.map(|topic| bad_name(&topic.name));
+        }
         let selected = self.select(cluster)?;
         if is_refreshed {
             self.read_groups()?;
@@ -127,7 +123,7 @@ impl<'a> Source<'a> {
             let settings = self.settings.get(&(topic.name.clone(), topic.id)).cloned();
             match topic.error.clone().map(Err).or(settings) {
                 Some(Ok(settings)) => listing.topics.push(SourceTopic { name, topic, settings }),
-                Some(Err(error)) => listing.failed.push((name, errors::failure(error))),
+                Some(Err(error)) => listing.failed.push((name, error.into())),
                 None => {}
             }
         }
@@ -135,7 +131,7 @@ impl<'a> Source<'a> {
     }
 
     /// Fails only for a signal, because trouble with the groups must not keep records from being copied.
-    fn read_groups(&mut self) -> Result<(), Failure> {
+    fn read_groups(&mut self) -> Result<(), BackupError> {
         let begun = Instant::now();
         let read = self.client.groups();
         self.refresh_interval = REFRESH_INTERVAL.max(begun.elapsed() * REFRESH_FACTOR);
@@ -143,7 +139,7 @@ impl<'a> Source<'a> {
         self.groups = match read {
             Ok(groups) => groups,
             Err(error) if error.kind == KafkaErrorKind::Interrupted => {
-                return Err(errors::failure(error));
+                return Err(error.into());
             }
             // Every group counts as hidden, so the copy keeps its offsets.
             Err(error) => Groups { groups: Vec::new(), maybe_hidden: Some(error) },
@@ -157,35 +153,35 @@ impl<'a> Source<'a> {
     }
 
     /// The topics to copy. Fails if `--log` names a topic that isn't among them.
-    fn select(&self, cluster: Cluster) -> Result<Vec<(LogName, Topic)>, Failure> {
+    fn select(&self, cluster: Cluster) -> Result<Vec<(LogName, Topic)>, BackupError> {
         let named = cluster.topics.into_iter().filter_map(|it| Some((name_of(&it)?, it)));
         let selected = Vec::from_iter(
             named.filter(|(name, it)| !it.is_internal && self.options.selects(name)),
         );
-        let Some(only) = self.options.only.as_ref().filter(|_| selected.is_empty()) else {
+        if !selected.is_empty() {
             return Ok(selected);
+        }
+        let Some(topic) = self.options.only.clone() else { return Ok(selected) };
+        let asked = self.client.topics(&[topic.to_string()])?;
+        let error = match asked.into_iter().find_map(|topic| topic.error) {
+            Some(cause) => KafkaCopyError::UnreadableTopic { topic, cause },
+            None => KafkaCopyError::UnselectedTopic { topic },
         };
-        let asked = self.client.topics(&[only.to_string()]).map_err(errors::failure)?;
-        let mut failure = match asked.into_iter().find_map(|topic| topic.error) {
-            Some(error) => errors::failure(error),
-            None => Failure::usage("it is one of Kafka's internal topics, or is excluded"),
-        };
-        failure.message = format!("{only} can't be copied: {}", failure.message);
-        Err(failure)
+        Err(error.into())
     }
 
     /// Reads the settings that aren't known yet.
     fn read_settings<'t>(
         &mut self,
         topics: impl Iterator<Item = &'t Topic>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let keys = topics.filter(|topic| topic.error.is_none()).map(|it| (it.name.clone(), it.id));
         let unknown = Vec::from_iter(keys.filter(|key| !self.settings.contains_key(key)));
         if unknown.is_empty() {
             return Ok(());
         }
         let names = Vec::from_iter(unknown.iter().map(|(name, _)| name.clone()));
-        let read = self.client.settings(&names).map_err(errors::failure)?;
+        let read = self.client.settings(&names)?;
         self.settings.extend(unknown.into_iter().zip(read.into_iter().map(|it| it.map(Arc::from))));
         Ok(())
     }
@@ -195,12 +191,7 @@ fn name_of(topic: &Topic) -> Option<LogName> {
     LogName::parse_topic(&topic.name).ok().filter(|name| !name.is_default())
 }
 
-/// Apache Kafka has the same rules for names as proglog, so only another implementation can have such a topic.
-fn bad_name(name: &str) -> Failure {
-    let name = String::from_iter(name.chars().take(300));
-    let message = format!(
-        "the topic \"{name}\" wasn't copied: a name must have 1 to 249 of the characters A-Z a-z 0-9 . _ -"
-    );
-    Failure::new(Exit::Failed, "bad_topic_name", message)
-        .hint("copy its records to a topic with such a name, and delete it")
+/// The error for a topic whose name no log can have. A broker may send a name of any length, so it is shortened.
+fn bad_name(name: &str) -> BackupError {
+    KafkaCopyError::BadTopicName { name: name.chars().take(300).collect() }.into()
 }

@@ -3,50 +3,45 @@
 //! Kafka is read once more for this, so the comparison also shows what has changed there during the run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
 use std::ops::Range;
 
-use serde_json::{Value, json};
-
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::output::{named, print_json, print_table};
 use crate::client::kafka::{
     Group, KafkaClient, KafkaError, KafkaErrorKind, Offsets, PartitionId, Topic,
 };
 use crate::log::{Catalog, LogName, Offset};
 
 /// The selected topics and their groups, in Kafka and in the copy.
-pub(super) struct Comparison {
-    pub(super) topics: BTreeMap<String, ComparedTopic>,
-    pub(super) groups: Vec<ComparedGroup>,
+pub(crate) struct Comparison {
+    pub(crate) topics: BTreeMap<String, ComparedTopic>,
+    pub(crate) groups: Vec<ComparedGroup>,
     /// Why Kafka's list of groups may be incomplete.
-    pub(super) maybe_hidden: Option<KafkaError>,
+    pub(crate) maybe_hidden: Option<KafkaError>,
 }
 
 #[derive(Default)]
-pub(super) struct ComparedTopic {
+pub(crate) struct ComparedTopic {
     /// The partitions that could be read, by their numbers.
-    partitions: BTreeMap<u32, ComparedPartition>,
-    pub(super) error: Option<KafkaError>,
+    pub(crate) partitions: BTreeMap<u32, ComparedPartition>,
+    pub(crate) error: Option<KafkaError>,
 }
 
-struct ComparedPartition {
+pub(crate) struct ComparedPartition {
     log: LogName,
-    source: Offsets,
+    pub(crate) source: Offsets,
     /// `None` if the partition wasn't copied.
-    copy: Option<Range<Offset>>,
+    pub(crate) copy: Option<Range<Offset>>,
 }
 
 #[derive(Default)]
-pub(super) struct ComparedGroup {
-    pub(super) name: String,
-    pub(super) n_members: usize,
+pub(crate) struct ComparedGroup {
+    pub(crate) name: String,
+    pub(crate) n_members: usize,
     /// Both lags count only the partitions in which the group has an offset, as Kafka's tools do.
-    source_lag: u64,
-    copy_lag: u64,
+    pub(crate) source_lag: u64,
+    pub(crate) copy_lag: u64,
     /// Whether the copy lacks one of the group's offsets, or has another one.
-    pub(super) differs: bool,
-    pub(super) error: Option<KafkaError>,
+    pub(crate) differs: bool,
+    pub(crate) error: Option<KafkaError>,
 }
 
 impl Comparison {
@@ -98,43 +93,6 @@ impl Comparison {
             is_concerned = true;
         }
         is_concerned.then_some(compared)
-    }
-
-    pub(super) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        if let Some(error) = &self.maybe_hidden {
-            context.note(&format!("Kafka may have more groups than it has listed: {error}"));
-        }
-        let unreadable = self.topics.iter().filter(|(_, topic)| topic.error.is_some());
-        if let Some(topics) = named("topic", &Vec::from_iter(unreadable.map(|(name, _)| name))) {
-            tracing::warn!(
-                "{topics}: the copy can't be compared with Kafka, and may be out of date"
-            );
-        }
-        let earlier = self.topics.iter().filter(|(_, topic)| topic.begins_earlier());
-        if let Some(topics) = named("topic", &Vec::from_iter(earlier.map(|(name, _)| name))) {
-            context.note(&format!(
-                "{topics}: the copy begins before Kafka's log start offset, so a server would deliver records that \
-                 Kafka has deleted. A run with --prune --final removes them"
-            ));
-        }
-        if context.is_json() {
-            let topics = self.topics.iter().map(|(name, topic)| topic.document(name));
-            let groups = Vec::from_iter(self.groups.iter().map(ComparedGroup::document));
-            let mut summary = json!({ "topics": Vec::from_iter(topics), "groups": groups });
-            if self.maybe_hidden.is_some() {
-                summary["may_lack_groups"] = true.into();
-            }
-            return print_json(out, &json!({ "summary": summary }));
-        }
-        writeln!(out)?;
-        let headings = ["TOPIC", " PARTITIONS", " END IN KAFKA", " END IN COPY", "STATE"];
-        print_table(out, headings, self.topics.iter().map(|(name, topic)| topic.row(name)))?;
-        if self.groups.is_empty() {
-            return Ok(());
-        }
-        writeln!(out)?;
-        let headings = ["GROUP", " MEMBERS", " LAG IN KAFKA", " LAG IN COPY", "STATE"];
-        print_table(out, headings, self.groups.iter().map(ComparedGroup::row))
     }
 }
 
@@ -199,59 +157,26 @@ fn compare_topics(
 }
 
 impl ComparedPartition {
-    fn copy_end(&self) -> Option<u64> {
+    pub(crate) fn copy_end(&self) -> Option<u64> {
         self.copy.as_ref().map(|copy| copy.end.0)
     }
 }
 
 impl ComparedTopic {
-    pub(super) fn has_open_transaction(&self) -> bool {
+    pub(crate) fn has_open_transaction(&self) -> bool {
         self.partitions.values().any(|it| it.source.last_stable < it.source.high_watermark)
     }
 
     /// Whether each partition's copy ends where Kafka's committed records do.
-    pub(super) fn has_same_ends(&self) -> bool {
+    pub(crate) fn has_same_ends(&self) -> bool {
         self.partitions.values().all(|it| it.copy_end() == Some(it.source.last_stable))
     }
 
     /// Whether the copy of a partition has offsets that Kafka has removed.
-    fn begins_earlier(&self) -> bool {
+    pub(crate) fn begins_earlier(&self) -> bool {
         self.partitions.values().any(|it| {
             it.copy.as_ref().is_some_and(|copy| copy.start.0 < it.source.log_start.min(copy.end.0))
         })
-    }
-
-    fn state(&self) -> &'static str {
-        match self.error {
-            Some(_) => "unreadable",
-            None if !self.has_same_ends() => "differs",
-            None if self.has_open_transaction() => "open transaction",
-            None => "same",
-        }
-    }
-
-    fn row(&self, name: &str) -> [String; 5] {
-        let sum = |end: fn(&ComparedPartition) -> u64| {
-            self.partitions.values().map(end).fold(0, u64::saturating_add).to_string()
-        };
-        let source_end = sum(|it| it.source.high_watermark);
-        let copy_end = sum(|it| it.copy_end().unwrap_or(0));
-        let n_partitions = self.partitions.len().to_string();
-        [name.to_owned(), n_partitions, source_end, copy_end, self.state().to_owned()]
-    }
-
-    fn document(&self, name: &str) -> Value {
-        let partitions = self.partitions.iter().map(|(number, it)| {
-            json!({
-                "partition": number,
-                "log_start_offset": it.source.log_start,
-                "last_stable_offset": it.source.last_stable,
-                "high_watermark": it.source.high_watermark,
-                "lowest_offset": it.copy.as_ref().map(|copy| copy.start.0),
-                "next_offset": it.copy_end(),
-            })
-        });
-        json!({ "topic": name, "state": self.state(), "partitions": Vec::from_iter(partitions) })
     }
 }
 
@@ -266,29 +191,5 @@ impl ComparedGroup {
         self.copy_lag = self.copy_lag.saturating_add(copy_lag);
         // An offset beyond Kafka's own end can't be copied as it is, however often the copy is repeated.
         self.differs |= cursor != Some(Offset(committed.min(high_watermark)));
-    }
-
-    const fn state(&self) -> &'static str {
-        match self.error {
-            Some(_) => "unreadable",
-            None if self.differs => "differs",
-            None => "same",
-        }
-    }
-
-    fn row(&self) -> [String; 5] {
-        let [n_members, source_lag, copy_lag] =
-            [self.n_members as u64, self.source_lag, self.copy_lag].map(|it| it.to_string());
-        [self.name.clone(), n_members, source_lag, copy_lag, self.state().to_owned()]
-    }
-
-    fn document(&self) -> Value {
-        json!({
-            "group": self.name,
-            "state": self.state(),
-            "members": self.n_members,
-            "kafka_lag": self.source_lag,
-            "copy_lag": self.copy_lag,
-        })
     }
 }

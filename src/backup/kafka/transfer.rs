@@ -1,12 +1,10 @@
 //! Copies the new records of partitions that were checked. The client fetches and decompresses on a thread of its own,
 //! while this thread encodes, compresses and writes.
 
-use indicatif::ProgressBar;
-
-use super::super::session::Session;
-use super::errors;
 use super::partition::{CopyState, Partition};
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::KafkaCopyError;
+use crate::backup::session::Session;
 use crate::client::kafka::{
     Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind, PartitionRange,
 };
@@ -28,8 +26,7 @@ pub(super) fn transfer_all(
     session: &Session<'_>,
     client: &KafkaClient,
     batch: &mut [&mut Partition],
-    bar: &ProgressBar,
-) -> Result<(), Failure> {
+) -> Result<(), BackupError> {
     let requested_us = now_us();
     // A newer leader may have other records than the one with which the copy was compared.
     let ranges = batch.iter().map(|it| PartitionRange {
@@ -37,14 +34,14 @@ pub(super) fn transfer_all(
         ..it.range(&it.missing())
     });
     let mut chunks = client.read(ranges.collect());
-    while let Some((index, first)) = chunks.next_chunk().map_err(errors::failure)? {
+    while let Some((index, first)) = chunks.next_chunk()? {
         let partition = &mut *batch[index];
         if partition.copied().is_empty() {
             partition.note_complete(requested_us);
         }
         let opened = session.own(session.backup.open_kafka_copy(&partition.entry));
         if let Some(copy) = partition.tolerate(opened)? {
-            let mut transfer = Transfer { session, partition, copy, bar };
+            let mut transfer = Transfer { session, partition, copy };
             let written = transfer.write_all(first, &mut chunks);
             let finished = transfer.finish(written);
             partition.tolerate(finished)?;
@@ -61,7 +58,6 @@ struct Transfer<'a> {
     session: &'a Session<'a>,
     partition: &'a mut Partition,
     copy: KafkaCopy,
-    bar: &'a ProgressBar,
 }
 
 impl Transfer<'_> {
@@ -71,7 +67,7 @@ impl Transfer<'_> {
         &mut self,
         mut chunk: Result<Chunk, KafkaError>,
         chunks: &mut Chunks<'_>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let end = self.partition.missing().end;
         self.skip_removed()?;
         loop {
@@ -89,14 +85,14 @@ impl Transfer<'_> {
                         error.kind,
                         KafkaErrorKind::OutOfRange { .. } | KafkaErrorKind::NewLeader
                     );
-                    self.partition.fail(errors::failure(error));
+                    self.partition.fail(error.into());
                     self.partition.is_due = has_moved;
                 }
             }
             if self.partition.failure.is_some() || self.copy.offsets().end >= end {
                 return Ok(());
             }
-            let Some((_, next)) = chunks.next_chunk().map_err(errors::failure)? else {
+            let Some((_, next)) = chunks.next_chunk()? else {
                 return Ok(());
             };
             chunk = next;
@@ -104,7 +100,7 @@ impl Transfer<'_> {
     }
 
     /// Moves the end of the copy up to Kafka's log start offset. The pass has checked that this is allowed.
-    fn skip_removed(&mut self) -> Result<(), Failure> {
+    fn skip_removed(&mut self) -> Result<(), BackupError> {
         let start = self.partition.log_start();
         if start <= self.copy.offsets().end {
             return Ok(());
@@ -116,12 +112,12 @@ impl Transfer<'_> {
         self.mark_lost(start)
     }
 
-    fn mark_lost(&mut self, end: Offset) -> Result<(), Failure> {
+    fn mark_lost(&mut self, end: Offset) -> Result<(), BackupError> {
         self.partition.report.n_lost += end.since(self.copy.offsets().end);
         self.session.own(self.copy.mark_lost(end))
     }
 
-    fn write(&mut self, chunk: &Chunk) -> Result<(), Failure> {
+    fn write(&mut self, chunk: &Chunk) -> Result<(), BackupError> {
         let start = self.copy.offsets().end;
         if chunk.has_removed && !self.may_take_compacted(chunk) {
             return Ok(());
@@ -133,24 +129,26 @@ impl Transfer<'_> {
         for record in chunk.records().map(to_stored) {
             let offset = record.offset;
             if let Err(reason) = self.session.own(self.copy.put(record))? {
-                let log = &self.partition.entry.name;
-                self.partition.fail(errors::unstorable(log, offset, &reason, self.session.path));
+                let log = self.partition.entry.name.clone();
+                let backup = self.session.path.to_owned();
+                self.partition
+                    .fail(KafkaCopyError::UnstorableRecord { log, offset, reason, backup }.into());
                 return Ok(());
             }
             self.partition.report.n_copied += 1;
         }
         self.copy.skip_to(Offset(chunk.next));
-        self.bar.inc(Offset(chunk.next).since(start));
+        self.session.observer.add_progress(Offset(chunk.next).since(start));
         Ok(())
     }
 
     /// Handles a chunk from which compaction has removed records. Returns whether it may be written.
     fn may_take_compacted(&mut self, chunk: &Chunk) -> bool {
         let partition = &mut *self.partition;
-        let log = &partition.entry.name;
         if !self.copy.offsets().is_empty() && partition.is_late(now_us()) {
             let unread = self.copy.offsets().end..partition.missing().end;
-            partition.fail(errors::stale(log, &unread));
+            let log = partition.entry.name.clone();
+            partition.fail(KafkaCopyError::MissedDeletes { log, offsets: unread }.into());
             return false;
         }
         // The records were removed for newer ones, which may lie beyond the end that this attempt copies to.
@@ -159,8 +157,8 @@ impl Transfer<'_> {
     }
 
     /// Prunes and packs the copy if all was `written`, and syncs it in any case.
-    fn finish(self, written: Result<(), Failure>) -> Result<(), Failure> {
-        let Transfer { session, partition, mut copy, .. } = self;
+    fn finish(self, written: Result<(), BackupError>) -> Result<(), BackupError> {
+        let Transfer { session, partition, mut copy } = self;
         let start = partition.log_start();
         let prunes = session.options.prunes;
         let packed = written.and_then(|()| {
@@ -177,7 +175,7 @@ impl Transfer<'_> {
             }
             // Compaction removes records from the backup, so it only runs with `--prune`.
             let may_compact = prunes && !partition.is_fresh;
-            session.own(copy.pack(&partition.entry, may_compact, &|| session.stop.check().is_err()))
+            session.own(copy.pack(&partition.entry, may_compact, &|| session.stop.is_requested()))
         });
         let needed_bytes = copy.size_from(start);
         partition.largest_frame_bytes = partition.largest_frame_bytes.max(copy.largest_frame_bytes);

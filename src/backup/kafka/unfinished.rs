@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::session::Session;
 use super::partition::Partition;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::session::Session;
 use crate::log::{Cursor, LogName};
 
 /// The copies that this run still has to finish.
@@ -22,7 +22,11 @@ pub(super) struct Unfinished {
 
 impl Unfinished {
     /// Marks the backup as incomplete until a pass has copied these logs without a failure.
-    pub(super) fn add(&mut self, session: &Session<'_>, logs: Vec<LogName>) -> Result<(), Failure> {
+    pub(super) fn add(
+        &mut self,
+        session: &Session<'_>,
+        logs: Vec<LogName>,
+    ) -> Result<(), BackupError> {
         if logs.is_empty() {
             return Ok(());
         }
@@ -32,7 +36,11 @@ impl Unfinished {
     }
 
     /// Deletes a log from the backup, so that it can be copied again.
-    pub(super) fn discard(&mut self, session: &Session<'_>, name: &LogName) -> Result<(), Failure> {
+    pub(super) fn discard(
+        &mut self,
+        session: &Session<'_>,
+        name: &LogName,
+    ) -> Result<(), BackupError> {
         self.add(session, vec![name.clone()])?;
         let catalog = session.own(session.backup.catalog())?;
         let cursors = self.cursors.entry(name.clone()).or_default();
@@ -47,7 +55,7 @@ impl Unfinished {
         &mut self,
         session: &Session<'_>,
         partitions: &[Partition],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let mut entries = Vec::new();
         for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
             let Some(mut cursors) = self.cursors.remove(&partition.entry.name) else { continue };
@@ -68,7 +76,7 @@ impl Unfinished {
         &mut self,
         session: &Session<'_>,
         partitions: &[Partition],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
             self.logs.remove(&partition.entry.name);
         }

@@ -3,22 +3,27 @@
 
 use std::ops::Range;
 
-use super::super::{mismatch, source};
 use super::{BackupPass, Checked};
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::{mismatch, source};
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
-    pub(crate) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, Failure> {
+    pub(crate) fn check(&self, log: &LogEntry, catalog: &Catalog) -> Result<Checked, BackupError> {
         let entry = log.clone();
         if catalog.find(&log.name, Some(log.id)).is_ok() {
             return self.check_copy(entry);
         }
         if let Some(dir) = self.own(self.backup.find_set_aside(log))? {
-            let checked = self.check_copy(entry).map_err(|it| mismatch::of_set_aside(it, &dir))?;
+            let checked = match self.check_copy(entry) {
+                Err(cause) if cause.is_mismatch() => {
+                    return Err(BackupError::InSetAside { dir, cause: Box::new(cause) });
+                }
+                checked => checked?,
+            };
             // A copy that was set aside isn't in the backup's catalog, so the copy step has to add it like a new log.
             return Ok(Checked { copied: None, ..checked });
         }
@@ -26,7 +31,7 @@ impl BackupPass<'_> {
         Ok(Checked { entry, bounds, copied: None, has_common_record: false, has_outcomes: false })
     }
 
-    fn check_copy(&self, entry: LogEntry) -> Result<Checked, Failure> {
+    fn check_copy(&self, entry: LogEntry) -> Result<Checked, BackupError> {
         let log = &entry;
         let copy = self.own(self.backup.open_log(log))?;
         let copied = copy.offsets();
@@ -59,18 +64,21 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &LogCopy,
         last: Offset,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         if !copy.has_lost(last) {
             return Ok(());
         }
         let frames = self.source.frames(log, last..last.next())?;
         let is_tombstone = frames.records().any(|record| record.is_none());
-        if is_tombstone { Ok(()) } else { Err(mismatch::lost_end(&log.name, self.path)) }
+        if is_tombstone {
+            return Ok(());
+        }
+        Err(BackupError::LostEnd { log: log.name.clone(), backup: self.path.to_owned() })
     }
 
     /// Whether the backup was made from this source: both have a named log with the same id, or the same record in the
     /// default log. This also considers the logs that `--log` or `--exclude` leave out.
-    pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, Failure> {
+    pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, BackupError> {
         let (default, named): (Vec<_>, Vec<_>) =
             source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
         let has_common_record =
@@ -80,10 +88,13 @@ impl BackupPass<'_> {
     }
 
     /// Fails if the source has removed the offsets `lost` before they were copied, unless `--accept-loss` covers them.
-    pub(super) fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), Failure> {
+    pub(super) fn check_gap(&self, log: &LogEntry, lost: Range<Offset>) -> Result<(), BackupError> {
         let is_accepted =
             || self.options.accepts_loss && lost.end.since(lost.start) <= MAX_GAP_RECORDS;
-        if lost.is_empty() || is_accepted() { Ok(()) } else { Err(mismatch::gap(&log.name, &lost)) }
+        if lost.is_empty() || is_accepted() {
+            return Ok(());
+        }
+        Err(BackupError::Gap { log: log.name.clone(), lost })
     }
 
     /// Compares the backup with the source at two of the `common` offsets: the newest one at which both have a record,
@@ -94,16 +105,14 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         common: Range<Offset>,
         outcomes: &SourceOutcomes,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, BackupError> {
         if common.is_empty() {
             return Ok(false);
         }
         let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
             Ok(frames) => self.follows(log, copy, end, &frames),
             // The source's retention has just removed the record, so it can't be compared.
-            Err(failure) if ["offset_out_of_range", "evicted"].contains(&&*failure.code) => {
-                Ok(false)
-            }
+            Err(failure) if failure.is_removed_record() => Ok(false),
             Err(failure) => Err(failure),
         };
         let is_equal = is_equal_before(common.end)?
@@ -119,7 +128,7 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         offset: Offset,
         frames: &Frames,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, BackupError> {
         match self.own(copy.tag_before(offset))?.zip(frames.previous_tag) {
             Some((own, its)) if own != its => {
                 Err(mismatch::other_record(&log.name, &copy.offsets(), Offset(offset.0 - 1)))

@@ -4,12 +4,10 @@ use std::ops::Range;
 use std::sync::mpsc;
 use std::thread;
 
-use indicatif::ProgressBar;
-
-use super::super::mismatch;
-use super::super::outcome::{Copied, Outcome};
 use super::{BackupPass, Checked, Finished};
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::mismatch;
+use crate::backup::outcome::{Copied, Outcome};
 use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
 use crate::text::time::now_us;
@@ -20,9 +18,8 @@ impl BackupPass<'_> {
         &self,
         log: Checked,
         is_first: bool,
-        bar: &ProgressBar,
         outcome: &mut Outcome,
-    ) -> Result<Option<Finished>, Failure> {
+    ) -> Result<Option<Finished>, BackupError> {
         // The first pass opens a packed log even if it has no new records. Its copy may still have to be packed, and
         // the copy of a compacted log may lack its producer table.
         let is_packed =
@@ -42,7 +39,7 @@ impl BackupPass<'_> {
                 let start = copy.offsets().end;
                 let compacted_to = copy.whole_at();
                 let end = bounds.offsets.end;
-                let mut result = self.catch_up(&entry, &mut copy, end, &mut report, bar);
+                let mut result = self.catch_up(&entry, &mut copy, end, &mut report);
                 finished.has_stopped = result.is_ok() && copy.offsets().end < end;
                 if copy.whole_at() > compacted_to {
                     finished.compacted_to = copy.whole_at();
@@ -51,7 +48,7 @@ impl BackupPass<'_> {
                 result = result.and_then(|()| self.copy_producers(&entry, &mut copy));
                 if copy.has_transactions() {
                     // Only compaction has to wait for the new catalog, which is written after all logs.
-                    let is_stopped = || self.stop.check().is_err();
+                    let is_stopped = || self.stop.is_requested();
                     result = result
                         .and_then(|()| self.own(copy.pack(&entry, false, now_us(), &is_stopped)));
                     finished.needs_packing = entry.settings.compact && result.is_ok();
@@ -77,13 +74,13 @@ impl BackupPass<'_> {
 
     /// Copies the producer table of a compacted log, which a server needs to recognize retries. Other logs don't need
     /// this, because their table can be rebuilt from their records.
-    fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), Failure> {
+    fn copy_producers(&self, log: &LogEntry, copy: &mut LogCopy) -> Result<(), BackupError> {
         if !self.own(copy.needs_producers())? {
             return Ok(());
         }
         let table = match self.source.saved_producers(log, copy.offsets().end) {
             // The source has just removed all that the copy has. The next pass continues after that, and asks again.
-            Err(failure) if failure.code == "offset_out_of_range" => return Ok(()),
+            Err(failure) if failure.code() == "offset_out_of_range" => return Ok(()),
             table => table?,
         };
         self.own(copy.save_producers(&table))
@@ -96,9 +93,9 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &mut LogCopy,
         is_first: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let may_compact = self.options.prunes && (is_first || copy.is_dirty());
-        self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.check().is_err()))
+        self.own(copy.pack(log, may_compact, now_us(), &|| self.stop.is_requested()))
     }
 
     /// Returns the cursor to store in a copy that ends at `end`.
@@ -113,7 +110,7 @@ impl BackupPass<'_> {
     }
 
     /// Opens the backup's log, and creates it if need be. An older log of that name is set aside.
-    fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, Failure> {
+    fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, BackupError> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
             let lowest = self.read_source(log, Offset(0), false)?.0.offsets.start;
@@ -135,8 +132,7 @@ impl BackupPass<'_> {
         copy: &mut LogCopy,
         mut end: Offset,
         report: &mut Copied,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
         let mut extended_at = None;
         loop {
@@ -146,16 +142,17 @@ impl BackupPass<'_> {
             self.merge_outcomes(log, copy, &outcomes)?;
             self.own(copy.mark_lost(bounds.offsets.start))?;
             report.n_lost += copy.offsets().end.since(next);
-            let limits = (end.min(outcomes.max_end), outcomes.next_number);
-            let failure = match self.transfer(log, copy, limits, report, bar) {
-                Err(failure) if failure.code == "offset_out_of_range" => failure,
+            let limit = end.min(outcomes.max_end);
+            let failure = match self.transfer(log, copy, limit, outcomes.next_number, report) {
+                Err(failure) if failure.code() == "offset_out_of_range" => failure,
                 Ok(()) if copy.whole_at() > copy.offsets().end => {
                     end = copy.whole_at();
                     (bounds, outcomes) = self.read_source(log, end, true)?;
                     let is_stuck =
                         extended_at.replace(copy.offsets().end) == Some(copy.offsets().end);
                     if bounds.offsets.end < end || is_stuck {
-                        return Err(mismatch::partial(&log.name, self.path));
+                        let backup = self.path.to_owned();
+                        return Err(BackupError::MissingKeys { log: log.name.clone(), backup });
                     }
                     continue;
                 }
@@ -180,10 +177,10 @@ impl BackupPass<'_> {
         &self,
         log: &LogEntry,
         copy: &mut LogCopy,
-        (end, next_number): (Offset, u64),
+        end: Offset,
+        next_number: u64,
         report: &mut Copied,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let source = self.source;
         let mut from = copy.offsets().end;
         thread::scope(|scope| {
@@ -213,7 +210,11 @@ impl BackupPass<'_> {
                     self.own(copy.prune(deleted_to))?;
                 }
                 if copy.is_stale_for(&frames) {
-                    return Err(mismatch::stale(&log.name, &(first..frames.purged_to), self.path));
+                    return Err(BackupError::MissedDeletes {
+                        log: log.name.clone(),
+                        offsets: first..frames.purged_to,
+                        backup: self.path.to_owned(),
+                    });
                 }
                 match copy.append(&frames) {
                     Err(LogError::EntryRefused { reason, .. }) => {
@@ -222,7 +223,7 @@ impl BackupPass<'_> {
                     appended => self.own(appended)?,
                 }
                 report.n_copied += frames.n_records(first);
-                bar.inc(frames.end().since(first));
+                self.observer.add_progress(frames.end().since(first));
                 Ok(())
             })
         })

@@ -6,18 +6,17 @@
 
 use std::collections::BTreeSet;
 
-use super::super::mismatch;
-use super::super::outcome::Outcome;
-use super::super::session::LOST_OUTCOMES;
 use super::{BackupPass, Finished};
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::counted;
-use crate::cli::target::{Bounds, Cut};
+use crate::backup::error::BackupError;
+use crate::backup::mismatch;
+use crate::backup::outcome::Outcome;
+use crate::backup::source::{Bounds, Cut};
 use crate::log::backup::LogCopy;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogName, Offset};
+use crate::text::error_class::ErrorClass;
 use crate::text::time::now_us;
+use crate::text::words::counted;
 
 /// The most logs that a note names.
 const MAX_NAMED_LOGS: usize = 10;
@@ -31,11 +30,11 @@ impl BackupPass<'_> {
         log: &LogEntry,
         seen: Offset,
         needs_outcomes: bool,
-    ) -> Result<(Bounds, SourceOutcomes), Failure> {
+    ) -> Result<(Bounds, SourceOutcomes), BackupError> {
         let mut bounds = self.source.bounds_to_copy(log, seen)?;
-        let of_outcomes = |failure: Failure| match failure.exit {
-            Exit::Damaged => failure.field(LOST_OUTCOMES, true),
-            _ => failure,
+        let of_outcomes = |cause: BackupError| match cause.class() {
+            ErrorClass::Damaged => BackupError::LostOutcomes { cause: Box::new(cause) },
+            _ => cause,
         };
         self.source.check_outcomes(log).map_err(of_outcomes)?;
         // A restore takes all frames, or backups of the restored log couldn't continue into the same directory.
@@ -54,7 +53,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &LogCopy,
         outcomes: &SourceOutcomes,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let Some(conflict) = self.own(copy.find_conflict(outcomes))? else { return Ok(()) };
         Err(mismatch::other_transactions(&log.name, &copy.offsets(), conflict))
     }
@@ -65,7 +64,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &mut LogCopy,
         outcomes: &SourceOutcomes,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         self.check_outcomes(log, copy, outcomes)?;
         let was_unused = copy.numbers().is_unused();
         let n_forgotten = self.own(copy.merge_outcomes(outcomes))?;
@@ -88,7 +87,7 @@ impl BackupPass<'_> {
         &self,
         cut: &Cut,
         logs: &'a [Finished],
-    ) -> Result<Option<&'a LogName>, Failure> {
+    ) -> Result<Option<&'a LogName>, BackupError> {
         let is_beyond = |log: &&Finished| cut.decided(&log.entry).is_overtaken(log.compacted_to);
         if !logs.iter().any(|log| is_beyond(&log)) {
             return Ok(None);
@@ -102,7 +101,7 @@ impl BackupPass<'_> {
     }
 
     /// Gives the copy's catalog the entries of these logs and the cut's transactional ids, in one write.
-    pub(super) fn write_cut(&self, cut: &Cut, logs: &[Finished]) -> Result<(), Failure> {
+    pub(super) fn write_cut(&self, cut: &Cut, logs: &[Finished]) -> Result<(), BackupError> {
         let entries = Vec::from_iter(logs.iter().map(|log| log.entry.clone()));
         if self.options.is_restore {
             let ids = cut.ids.clone().map(|ids| ids.renewed(now_us()));
@@ -118,7 +117,7 @@ impl BackupPass<'_> {
         logs: &[Finished],
         is_first: bool,
         outcome: &mut Outcome,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         for Finished { entry, .. } in logs.iter().filter(|log| log.needs_packing) {
             let packed = self.own(self.backup.open_log(entry)).and_then(|mut copy| {
                 let packed = self.pack(entry, &mut copy, is_first);
@@ -132,7 +131,7 @@ impl BackupPass<'_> {
     /// Names the logs whose newest records were left for the next run. A node's directory may lag by a minute.
     pub(super) fn note_stopped(&self, logs: &[Finished]) {
         for log in logs.iter().filter(|log| log.has_stopped).take(MAX_NAMED_LOGS) {
-            self.context.note(&format!(
+            self.observer.note(&format!(
                 "the copy of {} ends before a transaction that is newer than the source's catalog; the next run \
                  continues there",
                 log.entry.name
@@ -149,7 +148,7 @@ impl BackupPass<'_> {
         }
         names.extend(self.options.only.as_ref().map(|only| format!("all logs outside of {only}")));
         if !names.is_empty() {
-            self.context.note(&format!(
+            self.observer.note(&format!(
                 "the source has transactions, and the backup may lack their records and cursors in the logs that it \
                  leaves out: {}",
                 names.join(", ")
@@ -160,10 +159,9 @@ impl BackupPass<'_> {
 
 /// Adds to the failure of each log that the log isn't part of the cut.
 pub(super) fn note_failed(outcome: &mut Outcome) {
-    for failure in &mut outcome.failures {
-        failure.message +=
-            ". The backup may lack records or cursors of committed transactions in this log";
-    }
+    let failures = outcome.failures.drain(..);
+    outcome.failures =
+        failures.map(|cause| BackupError::OutsideOfCut { cause: Box::new(cause) }).collect();
 }
 
 /// Marks the logs with transactions if a server hasn't sent all its transactional ids. That is no failure, since nothing

@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use super::super::mismatch;
-use super::super::outcome::Outcome;
 use super::{BackupPass, Finished};
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::outcome::Outcome;
 use crate::log::{LogEntry, Offset};
 
 impl BackupPass<'_> {
@@ -14,7 +13,7 @@ impl BackupPass<'_> {
         &self,
         log: &LogEntry,
         missing: Range<Offset>,
-    ) -> Result<Offset, Failure> {
+    ) -> Result<Offset, BackupError> {
         let mut deleted_to = log.deleted_to;
         if deleted_to.max(missing.start) < missing.end {
             // The deletion may be newer than the cut.
@@ -30,7 +29,7 @@ impl BackupPass<'_> {
         finished: &mut Finished,
         before: Option<&Range<Offset>>,
         after: &Range<Offset>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let entry = &mut finished.entry;
         let of_cut = entry.deleted_to;
         let of_copy = self.own(self.backup.catalog())?.deleted_to(&entry.name);
@@ -49,7 +48,7 @@ impl BackupPass<'_> {
 /// cursors of the previous one are further behind.
 pub(super) fn report_passed_cursors(logs: &[Finished], outcome: &mut Outcome) {
     for log in logs.iter().filter(|log| log.has_passed_cursor) {
-        outcome.failures.push(mismatch::passed_cursor(&log.entry.name));
+        outcome.failures.push(BackupError::PassedCursor { log: log.entry.name.clone() });
         outcome.may_recover = true;
     }
 }
@@ -57,6 +56,7 @@ pub(super) fn report_passed_cursors(logs: &[Finished], outcome: &mut Outcome) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::error_class::ErrorClass;
 
     #[test]
     fn a_cursor_at_deleted_records_fails_a_run_but_does_not_end_one_that_follows() {
@@ -67,6 +67,6 @@ mod tests {
         logs[0].has_passed_cursor = true;
         report_passed_cursors(&logs, &mut outcome);
         assert!(outcome.may_continue());
-        assert_eq!(outcome.take_worst().map(|failure| failure.exit.code()), Some(3));
+        assert_eq!(outcome.failures[0].class(), ErrorClass::Damaged);
     }
 }

@@ -18,13 +18,13 @@ use std::hash::{BuildHasher, RandomState};
 use std::iter;
 use std::ops::Range;
 
-use super::super::mismatch;
 use super::BackupPass;
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::backup::error::BackupError;
+use crate::backup::mismatch;
 use crate::log::backup::LogCopy;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{Frames, LogEntry, LogError, Offset, RecordRef};
+use crate::text::error_class::ErrorClass;
 
 /// Step 2 reads at most this much of the backup's end, so that the time of a run doesn't grow with the backup.
 const MAX_TAIL_BYTES: usize = 64 << 20;
@@ -92,7 +92,7 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         common: Range<Offset>,
         outcomes: &SourceOutcomes,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, BackupError> {
         let mut newest = None;
         for window in windows(common.clone()) {
             newest = self.compare_window(log, copy, window)?;
@@ -112,13 +112,11 @@ impl BackupPass<'_> {
         &self,
         log: &LogEntry,
         range: Range<Offset>,
-    ) -> Result<Option<Frames>, Failure> {
+    ) -> Result<Option<Frames>, BackupError> {
         self.stop.check()?;
         match self.source.frames(log, range) {
-            Err(failure) if failure.exit == Exit::Damaged => Ok(None),
-            Err(failure) if ["offset_out_of_range", "evicted"].contains(&&*failure.code) => {
-                Ok(None)
-            }
+            Err(failure) if failure.class() == ErrorClass::Damaged => Ok(None),
+            Err(failure) if failure.is_removed_record() => Ok(None),
             read => read.map(Some),
         }
     }
@@ -129,7 +127,7 @@ impl BackupPass<'_> {
         log: &LogEntry,
         copy: &LogCopy,
         mut window: Range<Offset>,
-    ) -> Result<Option<Offset>, Failure> {
+    ) -> Result<Option<Offset>, BackupError> {
         let mut newest = None;
         while !window.is_empty() {
             let Some(frames) = self.readable_frames(log, window.clone())? else { break };
@@ -155,7 +153,7 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         mut tail: Tail,
         outcomes: &SourceOutcomes,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let copied = copy.offsets();
         let unmatched = |offset| Err(mismatch::unmatched_record(&log.name, &copied, offset));
         // The backup has to account for the source's records only in this range. An unfinished copy isn't checked,

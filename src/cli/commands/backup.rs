@@ -1,29 +1,30 @@
 //! `proglog backup`: copies logs with their settings and cursors into a standalone directory, incrementally.
 
 mod destination;
+#[cfg(feature = "program")]
+mod kafka;
+#[cfg(feature = "program")]
+mod kafka_summary;
+mod report;
+mod run;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rustix::fs::Mode;
 
-#[cfg(feature = "program")]
-use crate::backup::kafka;
-use crate::backup::outcome::{Outcome, is_of_one_log};
-use crate::backup::pass::BackupPass;
-use crate::backup::session::{self, Options, is_signal, open_backup};
-use crate::backup::{mismatch, source};
+use self::run::{Run, is_signal};
+use crate::backup::{BackupPass, Options, open_destination};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
-use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
-use crate::log::backup::{self, BackupDir};
-use crate::log::{LogName, Offset};
+use crate::log::{CatalogReader, LogName, backup};
 
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run
@@ -101,7 +102,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let stop = &Stop::watch()?;
+    let run = &Run::new(context, Stop::watch()?);
     let options = &Options {
         only: args.only.clone(),
         excluded: args.exclude.clone(),
@@ -112,25 +113,32 @@ pub(crate) fn run(
         #[cfg(feature = "program")]
         is_final: args.kafka.is_final,
     };
+    make_files_private();
     let mut back_up = || {
         destination::check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
         #[cfg(feature = "program")]
-        if let Some(run) = args.kafka.to_run(args.follow, args.server.retry_for)? {
+        if let Some(kafka) = args.kafka.to_run(args.follow, args.server.retry_for)? {
             destination::check_outside_servers(path)?;
-            return run.copy_to(path, options, context, stop, out);
+            return kafka.copy_to(path, options, run, out);
         }
         if args.server.server.is_some() {
             destination::check_outside_servers(path)?;
         } else {
-            source::check_node(&context.root, context, args.prune)?;
+            check_node(&context.root, context, args.prune)?;
             destination::check_apart(&context.root, path)?;
         }
-        let source =
-            &args.server.lasting_target(&context.root, &LogName::default(), args.follow, stop)?;
-        let backup = &open_destination(path, source, options, context)?;
-        let pass = BackupPass { source, backup, path, options, context, stop };
-        pass.session().repeat(|is_first, outcome| pass.run(is_first, outcome), args.follow, out)
+        let source = &args.server.lasting_target(
+            &context.root,
+            &LogName::default(),
+            args.follow,
+            &run.signals,
+        )?;
+        let backup =
+            &open_destination(path, source, options, run).map_err(|error| run.failure(&error))?;
+        let session = run.session(backup, path, options);
+        let pass = BackupPass::new(session, source);
+        run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), args.follow, out)
     };
     let Err(error) = back_up() else { return Ok(Exit::Done) };
     // A signal is the regular end of `--follow`, but only once there is a whole copy.
@@ -151,28 +159,25 @@ pub(super) fn restore(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let stop = &Stop::watch()?;
+    let run = &Run::new(context, Stop::watch()?);
     let path = &context.root;
     destination::check_local(from)?;
     destination::check_apart(from, path)?;
     prepare_restore(path)?;
-    source::check_node(from, context, false)?;
+    check_node(from, context, false)?;
     let source = &Target::directory(from);
     let options = &Options { compresses, is_restore: true, ..Options::default() };
-    let backup = &open_destination(path, source, options, context)?;
-    let pass = BackupPass { source, backup, path, options, context, stop };
-    // The copy is complete before it is settled. If this is killed in between, the next writer settles it.
-    let restore = |is_first, outcome: &mut Outcome| {
-        pass.run(is_first, outcome)?;
-        if outcome.failures.is_empty() { pass.session().own(backup.settle()) } else { Ok(()) }
-    };
-    pass.session().repeat(restore, false, out)
+    let backup =
+        &open_destination(path, source, options, run).map_err(|error| run.failure(&error))?;
+    let session = run.session(backup, path, options);
+    let pass = BackupPass::new(session, source);
+    run.repeat(session, |_, outcome| pass.restore(outcome), false, out)
 }
 
 /// Checks that a directory is new or empty, or holds an unfinished copy. What is restored will be private.
 pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
     destination::check_local(path)?;
-    session::make_files_private();
+    make_files_private();
     if backup::has_files(path) && !backup::is_incomplete(path) {
         let message = format!("{} isn't empty, so nothing was restored", quoted(path.as_os_str()));
         let hint = "stop its server and move its files aside, or name a new directory with --dir";
@@ -181,44 +186,27 @@ pub(super) fn prepare_restore(path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Opens the destination. It is created only if the source has something to copy.
-fn open_destination(
-    path: &Path,
-    source: &Target,
-    options: &Options,
-    context: &Context,
-) -> Result<BackupDir, Failure> {
-    let logs = source::logs(source, options.only.as_ref())?;
-    if !logs.iter().any(|log| options.selects(&log.name)) {
-        return Err(Failure::usage("--exclude leaves no log to copy"));
+/// Lets only their owner read the files that this process creates from now on.
+fn make_files_private() {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+}
+
+/// Warns if the source is the directory of a cluster node, which may lag behind its cluster. Rejects such a source if
+/// the backup `prunes`.
+fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure> {
+    if CatalogReader::open(dir)?.check_standalone().is_ok() {
+        return Ok(());
     }
-    for name in
-        options.excluded.iter().filter(|name| !logs.iter().any(|log| name.covers(&log.name)))
-    {
-        context.note(&format!("--exclude {name} matches no log"));
+    if prunes {
+        let message = "--prune is unsafe on a node's directory: it would delete the backups of logs that \
+                       this node hasn't received yet";
+        return Err(Failure::usage(message).hint("back up the cluster with --server"));
     }
-    if options.only.as_ref().is_none_or(|only| only.partition_number() == 0) {
-        note_holes(logs.iter().map(|log| &log.name), context);
-    }
-    let default = logs.iter().find(|log| log.name.is_default());
-    let first_offset = match default.map(|log| source.bounds_to_copy(log, Offset(0))) {
-        Some(Ok(bounds)) => bounds.offsets.start,
-        Some(Err(failure)) if logs.len() == 1 || !is_of_one_log(&failure) => return Err(failure),
-        // If only the default log can't be read, continue: the pass reports that failure and copies the other logs.
-        _ => Offset(0),
-    };
-    let backup = open_backup(path, options, first_offset)?;
-    if backup.is_of_kafka() {
-        return Err(mismatch::of_kafka(path));
-    }
-    // A server's producers could end transactions that the source's outcomes have decided otherwise.
-    if backup.catalog().is_ok_and(|catalog| catalog.has_own_transactional_ids()) {
-        return Err(mismatch::of_server(path));
-    }
-    if !options.is_restore {
-        backup.omit_cluster_id();
-    }
-    Ok(backup)
+    context.note(
+        "this directory belongs to a node of a cluster, and may lack the newest records, logs and cursors. \
+         Back up the cluster with --server to get them",
+    );
+    Ok(())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //!   (features that this build lacks).
 //! - Help layout: `help_text`, `short_help`.
 
-pub(crate) mod flag_requirements;
+pub(super) mod flag_requirements;
 pub(super) mod guesses;
 pub(super) mod help_text;
 pub(super) mod local_time;

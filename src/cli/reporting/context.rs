@@ -62,17 +62,9 @@ impl Context {
         }
     }
 
-    /// Adds `--log` to the commands that a text suggests, which would otherwise be for the default log.
+    /// Like [`for_log`], with the log that `--log` names.
     pub(crate) fn for_log(&self, text: &str) -> String {
-        if self.log.is_default() {
-            return text.to_owned();
-        }
-        LOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
-            text.replace(
-                &format!("`proglog {command}"),
-                &format!("`proglog --log={} {command}", self.log),
-            )
-        })
+        for_log(&self.log, text)
     }
 
     /// Adds the place to the commands for logs, topics, groups and transactions that a text suggests.
@@ -91,4 +83,14 @@ impl Context {
     pub(crate) fn is_json(&self) -> bool {
         self.output == OutputFormat::Json
     }
+}
+
+/// Adds `--log` to the commands that a text suggests, which would otherwise be for the default log.
+pub(super) fn for_log(log: &LogName, text: &str) -> String {
+    if log.is_default() {
+        return text.to_owned();
+    }
+    LOG_COMMANDS.into_iter().fold(text.to_owned(), |text, command| {
+        text.replace(&format!("`proglog {command}"), &format!("`proglog --log={log} {command}"))
+    })
 }

@@ -6,11 +6,11 @@
 //! - `temporary_file` writes files of keys and users, so that they appear whole.
 
 pub(super) mod file_limit;
-pub(crate) mod log_dir;
+pub(super) mod log_dir;
 pub(super) mod log_files;
 pub(super) mod named_log;
 pub(super) mod signals;
-pub(crate) mod stop;
+pub(super) mod stop;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;

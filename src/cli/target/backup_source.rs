@@ -1,87 +1,124 @@
-//! What a backup reads of a target to hold each transaction whole or not at all: one version of the catalog, and the
-//! outcomes of each log.
+//! A target as the source of a backup.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::Target;
 use super::directory::Directory;
+use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
-use crate::log::backup::cut::{Decided, StableOffsets};
+use crate::cli::system::log_dir;
+use crate::log::backup::cut::StableOffsets;
 use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::{LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{Frames, LogEntry, LogError, LogId, LogName, Offset};
 
-/// The cursors and the transactions of logs at one moment.
-#[derive(Default)]
-pub(crate) struct Cut {
-    /// Each log's entry, and a stable offset that the log had no later than that. The settings aren't filled in.
-    logs: BTreeMap<LogId, (LogEntry, Offset)>,
-    /// `None` from a server that is too old to send its transactional ids.
-    pub(crate) ids: Option<KeptIds>,
-}
-
-impl Cut {
-    fn new(logs: Vec<(LogEntry, Offset)>, ids: Option<KeptIds>) -> Cut {
-        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids }
+impl Source for Target {
+    fn check_complete(&self) -> Result<(), BackupError> {
+        Ok(self.root().map_or(Ok(()), log_dir::check_complete)?)
     }
 
-    /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.
-    pub(crate) fn entry(&self, listed: &LogEntry) -> LogEntry {
-        let mut entry = self.logs.get(&listed.id).map(|(it, _)| it.clone()).unwrap_or_default();
-        entry.name = listed.name.clone();
-        entry.id = listed.id;
-        entry.settings = listed.settings;
-        entry.with_definition(listed.definition.clone())
+    fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
+        Ok(match only {
+            Some(only) => self.logs_covered_by(only)?,
+            None => self.logs(None)?,
+        })
     }
 
-    /// How far this cut has decided the records of a log.
-    pub(crate) fn decided(&self, log: &LogEntry) -> Decided {
-        let decided = self.logs.get(&log.id).map(|(log, stable)| Decided::new(log, *stable));
-        decided.unwrap_or_default()
+    fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
+        Ok(self.logs(Some(name))?.remove(0).id)
     }
 
-    /// Whether any of the logs has been in a transaction.
-    pub(crate) fn has_transactions(&self) -> bool {
-        self.logs.values().any(|(log, _)| !log.numbers.is_unused())
-    }
-}
-
-impl Target {
-    /// Reads the stable offsets and then the catalog, for all logs that the caller may consume, or those that `only`
-    /// covers. `None` from a server that is too old for that, and so has no transactions.
-    pub(crate) fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, Failure> {
+    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
         match self {
-            Target::Directory(dir) => Ok(Some(dir.cut(only)?)),
+            Target::Directory(dir) => dir.cut(only).map(Some).map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
+                Ok((logs, ids)) => Ok(Some(Cut::new(logs, ids))),
                 Err(failure) if failure.code == "upgrade_needed" => Ok(None),
-                catalog => catalog.map(|(logs, ids)| Some(Cut::new(logs, ids))),
+                Err(failure) => Err(failure.into()),
             },
         }
     }
 
-    /// Fails if a directory's log doesn't know the outcomes of its transactions. A server checks that by itself.
-    pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<(), Failure> {
+    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError> {
         match self {
-            Target::Directory(dir) => Ok(dir.reader(log)?.outcomes_damage().map_or(Ok(()), Err)?),
+            Target::Directory(_) => Ok(log.clone()),
+            #[cfg(feature = "program")]
+            Target::Server(_) => {
+                Ok(log.with_cursors(self.cursors(log, None)?.into_iter().map(|it| it.cursor)))
+            }
+        }
+    }
+
+    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, BackupError> {
+        let bounds = self.bounds(log, seen)?;
+        // The files of a node may still have truncated records, which the catalog's `trimmed_to` leaves out.
+        // The catalog is read last, since a server changes it before it evicts.
+        // The default log can be read without a catalog, and then has no evicted records.
+        let (trimmed_to, entry) = match self {
+            Target::Directory(dir) => {
+                let trimmed_to = dir.catalog().and_then(|catalog| catalog.trimmed_to(log));
+                (trimmed_to.map_err(of_directory)?, dir.entry(&log.name).unwrap_or_default())
+            }
+            #[cfg(feature = "program")]
+            Target::Server(_) => Default::default(),
+        };
+        let end = bounds.append_offset;
+        // Evicted records aren't removed, so a copy must neither skip nor prune them.
+        let start = entry.eviction.log_start(bounds.offsets.start.max(trimmed_to).min(end));
+        let damage = bounds.damage.map(BackupError::from);
+        Ok(Bounds { offsets: entry.without_deleted(start..end), damage })
+    }
+
+    fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
+        match self {
+            Target::Directory(dir) => {
+                let damage = dir.reader(log).map_err(of_directory)?.outcomes_damage();
+                damage.map(of_directory).map_or(Ok(()), Err)
+            }
+            // A server checks that by itself.
             #[cfg(feature = "program")]
             Target::Server(_) => Ok(()),
         }
     }
 
-    /// Reads the outcomes of a log of a [`Cut`]. The log has reported `end` before.
-    pub(crate) fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, Failure> {
+    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError> {
         match self {
-            Target::Directory(dir) => Ok(SourceOutcomes::read(dir.catalog()?, log, end)?),
+            Target::Directory(dir) => dir
+                .catalog()
+                .and_then(|catalog| SourceOutcomes::read(catalog, log, end))
+                .map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.of(log).outcomes(log, end)) {
                 Err(failure) if failure.code == "upgrade_needed" && log.numbers.is_unused() => {
                     Ok(SourceOutcomes::unused())
                 }
-                outcomes => outcomes,
+                outcomes => Ok(outcomes?),
             },
         }
     }
+
+    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
+        Ok(Target::frames(self, log, range)?)
+    }
+
+    #[cfg_attr(
+        not(feature = "program"),
+        allow(unused_variables, reason = "only a server needs `end`")
+    )]
+    fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError> {
+        match self {
+            Target::Directory(dir) => {
+                dir.refreshed(log).and_then(|log| log.saved_producers()).map_err(of_directory)
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => Ok(server.call(server.of(log).saved_producers(end))?),
+        }
+    }
+}
+
+fn of_directory(error: LogError) -> BackupError {
+    Failure::from(error).into()
 }
 
 impl Directory {

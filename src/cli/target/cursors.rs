@@ -25,17 +25,6 @@ impl Target {
         }
     }
 
-    /// A listed log with its cursors. Unlike [`Target::cursors`], this doesn't read a directory's catalog again.
-    pub(crate) fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, Failure> {
-        match self {
-            Target::Directory(_) => Ok(log.clone()),
-            #[cfg(feature = "program")]
-            Target::Server(_) => {
-                Ok(log.with_cursors(self.cursors(log, None)?.into_iter().map(|it| it.cursor)))
-            }
-        }
-    }
-
     /// All cursors of a log as they are now; with `only`, just that one if it exists.
     pub(crate) fn cursors(
         &self,

@@ -3,7 +3,7 @@
 //! Each operation is one method with an arm for each: `logs` manages logs, `topics` all logs of a topic, `cursors`
 //! their cursors, `groups` consumer groups, and `transactions` those of Kafka's producers. `records` has offsets and
 //! frames, `scans` reads records in parts, and `truncation` removes segments. `directory` keeps a directory's files
-//! open between calls, and `backup_source` has what only backups need.
+//! open between calls, and `backup_source` lets a backup read a target.
 //!
 //! Invariant: a `LogEntry` stands for the log with its id, never for one that was created in its place.
 
@@ -20,10 +20,9 @@ mod truncation;
 
 use std::path::Path;
 
-pub(crate) use self::backup_source::Cut;
 use self::directory::Directory;
 pub(super) use self::logs::entry_of;
-pub(crate) use self::records::Bounds;
+pub(super) use self::records::Bounds;
 pub(super) use self::scans::{Gap, ScanRequest};
 pub(super) use self::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 use super::reporting::place::Place;

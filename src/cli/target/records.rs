@@ -129,29 +129,7 @@ impl Target {
         }
     }
 
-    /// Like [`Target::bounds`], but up to the append offset, and without the truncated records that the files of a node
-    /// may still have.
-    pub(crate) fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<Bounds, Failure> {
-        let mut bounds = self.bounds(log, seen)?;
-        // The catalog is read last, since a server changes it before it evicts.
-        // The default log can be read without a catalog, and then has no evicted records.
-        let (trimmed_to, entry) = match self {
-            Target::Directory(dir) => {
-                (dir.catalog()?.trimmed_to(log)?, dir.entry(&log.name).unwrap_or_default())
-            }
-            #[cfg(feature = "program")]
-            Target::Server(_) => Default::default(),
-        };
-        let offsets = &mut bounds.offsets;
-        offsets.end = bounds.append_offset;
-        // Evicted records aren't removed, so a copy must neither skip nor prune them.
-        let eviction = entry.eviction;
-        offsets.start = eviction.log_start(offsets.start.max(trimmed_to).min(offsets.end));
-        bounds.offsets = entry.without_deleted(bounds.offsets);
-        Ok(bounds)
-    }
-
-    /// The first frames of a range within those bounds: at least one, unless the range is empty.
+    /// The first frames of a range within the bounds: at least one, unless the range is empty.
     pub(crate) fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, Failure> {
         match self {
             Target::Directory(dir) => {
@@ -175,19 +153,6 @@ impl Target {
             }
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.of(log).frames(range)),
-        }
-    }
-
-    /// The saved producer table of a log that has reached `end`. It is empty if there is none.
-    #[cfg_attr(
-        not(feature = "program"),
-        allow(unused_variables, reason = "only a server needs `end`")
-    )]
-    pub(crate) fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, Failure> {
-        match self {
-            Target::Directory(dir) => Ok(dir.refreshed(log)?.saved_producers()?),
-            #[cfg(feature = "program")]
-            Target::Server(server) => server.call(server.of(log).saved_producers(end)),
         }
     }
 }

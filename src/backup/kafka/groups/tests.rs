@@ -43,7 +43,7 @@ fn what_a_cursor_cannot_hold_is_named() {
     assert_eq!(cursors, [("ahead", END, 0), ("wordy", Offset(2), 0)]);
     assert_eq!(notes.take().len(), 3);
     let failure = unstorable(&groups, |_| true).expect("a failure");
-    assert!(failure.message.contains("groups \"\" and wordy "), "{failure}");
+    assert!(failure.to_string().contains("groups \"\" and wordy "), "{failure}");
     assert!(unstorable(&groups, |_| false).is_none());
 }
 
@@ -53,7 +53,7 @@ fn a_cursor_stays_while_its_group_cannot_be_read() {
     let error = KafkaError { kind: KafkaErrorKind::Denied, message: "no".to_owned(), hint: None };
     let unreadable = listed([Group { error: Some(error.clone()), ..group("g", 0, "") }]);
     assert_eq!(copy(&first, &unreadable, 0), first);
-    assert!(failure(&unreadable).is_some_and(|failure| failure.message.contains("group g ")));
+    assert!(failure(&unreadable).is_some_and(|failure| failure.to_string().contains("group g ")));
     assert_eq!(copy(&first, &Groups { groups: Vec::new(), maybe_hidden: Some(error) }, 0), first);
     assert_eq!(copy(&first, &listed([]), 0), empty_log());
 }
@@ -64,5 +64,5 @@ fn offsets_that_would_overfill_the_catalog_are_rejected() {
     let groups = Vec::from_iter((0..8200).map(|number| group(&format!("g{number}"), 1, &metadata)));
     let logs = vec![(empty_log(), END)];
     let copied = with_offsets(logs, &listed(groups), &Catalog::default(), &mut Notes::default());
-    assert_eq!(copied.err().map(|failure| failure.code), Some("catalog_full".into()));
+    assert_eq!(copied.unwrap_err().code(), "catalog_full");
 }

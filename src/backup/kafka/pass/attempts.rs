@@ -4,13 +4,12 @@
 //! retention has moved its start, or if Kafka's compaction has removed records whose successors lie beyond the end that
 //! the attempt has copied to.
 
-use indicatif::ProgressBar;
-
 use super::super::partition::{CopyState, Partition};
-use super::super::{check, errors, transfer};
+use super::super::{check, transfer};
 use super::KafkaPass;
-use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::progress;
+use crate::backup::error::BackupError;
+use crate::backup::error::kafka::BEHIND;
+use crate::backup::error::kafka::KafkaCopyError;
 use crate::log::backup::kafka_source::Progress;
 use crate::log::{Catalog, LogEntry, Offset};
 use crate::text::time::now_us;
@@ -27,8 +26,8 @@ fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
 /// Calls `attempt` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
 fn repeat(
     partitions: &mut [Partition],
-    mut attempt: impl FnMut(usize, &mut [Partition]) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    mut attempt: impl FnMut(usize, &mut [Partition]) -> Result<(), BackupError>,
+) -> Result<(), BackupError> {
     let mut n_fruitless = 0;
     for number in 0.. {
         let n_due = due(partitions).len();
@@ -39,8 +38,8 @@ fn repeat(
         n_fruitless += usize::from(due(partitions).len() == n_due);
     }
     for partition in due(partitions) {
-        let failure = errors::behind(&partition.entry.name);
-        partition.fail(failure);
+        let log = partition.entry.name.clone();
+        partition.fail(KafkaCopyError::Behind { log }.into());
     }
     Ok(())
 }
@@ -52,53 +51,52 @@ impl KafkaPass<'_> {
         partitions: &mut [Partition],
         catalog: &Catalog,
         is_first: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), BackupError> {
         let session = self.session;
         self.read_bounds(due(partitions))?;
         self.create(
             partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
         )?;
         self.check(due(partitions))?;
-        let n_missing =
-            due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
-        let bar = match is_first {
-            true => progress::of_records(session.context, "copying", n_missing),
-            false => ProgressBar::hidden(),
-        };
+        if is_first {
+            let n_missing =
+                due(partitions).iter().map(|it| it.n_missing()).fold(0, u64::saturating_add);
+            session.observer.begin_progress(n_missing);
+        }
         let copied = repeat(partitions, |attempt, partitions| {
             if attempt > 0 {
                 self.read_bounds(due(partitions))?;
                 self.check(due(partitions))?;
             }
-            self.copy_once(due(partitions), &bar)
+            self.copy_once(due(partitions))
         });
-        bar.finish_and_clear();
+        session.observer.end_progress();
         copied?;
-        let is_behind = |failure: &Failure| failure.code == errors::BEHIND;
+        let is_behind = |failure: &BackupError| failure.code() == BEHIND;
         let behind = partitions.iter().filter(|it| it.failure.as_ref().is_some_and(is_behind));
         self.unfinished.add(&session, behind.map(|it| it.entry.name.clone()).collect())
     }
 
     /// Compares with Kafka the copies that haven't been compared with their partitions' present leaders.
-    fn check(&self, mut partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+    fn check(&self, mut partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
         let session = self.session;
         partitions.retain(|partition| !partition.is_checked());
         self.lanes.run(partitions, |client, batch| check::check_all(&session, client, batch))
     }
 
-    fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+    fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
         if partitions.is_empty() {
             return Ok(());
         }
         let requested_us = now_us();
         let ids = Vec::from_iter(partitions.iter().map(|partition| partition.id.clone()));
-        let bounds = self.lanes.client().offsets(&ids).map_err(errors::failure)?;
+        let bounds = self.lanes.client().offsets(&ids)?;
         for (partition, bounds) in partitions.into_iter().zip(bounds) {
             partition.failure = None;
             partition.source_us = requested_us;
             match bounds {
                 Ok(bounds) => partition.source = bounds,
-                Err(error) => partition.fail(errors::failure(error)),
+                Err(error) => partition.fail(error.into()),
             }
         }
         Ok(())
@@ -106,7 +104,7 @@ impl KafkaPass<'_> {
 
     /// Creates empty logs at Kafka's log start offsets. A partition whose bounds aren't known gets one, too, so that
     /// its topic has no hole.
-    fn create(&mut self, partitions: Vec<&mut Partition>) -> Result<(), Failure> {
+    fn create(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
         if partitions.is_empty() {
             return Ok(());
         }
@@ -120,11 +118,7 @@ impl KafkaPass<'_> {
         self.session.own(self.session.backup.create_all(&logs))
     }
 
-    fn copy_once(
-        &mut self,
-        partitions: Vec<&mut Partition>,
-        bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+    fn copy_once(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
         let session = self.session;
         let mut busy = Vec::new();
         for partition in partitions {
@@ -152,11 +146,11 @@ impl KafkaPass<'_> {
         let begun = busy.iter().filter(|it| it.entry.settings.compact && it.copied().is_empty());
         self.unfinished.add(&session, begun.map(|it| it.entry.name.clone()).collect())?;
         self.save()?;
-        self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch, bar))
+        self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch))
     }
 
     /// Fails unless the copy can be continued from Kafka's bounds.
-    fn admit(&mut self, partition: &mut Partition) -> Result<(), Failure> {
+    fn admit(&mut self, partition: &mut Partition) -> Result<(), BackupError> {
         partition.check_end()?;
         if let Some(loss) = partition.find_loss(now_us()) {
             if !self.session.options.accepts_loss {
@@ -172,7 +166,7 @@ impl KafkaPass<'_> {
 
     /// Replaces the copy of a compacted partition with an empty log. The old copy may have keys whose delete markers it
     /// would never get.
-    fn discard(&mut self, partition: &mut Partition) -> Result<(), Failure> {
+    fn discard(&mut self, partition: &mut Partition) -> Result<(), BackupError> {
         let name = partition.entry.name.clone();
         let start = partition.log_start();
         self.unfinished.discard(&self.session, &name)?;
@@ -204,6 +198,6 @@ mod tests {
         });
         assert!(repeated.is_ok());
         assert!(partitions[..20].iter().all(|it| !it.is_due && it.failure.is_none()));
-        assert_eq!(partitions[20].failure.as_ref().unwrap().code, errors::BEHIND);
+        assert_eq!(partitions[20].failure.as_ref().unwrap().code(), BEHIND);
     }
 }

@@ -23,11 +23,9 @@ use std::sync::Arc;
 
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
-use crate::backup::outcome::Outcome;
-use crate::backup::pass::BackupPass;
-use crate::backup::session::Options;
+use super::run::Run;
+use crate::backup::{BackupError, BackupPass, Options, Outcome};
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::OutputFormat;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
@@ -58,15 +56,15 @@ fn grow(dir: &Path) {
 }
 
 /// One pass that leaves the backup open, as `--follow` does.
-fn pass(dir: &Path, disk: &(impl FileSystem + Clone + 'static)) -> Result<BackupDir, Failure> {
+fn pass(dir: &Path, disk: &(impl FileSystem + Clone + 'static)) -> Result<BackupDir, BackupError> {
     with_pass(dir, disk, |pass, outcome| pass.run(false, outcome))
 }
 
 fn with_pass(
     dir: &Path,
     disk: &(impl FileSystem + Clone + 'static),
-    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), Failure>,
-) -> Result<BackupDir, Failure> {
+    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), BackupError>,
+) -> Result<BackupDir, BackupError> {
     with_options(dir, disk, &Options::default(), work)
 }
 
@@ -74,8 +72,8 @@ fn with_options(
     dir: &Path,
     disk: &(impl FileSystem + Clone + 'static),
     options: &Options,
-    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), Failure>,
-) -> Result<BackupDir, Failure> {
+    work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), BackupError>,
+) -> Result<BackupDir, BackupError> {
     let root = dir.to_owned();
     let log = LogName::default();
     let output = OutputFormat::default();
@@ -91,11 +89,14 @@ fn with_options(
     let source = &Target::directory(dir);
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
-    let backup = backup.map_err(|error| Failure::from(&error))?;
+    let backup = backup.map_err(|error| BackupError::Destination {
+        error: Box::new(error),
+        backup: path.to_owned(),
+    })?;
     let mut outcome = Outcome::default();
-    let stop = &Stop::default();
-    work(&BackupPass { source, backup: &backup, path, options, context, stop }, &mut outcome)?;
-    outcome.take_worst().map_or(Ok(backup), Err)
+    let run = Run::new(context, Stop::default());
+    work(&BackupPass::new(run.session(&backup, path, options), source), &mut outcome)?;
+    outcome.failures.pop().map_or(Ok(backup), Err)
 }
 
 fn is_marked(disk: &MemoryDisk) -> bool {
@@ -217,11 +218,10 @@ fn a_backup_moves_its_end_when_the_source_is_compacted_meanwhile() {
     let disk = MemoryDisk::new(true);
     update_and_compact(dir.path(), "abc");
     let copied = with_pass(dir.path(), &disk, |pass, outcome| {
-        let entry =
-            crate::backup::source::logs(pass.source, Some(&LogName::new("kv").unwrap()))?.remove(0);
+        let entry = pass.source.list(Some(&LogName::new("kv").unwrap()))?.remove(0);
         let checked = pass.check(&entry, &pass.backup.catalog().unwrap())?;
         update_and_compact(dir.path(), "adbe");
-        pass.copy(checked, false, &indicatif::ProgressBar::hidden(), outcome).map(drop)
+        pass.copy(checked, false, outcome).map(drop)
     });
     drop(copied.unwrap());
     assert_eq!(check_keys(&disk, "abcadbe"), 7);

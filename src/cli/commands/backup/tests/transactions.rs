@@ -19,7 +19,7 @@ fn back_up(source: &TestSource, disk: &MemoryDisk) {
 
 /// The error code of a pass that has to fail.
 fn rejection(source: &TestSource, disk: &MemoryDisk) -> String {
-    pass(source.path(), disk).map(drop).unwrap_err().code.into_owned()
+    pass(source.path(), disk).map(drop).unwrap_err().code().to_owned()
 }
 
 fn read(disk: &MemoryDisk) -> String {
@@ -83,9 +83,9 @@ fn a_backup_that_ends_at_any_call_restores_as_one_of_two_cuts() {
 /// Copies frames and outcomes, like a pass that is killed before it writes its catalog.
 fn copy_without_catalog(source: &TestSource, disk: &MemoryDisk) {
     let copied = with_pass(source.path(), disk, |pass, outcome| {
-        for log in pass.source.logs(None)? {
+        for log in pass.source.list(None)? {
             let checked = pass.check(&log, &pass.backup.catalog().unwrap())?;
-            pass.copy(checked, false, &indicatif::ProgressBar::hidden(), outcome)?;
+            pass.copy(checked, false, outcome)?;
         }
         Ok(())
     });
@@ -241,7 +241,7 @@ fn a_copy_never_gets_beyond_an_abort_that_it_does_not_know() {
     source.save("a");
     let result = pass(source.path(), &disk).map(drop);
     assert_eq!(read(&disk), "a: …, cursor 0");
-    assert_eq!(result.unwrap_err().code, "backup_gap");
+    assert_eq!(result.unwrap_err().code(), "backup_gap");
 }
 
 #[test]

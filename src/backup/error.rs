@@ -1,0 +1,260 @@
+//! Why a backup or a restore fails, as a whole or for one log. The command line adds the hints.
+
+#[cfg(feature = "program")]
+pub(super) mod kafka;
+
+use std::borrow::Cow;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use serde_json::{Map, Value};
+use thiserror::Error;
+
+#[cfg(feature = "program")]
+use self::kafka::KafkaCopyError;
+#[cfg(feature = "program")]
+use crate::client::kafka::KafkaError;
+use crate::log::{LogError, LogName, Offset};
+use crate::text::error_class::ErrorClass;
+use crate::text::words::{counted, offset_range, quoted};
+
+/// A failure of a backup or a restore. A field `backup` is the path of the destination.
+#[derive(Debug, Error)]
+pub(crate) enum BackupError {
+    #[error("the copy was stopped")]
+    Stopped,
+
+    /// A directory or a server couldn't be read.
+    #[error(transparent)]
+    Source(Box<SourceError>),
+
+    /// The backup's own files couldn't be read or written.
+    #[error("{error}")]
+    Destination { error: Box<LogError>, backup: PathBuf },
+
+    #[cfg(feature = "program")]
+    #[error(transparent)]
+    Kafka(#[from] KafkaCopyError),
+
+    #[error("the server lists no log that you are allowed to read")]
+    NothingPermitted,
+
+    #[error("--exclude leaves no log to copy")]
+    AllExcluded,
+
+    #[error("{} is a backup of a Kafka cluster", quoted(backup.as_os_str()))]
+    BackupOfKafka { backup: PathBuf },
+
+    /// The destination has transactional ids that no backup has copied.
+    #[error("{} has transactional ids of its own, so it is a server's directory", quoted(backup.as_os_str()))]
+    DirectoryOfServer { backup: PathBuf },
+
+    /// `mismatch.rs` has the reasons.
+    #[error("the backup of {log} doesn't match the start of the source's log: {reason}")]
+    Mismatch { log: LogName, offsets: Range<Offset>, reason: String },
+
+    /// Nothing shows that the backup was made from this source. It may be the wrong one, or a server that has started
+    /// on an empty disk.
+    #[error(
+        "the source lacks the backup's log {log}, and has no log or record in common with the backup"
+    )]
+    NothingInCommon { log: LogName, lacks_whole_topic: bool, backup: PathBuf },
+
+    #[error("the source has removed {} of {log}, which the backup lacks", offset_range(lost))]
+    Gap { log: LogName, lost: Range<Offset> },
+
+    #[error(
+        "the source has purged delete markers among {} of {log}, which the backup lacks. The backup may therefore \
+         still have keys that were deleted",
+        offset_range(offsets)
+    )]
+    MissedDeletes { log: LogName, offsets: Range<Offset>, backup: PathBuf },
+
+    /// The log is compacted, and the source still has the records that the repair has discarded.
+    #[error(
+        "a repair has discarded the newest records of the backup of {log}, so the backup may lack keys, or still have \
+         keys that were deleted"
+    )]
+    LostEnd { log: LogName, backup: PathBuf },
+
+    /// In each attempt of a pass, the source has compacted the log beyond the transactions of the cut.
+    #[error(
+        "the source compacts {log} as fast as it is copied, so the backup has kept its earlier cursors and transactions"
+    )]
+    Overtaken { log: LogName },
+
+    #[error(
+        "the source deletes records of {log} as fast as they are copied, so the backup lacks some that one of its \
+         cursors has yet to read"
+    )]
+    PassedCursor { log: LogName },
+
+    /// The source had compacted some records away, and the copy hasn't reached the newer records with their keys.
+    #[error("the copy of {log} in {} hasn't finished: some keys may be missing", quoted(backup.as_os_str()))]
+    MissingKeys { log: LogName, backup: PathBuf },
+
+    #[error(
+        "the first copy into {} hasn't finished: an earlier run began to copy {log}, and this run left that log out",
+        quoted(backup.as_os_str())
+    )]
+    LeftUnfinished { log: LogName, backup: PathBuf },
+
+    /// A server has sent records of transactions, but not its catalog.
+    #[error(
+        "{log} has transactions, but the call GetCatalog has failed: a proxy doesn't pass it, or the server was \
+         upgraded during this run"
+    )]
+    NoCatalog { log: LogName },
+
+    // Each of the following variants adds a circumstance to its `cause`, whose class and code it keeps.
+    /// The cause has occurred in this log or topic.
+    #[error("{}", describe_in_log(log, cause))]
+    InLog { log: LogName, cause: Box<BackupError> },
+
+    /// The source's log has lost its outcomes, so nothing of it was copied.
+    #[error("{cause}")]
+    LostOutcomes { cause: Box<BackupError> },
+
+    /// The source doesn't match a copy that an earlier run has set aside in `dir`.
+    #[error("{cause}")]
+    InSetAside { dir: PathBuf, cause: Box<BackupError> },
+
+    /// The failed log isn't part of the cut that the other logs have reached.
+    #[error(
+        "{cause}. The backup may lack records or cursors of committed transactions in this log"
+    )]
+    OutsideOfCut { cause: Box<BackupError> },
+
+    #[error("{cause}. The same kind of error occurs in {}", counted(*n_others, "other partition"))]
+    InManyPartitions { n_others: u64, cause: Box<BackupError> },
+}
+
+/// The failure of a call to a directory or a server. The engine reads its class and its code, and passes it on.
+#[derive(Debug, Error)]
+#[error("{message}")]
+pub(crate) struct SourceError {
+    pub(crate) class: ErrorClass,
+    pub(crate) code: Cow<'static, str>,
+    pub(crate) message: String,
+    pub(crate) hint: Option<String>,
+    /// The values in the message, for programs.
+    pub(crate) fields: Map<String, Value>,
+}
+
+#[cfg(feature = "program")]
+impl From<KafkaError> for BackupError {
+    fn from(error: KafkaError) -> BackupError {
+        KafkaCopyError::Client(error).into()
+    }
+}
+
+impl BackupError {
+    /// The class of the error, and the code by which programs know it.
+    pub(crate) fn class_and_code(&self) -> (ErrorClass, &str) {
+        match self {
+            BackupError::Stopped => (ErrorClass::Interrupted, "interrupted"),
+            BackupError::Source(error) => (error.class, &error.code),
+            BackupError::Destination { error, .. } => (ErrorClass::of(error), error.code()),
+            #[cfg(feature = "program")]
+            BackupError::Kafka(error) => error.class_and_code(),
+            BackupError::NothingPermitted => (ErrorClass::Failed, "permission_denied"),
+            BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
+            BackupError::BackupOfKafka { .. }
+            | BackupError::DirectoryOfServer { .. }
+            | BackupError::Mismatch { .. }
+            | BackupError::NothingInCommon { .. } => (ErrorClass::Precondition, "backup_mismatch"),
+            BackupError::Gap { .. }
+            | BackupError::MissedDeletes { .. }
+            | BackupError::LostEnd { .. } => (ErrorClass::NotInLog, "backup_gap"),
+            BackupError::Overtaken { .. }
+            | BackupError::PassedCursor { .. }
+            | BackupError::MissingKeys { .. }
+            | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
+            BackupError::NoCatalog { .. } => (ErrorClass::Precondition, "upgrade_needed"),
+            BackupError::InLog { cause, .. }
+            | BackupError::LostOutcomes { cause }
+            | BackupError::InSetAside { cause, .. }
+            | BackupError::OutsideOfCut { cause }
+            | BackupError::InManyPartitions { cause, .. } => cause.class_and_code(),
+        }
+    }
+
+    pub(crate) fn class(&self) -> ErrorClass {
+        self.class_and_code().0
+    }
+
+    pub(crate) fn code(&self) -> &str {
+        self.class_and_code().1
+    }
+
+    /// The log that has failed, if the error says so.
+    pub(crate) fn log(&self) -> Option<&LogName> {
+        match self {
+            BackupError::Mismatch { log, .. }
+            | BackupError::NothingInCommon { log, .. }
+            | BackupError::Gap { log, .. }
+            | BackupError::MissedDeletes { log, .. }
+            | BackupError::LostEnd { log, .. }
+            | BackupError::Overtaken { log }
+            | BackupError::PassedCursor { log }
+            | BackupError::MissingKeys { log, .. }
+            | BackupError::LeftUnfinished { log, .. }
+            | BackupError::InLog { log, .. } => Some(log),
+            #[cfg(feature = "program")]
+            BackupError::Kafka(error) => error.log(),
+            _ => self.inner()?.log(),
+        }
+    }
+
+    /// The error to which this one adds a circumstance.
+    fn inner(&self) -> Option<&BackupError> {
+        match self {
+            BackupError::InLog { cause, .. }
+            | BackupError::LostOutcomes { cause }
+            | BackupError::InSetAside { cause, .. }
+            | BackupError::OutsideOfCut { cause }
+            | BackupError::InManyPartitions { cause, .. } => Some(cause),
+            _ => None,
+        }
+    }
+
+    /// Makes the error name the log that it concerns.
+    pub(super) fn in_log(self, log: &LogName) -> BackupError {
+        if self.log() == Some(log) {
+            return self;
+        }
+        BackupError::InLog { log: log.clone(), cause: Box::new(self) }
+    }
+
+    /// Whether the error concerns only one log, so that the others can still be copied. An unreachable server or a full
+    /// disk, for example, concerns all logs.
+    pub(super) fn is_of_one_log(&self) -> bool {
+        match self.class() {
+            ErrorClass::Damaged | ErrorClass::NotInLog => true,
+            ErrorClass::Precondition => self.code() != "upgrade_needed",
+            _ => ["io", "no_such_log", "permission_denied"].contains(&self.code()),
+        }
+    }
+
+    /// Whether the backup can't be continued from this source, because the two have different histories.
+    pub(super) fn is_mismatch(&self) -> bool {
+        self.code() == "backup_mismatch"
+    }
+
+    /// Whether the source no longer has a requested record on its disk.
+    pub(super) fn is_removed_record(&self) -> bool {
+        ["offset_out_of_range", "evicted"].contains(&self.code())
+    }
+
+    pub(super) fn has_lost_outcomes(&self) -> bool {
+        matches!(self, BackupError::LostOutcomes { .. })
+            || self.inner().is_some_and(BackupError::has_lost_outcomes)
+    }
+}
+
+fn describe_in_log(log: &LogName, cause: &BackupError) -> String {
+    match cause.log() {
+        Some(_) => cause.to_string(),
+        None => format!("{log} wasn't copied completely: {cause}"),
+    }
+}
