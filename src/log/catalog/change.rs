@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
-use super::definition::DefinitionChange;
+use super::definition::{Definition, DefinitionChange};
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
 use super::transaction::{TransactionChange, TransactionState};
@@ -108,9 +108,18 @@ pub(crate) enum GroupChange {
     },
 }
 
-/// The result of a change of cursors, groups, transactions, the bucket or a log's start.
+/// One result of a change. The rules have been checked, so whoever gets it only has to store it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Edit {
+    Create(LogName, LogId, LogSettings),
+    /// The new settings of a log. If the log has a definition, that comes with them, without the texts that they have
+    /// outdated.
+    Configure(LogName, LogSettings, Option<Definition>),
+    Define(LogName, Definition),
+    /// Removes the log with its cursors, and marks its id as deleted.
+    Delete(LogName),
+    /// Drops the mark of a deleted log.
+    Forget(LogId),
     SetCursor(LogName, Cursor),
     DeleteCursor(LogName, String),
     SetGroup(String, Option<Arc<[u8]>>),
@@ -119,6 +128,27 @@ pub(crate) enum Edit {
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
+}
+
+impl Edit {
+    /// The log that has to exist before this edit. `None` if the edit creates its log, or concerns no listed log.
+    pub(crate) const fn existing_log(&self) -> Option<&LogName> {
+        match self {
+            Edit::Configure(log, ..)
+            | Edit::Define(log, _)
+            | Edit::Delete(log)
+            | Edit::SetCursor(log, _)
+            | Edit::DeleteCursor(log, _)
+            | Edit::Number(log, _)
+            | Edit::SetEviction(log, _)
+            | Edit::DeleteRecords(log, _) => Some(log),
+            Edit::Create(..)
+            | Edit::Forget(_)
+            | Edit::SetGroup(..)
+            | Edit::SetTransaction(..)
+            | Edit::SetBucket(_) => None,
+        }
+    }
 }
 
 impl GroupChange {
@@ -133,6 +163,18 @@ impl GroupChange {
 }
 
 impl Change {
+    /// The cursors that the caller of this change gets back from its `edits`. Only `SetCursors` returns any.
+    pub(crate) fn returned_cursors(&self, edits: &[Edit]) -> Vec<Cursor> {
+        if !matches!(self, Change::SetCursors(_)) {
+            return Vec::new();
+        }
+        let cursor = |edit: &Edit| match edit {
+            Edit::SetCursor(_, cursor) => Some(cursor.clone()),
+            _ => None,
+        };
+        edits.iter().filter_map(cursor).collect()
+    }
+
     /// Rejects what no state of the catalog can make acceptable.
     pub(crate) fn validate(&self) -> Result<(), CatalogError> {
         match self {

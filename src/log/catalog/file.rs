@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 
-use super::change::Change;
+use super::change::{Change, Edit};
 use super::checkpoint::Checkpoint;
 use super::cursor::Cursor;
 use super::folder::LogsFolder;
 use super::state::Catalog;
-use super::tail::{self, TailEdit};
+use super::tail;
 use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
@@ -117,7 +117,9 @@ impl CatalogFile {
             Ok(version) => self.publish(seen, version.clone()),
             Err(error) => {
                 // After an I/O error the version may still be that of the file.
-                seen.version.take_if(|_| matches!(error, LogError::Catalog(_)));
+                if matches!(error, LogError::Catalog(_)) {
+                    seen.version = None;
+                }
                 self.cached.store(None);
             }
         }
@@ -273,9 +275,14 @@ impl CatalogFile {
 }
 
 /// Applies independent changes. Also returns the edits of those that were applied.
-fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Vec<TailEdit>) {
+fn apply_all(catalog: &mut Catalog, changes: &[Change]) -> (Vec<Changed>, Vec<Edit>) {
     let mut edits = Vec::new();
-    let apply = |change| Ok(tail::apply(catalog, change, &mut edits)?);
+    let apply = |change: &Change| {
+        let own_edits = catalog.apply(change)?;
+        let cursors = change.returned_cursors(&own_edits);
+        edits.extend(own_edits);
+        Ok(cursors)
+    };
     (changes.iter().map(apply).collect(), edits)
 }
 

@@ -3,7 +3,7 @@
 //! - `settings`, `cursor`, `entry`, `status`: what it says about one log
 //! - `definition`: what Kafka's clients have said about a topic
 //! - `retention`: what a definition means for the retention of a topic's logs
-//! - `change`, `state`: all of it in memory, and the rules for changes; pure
+//! - `change`, `state`: all of it in memory, and the rules that turn a change into its results; pure
 //! - `batch_codec`, `compression`: Kafka's codecs, and whether a log is compressed
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets

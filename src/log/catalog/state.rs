@@ -195,24 +195,35 @@ impl Catalog {
         self.deleted.iter().copied()
     }
 
-    /// Applies a change, or nothing of it. Returns the cursors that it has set.
-    pub(crate) fn apply(&mut self, change: &Change) -> Result<Vec<Cursor>, CatalogError> {
+    /// Applies a change, or nothing of it, and returns its results.
+    pub(crate) fn apply(&mut self, change: &Change) -> Result<Vec<Edit>, CatalogError> {
+        let edits = self.edits_of(change)?;
+        edits.iter().cloned().for_each(|edit| self.put(edit));
+        Ok(edits)
+    }
+
+    /// Checks a change against the rules, and returns its results without applying them. This is the one place that
+    /// turns a change into results. A standalone server encodes them in the tail of its catalog, and a leader in a round.
+    pub(crate) fn edits_of(&self, change: &Change) -> Result<Vec<Edit>, CatalogError> {
         change.validate()?;
-        match change {
+        let edit = match change {
+            Change::All(changes) => return self.edits_of_all(changes),
+            Change::SetCursors(updates) => return self.edits_of_cursors(updates),
+            Change::Group(name, change) => return self.edits_of_group(name, change, true),
+            Change::Transaction(id, change) => return self.edits_of_transaction(id, change),
             Change::Create { name, id, settings, max_logs } => {
                 self.check_create(name, settings, *max_logs)?;
                 self.check_size(BYTES_PER_LOG + name.as_str().len() as u64, 0, MAX_BYTES)?;
-                self.put_log(name.clone(), *id, *settings);
-                self.unmark_deleted(*id);
+                Edit::Create(name.clone(), *id, *settings)
             }
             Change::Configure { name, id, change } => {
                 let log = self.find(name, Some(*id))?;
                 let first = self.logs.get(&name.topic_name()).unwrap_or(log);
                 let settings = first.definition.settings_after(log.settings, *change);
                 bucket::check_compaction(settings.compact, log.eviction)?;
-                let definition = log.definition.without_outdated(&log.settings, change, &settings);
-                self.put_settings(name, settings);
-                self.put_definition(name, definition);
+                let definition = (!log.definition.is_empty())
+                    .then(|| log.definition.without_outdated(&log.settings, change, &settings));
+                Edit::Configure(name.clone(), settings, definition)
             }
             Change::Define { name, id, change } => {
                 let old = &self.find(name, Some(*id))?.definition;
@@ -221,59 +232,51 @@ impl Catalog {
                 let max =
                     if change.sets_only_retention() { MAX_BYTES } else { MAX_BYTES_FOR_NEW_NAMES };
                 self.check_size(definition.n_bytes(), old.n_bytes(), max)?;
-                self.put_definition(name, definition);
+                Edit::Define(name.clone(), definition)
             }
             Change::Delete { name, id } => {
                 self.find(name, Some(*id))?;
-                self.remove_log(name);
-                self.mark_deleted(*id);
+                Edit::Delete(name.clone())
             }
-            Change::Forget(id) => self.unmark_deleted(*id),
-            Change::SetCursors(updates) => return self.set_cursors(updates),
+            Change::Forget(id) => Edit::Forget(*id),
             Change::DeleteCursor { name, id, cursor, expected } => {
                 let found = self.find(name, Some(*id))?.find_cursor(cursor)?;
                 expected.check(cursor, Some(found))?;
                 self.check_movable(name, cursor)?;
-                self.remove_cursor(name, cursor);
+                Edit::DeleteCursor(name.clone(), cursor.clone())
             }
             Change::SetGroup(name, state) => {
                 let old_bytes = group_bytes(name, self.groups.get(name));
                 let new_bytes = group_bytes(name, state.as_ref());
                 self.check_size(new_bytes, old_bytes, self.max_bytes_for(name))?;
-                self.put_group(name, state.clone());
+                Edit::SetGroup(name.clone(), state.clone())
             }
-            Change::All(changes) => return self.apply_all(changes),
-            Change::Group(name, change) => drop(self.change_group(name, change, true)?),
-            Change::Transaction(id, change) => drop(self.change_transaction(id, change)?),
             Change::ForgetAborts(name, id, saved) => {
                 self.find(name, Some(*id))?;
-                self.edit_numbers(name, &NumberEdit::Forget(saved.clone()));
+                Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
-            Change::SetBucket(state) => self.bucket = Some(Arc::clone(state)),
+            Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {
-                bucket::check_compaction(
-                    self.find(name, Some(*id))?.may_be_compacted(),
-                    *eviction,
-                )?;
-                self.put_eviction(name, *eviction);
+                let log = self.find(name, Some(*id))?;
+                bucket::check_compaction(log.may_be_compacted(), *eviction)?;
+                Edit::SetEviction(name.clone(), *eviction)
             }
             Change::DeleteRecords(name, id, before) => {
                 self.find(name, Some(*id))?;
-                self.put_deleted_to(name, *before);
+                Edit::DeleteRecords(name.clone(), *before)
             }
-        }
-        Ok(Vec::new())
+        };
+        Ok(vec![edit])
     }
 
-    /// Applies changes in order, or none of them.
-    pub(super) fn apply_all(&mut self, changes: &[Change]) -> Result<Vec<Cursor>, CatalogError> {
+    /// Each change depends on those before it, so they are tried on a copy.
+    fn edits_of_all(&self, changes: &[Change]) -> Result<Vec<Edit>, CatalogError> {
         let mut changed = self.clone();
-        let mut cursors = Vec::new();
+        let mut edits = Vec::new();
         for change in changes {
-            cursors.extend(changed.apply(change)?);
+            edits.extend(changed.apply(change)?);
         }
-        *self = changed;
-        Ok(cursors)
+        Ok(edits)
     }
 
     /// Rejects a log that can't be created, before its directory is.
@@ -293,10 +296,10 @@ impl Catalog {
         Ok(())
     }
 
-    fn set_cursors(
-        &mut self,
+    fn edits_of_cursors(
+        &self,
         updates: &[(LogName, LogId, CursorUpdate)],
-    ) -> Result<Vec<Cursor>, CatalogError> {
+    ) -> Result<Vec<Edit>, CatalogError> {
         let mut cursors = Vec::new();
         let mut removed_bytes = 0;
         for (name, id, update) in updates {
@@ -317,10 +320,8 @@ impl Catalog {
         let max_bytes = cursors.iter().map(|cursor| self.max_bytes_for(&cursor.name)).min();
         let added_bytes = cursors.iter().map(cursor_bytes).sum();
         self.check_size(added_bytes, removed_bytes, max_bytes.unwrap_or(MAX_BYTES))?;
-        for ((name, ..), cursor) in updates.iter().zip(&cursors) {
-            self.put_cursor(name, cursor.clone());
-        }
-        Ok(cursors)
+        let logs = updates.iter().map(|(name, ..)| name.clone());
+        Ok(logs.zip(cursors).map(|(log, cursor)| Edit::SetCursor(log, cursor)).collect())
     }
 
     /// A copy of the catalog without its id and the marks of deleted logs, which a cluster doesn't need.
@@ -421,8 +422,26 @@ impl Catalog {
         }
     }
 
-    pub(in crate::log) fn put(&mut self, edit: Edit) {
+    /// Stores one result of a change.
+    pub(crate) fn put(&mut self, edit: Edit) {
         match edit {
+            Edit::Create(log, id, settings) => {
+                self.put_log(log, id, settings);
+                self.unmark_deleted(id);
+            }
+            Edit::Configure(log, settings, definition) => {
+                self.put_settings(&log, settings);
+                if let Some(definition) = definition {
+                    self.put_definition(&log, definition);
+                }
+            }
+            Edit::Define(log, definition) => self.put_definition(&log, definition),
+            Edit::Delete(log) => {
+                let Some(id) = self.logs.get(&log).map(|log| log.id) else { return };
+                self.remove_log(&log);
+                self.mark_deleted(id);
+            }
+            Edit::Forget(id) => self.unmark_deleted(id),
             Edit::SetCursor(log, cursor) => self.put_cursor(&log, cursor),
             Edit::DeleteCursor(log, cursor) => self.remove_cursor(&log, &cursor),
             Edit::SetGroup(name, state) => self.put_group(&name, state),

@@ -3,27 +3,25 @@
 
 #[cfg(test)]
 mod deletion_tests;
-mod log_edit;
 #[cfg(test)]
 mod transaction_tests;
 
 use std::sync::Arc;
 
-use self::log_edit::{CONTRADICTION, LogEdit};
 use super::bucket::{BucketState, Eviction};
-use super::change::{Change, Edit};
+use super::change::Edit;
 use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
 use super::codec::{self, repeated};
-use super::cursor::Cursor;
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::torn_tail::is_torn;
-use crate::log::transactions::NumberEdit;
-use crate::log::types::{CatalogError, LogError, LogName, Offset};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The field with an edit of a transactional id, or of the numbers of the log that the change names.
 const TRANSACTION_FIELD: u8 = 15;
+
+const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
 /// The content of the catalog's file.
 #[derive(Debug)]
@@ -35,91 +33,95 @@ pub(in crate::log) struct Replayed {
     pub(in crate::log) is_torn: bool,
 }
 
-/// One result in an item of the tail.
-#[derive(Clone, Debug)]
-pub(super) enum TailEdit {
-    /// An edit of a cursor, a group, a transaction or the bucket.
-    State(Edit),
-    Log(LogEdit),
+/// Writes one result. `encode` writes the definition of a `Configure` as a second one.
+fn write_edit(message: &mut MessageWriter, edit: &Edit) {
+    let log = match edit {
+        Edit::Create(log, ..) => Some(log),
+        _ => edit.existing_log(),
+    };
+    if let Some(log) = log {
+        message.bytes(2, log.as_str().as_bytes());
+    }
+    match edit {
+        Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
+        Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
+        Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
+        Edit::SetCursor(_, cursor) => message.message(7, |it| codec::write_cursor(it, cursor)),
+        Edit::DeleteCursor(_, cursor) => message.bytes(8, cursor.as_bytes()),
+        Edit::SetGroup(name, state) => {
+            message.message(9, |message| codec::write_group(message, name, state.as_deref()));
+        }
+        Edit::Create(_, id, settings) => message.message(10, |message| {
+            message.fixed_64(1, id.0);
+            codec::write_settings(message, settings);
+        }),
+        Edit::Configure(_, settings, _) => {
+            message.message(11, |message| codec::write_settings(message, settings));
+        }
+        Edit::Delete(_) => message.number(12, 1),
+        Edit::Forget(id) => message.message(13, |message| message.fixed_64(1, id.0)),
+        Edit::Define(_, definition) => {
+            message.message(14, |message| codec::write_definition(message, definition));
+        }
+        Edit::SetTransaction(id, state) => {
+            message.message(TRANSACTION_FIELD, |it| write_state(it, id, state.as_deref()));
+        }
+        Edit::Number(_, edit) => {
+            message.message(TRANSACTION_FIELD, |message| write_number_edit(message, edit));
+        }
+    }
 }
 
-impl TailEdit {
-    fn write(&self, message: &mut MessageWriter) {
-        match self {
-            TailEdit::State(Edit::SetCursor(log, cursor)) => {
-                message.bytes(2, log.as_str().as_bytes());
-                message.message(7, |message| codec::write_cursor(message, cursor));
-            }
-            TailEdit::State(Edit::DeleteCursor(log, cursor)) => {
-                message.bytes(2, log.as_str().as_bytes());
-                message.bytes(8, cursor.as_bytes());
-            }
-            TailEdit::State(Edit::SetGroup(name, state)) => {
-                message.message(9, |message| codec::write_group(message, name, state.as_deref()));
-            }
-            TailEdit::State(Edit::SetTransaction(id, state)) => {
-                message.message(TRANSACTION_FIELD, |it| write_state(it, id, state.as_deref()));
-            }
-            TailEdit::State(Edit::Number(log, edit)) => {
-                message.bytes(2, log.as_str().as_bytes());
-                message.message(TRANSACTION_FIELD, |message| write_number_edit(message, edit));
-            }
-            TailEdit::State(Edit::SetBucket(state)) => {
-                message.message(3, |message| state.write(message))
-            }
-            TailEdit::State(Edit::SetEviction(log, eviction)) => {
-                message.bytes(2, log.as_str().as_bytes());
-                message.message(4, |message| eviction.write(message));
-            }
-            TailEdit::State(Edit::DeleteRecords(log, before)) => {
-                message.bytes(2, log.as_str().as_bytes());
-                message.optional_number(5, Some(before.0));
-            }
-            TailEdit::Log(edit) => edit.write(message),
-        }
+fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
+    let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
+    let log = message.bytes(2)?.map(text).transpose()?;
+    let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
+    if let Some(edit) = read_bucket_edit(log.as_ref(), message)? {
+        return Ok(edit);
     }
+    if let Some(before) = message.optional_number(5)? {
+        return Ok(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before)));
+    }
+    let set = message.message(7, codec::read_cursor)?;
+    let deleted = message.bytes(8)?.map(text).transpose()?;
+    let group = message.message(9, codec::read_group)?;
+    Ok(match (log, set, deleted, group) {
+        (Some(log), Some(cursor), None, None) => Edit::SetCursor(log, cursor),
+        (Some(log), None, Some(cursor), None) => Edit::DeleteCursor(log, cursor.to_owned()),
+        (None, None, None, Some((name, state))) => Edit::SetGroup(name, state),
+        (log, None, None, None) => match read_log_edit(log.clone(), message)? {
+            Some(edit) => edit,
+            None => read_transaction_edit(log, message)?.ok_or(DecodeError::Newer)?,
+        },
+        _ => return Err(MALFORMED),
+    })
+}
 
-    fn read(message: &mut MessageReader<'_>) -> Result<TailEdit, DecodeError> {
-        let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
-        let log = message.bytes(2)?.map(text).transpose()?;
-        let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
-        if let Some(edit) = read_bucket_edit(log.as_ref(), message)? {
-            return Ok(TailEdit::State(edit));
+/// Reads the rest of a result that has named `log`. Returns `None` unless it creates, changes or deletes a log.
+fn read_log_edit(
+    log: Option<LogName>,
+    message: &mut MessageReader<'_>,
+) -> Result<Option<Edit>, DecodeError> {
+    let created = message
+        .message(10, |message| Ok((LogId(message.fixed_64(1)?), codec::read_settings(message)?)))?;
+    let configured = message.message(11, codec::read_settings)?;
+    let is_deleted = message.flag(12)?;
+    let forgotten = message.message(13, |message| message.fixed_64(1).map(LogId))?;
+    let defined = message.message(14, codec::read_definition)?;
+    Ok(Some(match (log, created, configured, is_deleted, forgotten, defined) {
+        (_, None, None, false, None, None) => return Ok(None),
+        (Some(log), ..) if log.is_default() => return Err(MALFORMED),
+        (Some(log), Some((id, settings)), None, false, None, None) => {
+            Edit::Create(log, id, settings)
         }
-        if let Some(before) = message.optional_number(5)? {
-            return Ok(TailEdit::State(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before))));
+        (Some(log), None, Some(settings), false, None, None) => {
+            Edit::Configure(log, settings, None)
         }
-        let set = message.message(7, codec::read_cursor)?;
-        let deleted = message.bytes(8)?.map(text).transpose()?;
-        let group = message.message(9, codec::read_group)?;
-        Ok(TailEdit::State(match (log, set, deleted, group) {
-            (Some(log), Some(cursor), None, None) => Edit::SetCursor(log, cursor),
-            (Some(log), None, Some(cursor), None) => Edit::DeleteCursor(log, cursor.to_owned()),
-            (None, None, None, Some((name, state))) => Edit::SetGroup(name, state),
-            (log, None, None, None) => match LogEdit::read(log.clone(), message)? {
-                Some(edit) => return Ok(TailEdit::Log(edit)),
-                None => read_transaction_edit(log, message)?.ok_or(DecodeError::Newer)?,
-            },
-            _ => return Err(MALFORMED),
-        }))
-    }
-
-    fn apply(self, catalog: &mut Catalog) -> Result<(), DecodeError> {
-        let edit = match self {
-            TailEdit::State(edit) => edit,
-            TailEdit::Log(edit) => return edit.apply(catalog),
-        };
-        if let Edit::SetCursor(log, _)
-        | Edit::DeleteCursor(log, _)
-        | Edit::Number(log, _)
-        | Edit::DeleteRecords(log, _)
-        | Edit::SetEviction(log, _) = &edit
-        {
-            catalog.get(log).map_err(|_| CONTRADICTION)?;
-        }
-        catalog.put(edit);
-        Ok(())
-    }
+        (Some(log), None, None, true, None, None) => Edit::Delete(log),
+        (None, None, None, false, Some(id), None) => Edit::Forget(id),
+        (Some(log), None, None, false, None, Some(definition)) => Edit::Define(log, definition),
+        _ => return Err(MALFORMED),
+    }))
 }
 
 fn read_bucket_edit(
@@ -144,90 +146,16 @@ fn read_transaction_edit(
     })
 }
 
-/// Applies a change, and adds its results to `edits`; or does nothing. Returns the cursors that it has set.
-pub(super) fn apply(
-    catalog: &mut Catalog,
-    change: &Change,
-    edits: &mut Vec<TailEdit>,
-) -> Result<Vec<Cursor>, CatalogError> {
-    let had_definition = matches!(change, Change::Configure { name, .. }
-        if catalog.get(name).is_ok_and(|log| !log.definition.is_empty()));
-    let cursors = match change {
-        Change::All(changes) => return apply_atomically(catalog, changes, edits),
-        Change::Group(name, change) => {
-            let results = catalog.change_group(name, change, true)?;
-            edits.extend(results.into_iter().map(TailEdit::State));
-            return Ok(Vec::new());
-        }
-        Change::Transaction(id, change) => {
-            edits.extend(catalog.change_transaction(id, change)?.into_iter().map(TailEdit::State));
-            return Ok(Vec::new());
-        }
-        _ => catalog.apply(change)?,
-    };
-    match change.clone() {
-        Change::Create { name, id, settings, .. } => {
-            edits.push(TailEdit::Log(LogEdit::Create(name, id, settings)));
-        }
-        Change::Configure { name, .. } => {
-            let log = catalog.get(&name)?;
-            edits.push(TailEdit::Log(LogEdit::Configure(name.clone(), log.settings)));
-            // The new settings may have outdated some texts.
-            let defined = had_definition.then(|| LogEdit::Define(name, log.definition.clone()));
-            edits.extend(defined.map(TailEdit::Log));
-        }
-        Change::Define { name, .. } => {
-            let definition = catalog.get(&name)?.definition.clone();
-            edits.push(TailEdit::Log(LogEdit::Define(name, definition)));
-        }
-        Change::Delete { name, .. } => edits.push(TailEdit::Log(LogEdit::Delete(name))),
-        Change::Forget(id) => edits.push(TailEdit::Log(LogEdit::Forget(id))),
-        Change::SetCursors(updates) => {
-            let set = updates.into_iter().zip(cursors.iter().cloned());
-            let set = set.map(|((log, ..), cursor)| Edit::SetCursor(log, cursor));
-            edits.extend(set.map(TailEdit::State));
-        }
-        Change::DeleteCursor { name, cursor, .. } => {
-            edits.push(TailEdit::State(Edit::DeleteCursor(name, cursor)));
-        }
-        Change::SetGroup(name, state) => {
-            edits.push(TailEdit::State(Edit::SetGroup(name, state)));
-        }
-        Change::ForgetAborts(name, _, saved) => {
-            edits.push(TailEdit::State(Edit::Number(name, NumberEdit::Forget(saved))));
-        }
-        Change::SetBucket(state) => edits.push(TailEdit::State(Edit::SetBucket(state))),
-        Change::SetEviction(name, _, eviction) => {
-            edits.push(TailEdit::State(Edit::SetEviction(name, eviction)))
-        }
-        Change::DeleteRecords(name, _, before) => {
-            edits.push(TailEdit::State(Edit::DeleteRecords(name, before)));
-        }
-        Change::All(_) | Change::Group(..) | Change::Transaction(..) => {}
-    }
-    Ok(cursors)
-}
-
-fn apply_atomically(
-    catalog: &mut Catalog,
-    changes: &[Change],
-    edits: &mut Vec<TailEdit>,
-) -> Result<Vec<Cursor>, CatalogError> {
-    let mut changed = catalog.clone();
-    let mut own_edits = Vec::new();
-    let mut cursors = Vec::new();
-    for change in changes {
-        cursors.extend(apply(&mut changed, change, &mut own_edits)?);
-    }
-    *catalog = changed;
-    edits.append(&mut own_edits);
-    Ok(cursors)
-}
-
 /// Encodes one item of the tail.
-pub(super) fn encode(edits: &[TailEdit]) -> Result<Vec<u8>, LogError> {
+pub(super) fn encode(edits: &[Edit]) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
-        edits.iter().for_each(|edit| message.message(6, |message| edit.write(message)));
+        for edit in edits {
+            message.message(6, |message| write_edit(message, edit));
+            if let Edit::Configure(log, _, Some(definition)) = edit {
+                let defined = Edit::Define(log.clone(), definition.clone());
+                message.message(6, |message| write_edit(message, &defined));
+            }
+        }
     })
 }
 
@@ -238,9 +166,9 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
     let mut catalog = codec::decode(first)?;
     let first_bytes = bytes.len() - rest.len();
     while let Some((message, after)) = item::split(rest) {
-        let read = |message: &mut _| repeated(message, 6, TailEdit::read);
+        let read = |message: &mut _| repeated(message, 6, read_edit);
         let edits = item::decode(FileKind::Catalog, message, read)?;
-        edits.into_iter().try_for_each(|edit| edit.apply(&mut catalog))?;
+        edits.into_iter().try_for_each(|edit| put_checked(&mut catalog, edit))?;
         rest = after;
     }
     if !rest.is_empty() && !is_torn(rest, bytes.len() - rest.len()) {
@@ -250,6 +178,19 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
         return Err(CONTRADICTION);
     }
     Ok(Replayed { catalog, first_bytes, is_torn: !rest.is_empty() })
+}
+
+/// Stores a result, unless it creates a log that exists, or changes one that doesn't.
+fn put_checked(catalog: &mut Catalog, edit: Edit) -> Result<(), DecodeError> {
+    let is_possible = match &edit {
+        Edit::Create(log, ..) => catalog.get(log).is_err(),
+        _ => edit.existing_log().is_none_or(|log| catalog.get(log).is_ok()),
+    };
+    if !is_possible {
+        return Err(CONTRADICTION);
+    }
+    catalog.put(edit);
+    Ok(())
 }
 
 #[cfg(test)]

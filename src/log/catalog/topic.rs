@@ -162,7 +162,9 @@ impl Catalog {
             }
         };
         let mut planned = self.clone();
-        planned.apply_all(&plan)?;
+        for change in &plan {
+            planned.apply(change)?;
+        }
         // A topic that needs no definition gets no such change, which version 0.1.2 couldn't read.
         let is_changed =
             |log: &&LogEntry| log.definition.changed(&change.definition) != log.definition;

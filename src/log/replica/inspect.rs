@@ -112,15 +112,19 @@ impl Replica {
     fn abort_open_transactions(&self) -> Result<(), LogError> {
         let applied = self.catalog();
         let mut catalog = Catalog::clone(&applied);
-        let mut commands = Vec::new();
+        let mut round =
+            Round { id: LogId::random().0, after: self.last_round(), commands: Vec::new() };
         for (id, _) in applied.open_transactions() {
-            for edit in catalog.change_transaction(id, &TransactionChange::abort_any())? {
-                let (log, command) = Command::of_edit(edit);
-                commands.push((applied.get(&log)?.id, command));
+            for edit in catalog.edits_of_transaction(id, &TransactionChange::abort_any())? {
+                round.push_edit(&catalog, edit.clone())?;
+                catalog.put(edit);
             }
         }
-        let Some(last) = self.wal.last().filter(|_| !commands.is_empty()) else { return Ok(()) };
-        let bytes = Round { id: LogId::random().0, after: self.last_round(), commands }.encode();
+        if round.commands.is_empty() {
+            return Ok(());
+        }
+        let Some(last) = self.wal.last() else { return Ok(()) };
+        let bytes = round.encode();
         let entry = WalEntry { kind: EntryKind::Round, bytes: &bytes };
         let id = EntryId { index: last.index + 1, ..last };
         let payload = Payload::Batch { records: &[entry.to_record()], expected_offset: None };

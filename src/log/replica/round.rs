@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
-    BucketState, Cursor, Definition, Edit, Eviction, Extent, LogSettings, TransactionState,
+    BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogSettings, TransactionState,
 };
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
@@ -15,7 +15,7 @@ use crate::log::format::message::{
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::transactions::NumberEdit;
-use crate::log::types::{LogId, LogName, Offset};
+use crate::log::types::{CatalogError, LogId, LogName, Offset};
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,6 +56,39 @@ pub(crate) enum Command<'a> {
 }
 
 impl<'a> Round<'a> {
+    /// Adds the commands for a result of a change, and returns the id that they carry. `catalog` doesn't have the
+    /// result yet.
+    pub(crate) fn push_edit(
+        &mut self,
+        catalog: &Catalog,
+        edit: Edit,
+    ) -> Result<LogId, CatalogError> {
+        let id = match &edit {
+            Edit::Create(_, id, _) | Edit::Forget(id) => *id,
+            _ => catalog.get(edit.existing_log().unwrap_or(&LogName::default()))?.id,
+        };
+        let command = match edit {
+            Edit::Create(name, _, settings) => Command::Create(name, settings),
+            Edit::Configure(_, settings, definition) => {
+                // A round has the definition before the settings, unlike the tail of a catalog.
+                self.commands.extend(definition.map(|it| (id, Command::Define(it))));
+                Command::Configure(settings)
+            }
+            Edit::Define(_, definition) => Command::Define(definition),
+            Edit::Delete(_) | Edit::Forget(_) => Command::Delete,
+            Edit::SetCursor(_, cursor) => Command::SetCursor(cursor),
+            Edit::DeleteCursor(_, cursor) => Command::DeleteCursor(cursor),
+            Edit::SetGroup(name, state) => Command::SetGroup(name, state),
+            Edit::Number(_, edit) => Command::Number(edit),
+            Edit::SetTransaction(id, state) => Command::SetTransaction(id, state),
+            Edit::SetBucket(state) => Command::SetBucket(state),
+            Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
+            Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
+        };
+        self.commands.push((id, command));
+        Ok(id)
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let appends = self.commands.iter().filter_map(|(_, command)| command.append_bytes());
         let n_bytes = 2 * FIXED_64_FIELD_BYTES + appends.map(field_bytes).sum::<usize>();
@@ -99,23 +132,7 @@ impl<'a> Command<'a> {
         )
     }
 
-    /// The log that an edit of the catalog is about, and its command.
-    pub(crate) fn of_edit(edit: Edit) -> (LogName, Command<'a>) {
-        match edit {
-            Edit::SetCursor(log, cursor) => (log, Command::SetCursor(cursor)),
-            Edit::DeleteCursor(log, cursor) => (log, Command::DeleteCursor(cursor)),
-            Edit::SetGroup(name, state) => (LogName::default(), Command::SetGroup(name, state)),
-            Edit::Number(log, edit) => (log, Command::Number(edit)),
-            Edit::SetBucket(state) => (LogName::default(), Command::SetBucket(state)),
-            Edit::SetEviction(log, eviction) => (log, Command::SetEviction(eviction)),
-            Edit::DeleteRecords(log, before) => (log, Command::DeleteRecords(before)),
-            Edit::SetTransaction(id, state) => {
-                (LogName::default(), Command::SetTransaction(id, state))
-            }
-        }
-    }
-
-    /// The reverse of [`Command::of_edit`]. `None` for a command that changes more than the catalog.
+    /// The reverse of [`Round::push_edit`]. `None` for a command that changes more than the catalog.
     pub(super) fn to_edit(&self, log: &LogName) -> Option<Edit> {
         Some(match self {
             Command::SetCursor(cursor) => Edit::SetCursor(log.clone(), cursor.clone()),

@@ -1,7 +1,6 @@
 //! Decides the changes of logs, topics, cursors and groups.
 
 use super::Decider;
-use crate::log::replica::Command;
 use crate::log::{Change, CursorStatus, Edit, GroupChange, LogError, LogId, TopicChange};
 
 impl Decider {
@@ -23,81 +22,55 @@ impl Decider {
         self.change(&Change::All(plan))
     }
 
+    /// Decides a change, and returns the cursors that it has set. A rejected change adds no command to the round.
     pub(super) fn change(&mut self, change: &Change) -> Result<Vec<CursorStatus>, LogError> {
-        if let Change::All(changes) = change {
-            // The round must not get the commands of some.
-            self.catalog.clone().apply(change)?;
-            let results = changes.iter().map(|change| self.change(change));
-            return Ok(results.collect::<Result<Vec<_>, _>>()?.concat());
+        let edits = self.edits_of(change)?;
+        let cursors = change.returned_cursors(&edits);
+        let mut logs = Vec::new();
+        for edit in edits {
+            logs.push(self.push_edit(edit)?);
         }
-        if let Change::Group(name, change) = change {
-            return self.change_group(name, change).map(|()| Vec::new());
-        }
-        if matches!(change, Change::SetBucket(_)) && !self.may_use_bucket() {
-            return Err(LogError::UpgradeNeeded);
-        }
-        let mut change = change.clone();
-        if let Change::Create { max_logs, .. } = &mut change {
-            *max_logs = self.limits.max_logs;
-        }
-        let had_definition = matches!(&change, Change::Configure { name, .. }
-            if self.catalog.get(name).is_ok_and(|log| !log.definition.is_empty()));
-        let cursors = self.catalog.apply(&change)?;
-        let command = match change {
-            Change::Create { name, id, settings, .. } => (id, Command::Create(name, settings)),
-            Change::Configure { name, id, .. } => {
-                let log = self.catalog.get(&name)?;
-                // The new settings may have outdated some texts.
-                let defined = had_definition.then(|| Command::Define(log.definition.clone()));
-                self.round.commands.extend(defined.map(|command| (id, command)));
-                (id, Command::Configure(log.settings))
+        let status = |(cursor, log)| CursorStatus::of(cursor, self.tail(log).extent.next);
+        Ok(cursors.into_iter().zip(logs).map(status).collect())
+    }
+
+    /// The results of a change, within the leader's limits and the protocols that all members have.
+    fn edits_of(&mut self, change: &Change) -> Result<Vec<Edit>, LogError> {
+        Ok(match change {
+            Change::Create { name, id, settings, .. } => {
+                let max_logs = self.limits.max_logs;
+                let create =
+                    Change::Create { name: name.clone(), id: *id, settings: *settings, max_logs };
+                self.catalog.edits_of(&create)?
             }
-            Change::Define { name, id, .. } => {
-                (id, Command::Define(self.catalog.get(&name)?.definition.clone()))
+            Change::Group(name, change) => {
+                let may_mark = self.may_mark();
+                if !may_mark && matches!(change, GroupChange::Reset { .. }) {
+                    return Err(LogError::UpgradeNeeded);
+                }
+                self.catalog.edits_of_group(name, change, may_mark)?
             }
-            Change::Delete { id, .. } | Change::Forget(id) => {
-                self.catalog.apply(&Change::Forget(id))?;
-                self.tails.remove(&id);
-                (id, Command::Delete)
-            }
-            Change::DeleteCursor { id, cursor, .. } => (id, Command::DeleteCursor(cursor)),
-            Change::SetGroup(name, state) => (LogId::default(), Command::SetGroup(name, state)),
-            Change::SetBucket(state) => (LogId::default(), Command::SetBucket(state)),
-            Change::SetEviction(_, id, eviction) => (id, Command::SetEviction(eviction)),
-            Change::DeleteRecords(_, id, before) => (id, Command::DeleteRecords(before)),
-            Change::All(_) | Change::Group(..) => unreachable!("these have returned above"),
+            Change::SetBucket(_) if !self.may_use_bucket() => return Err(LogError::UpgradeNeeded),
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(
                     "transactions have a request of their own, and each node forgets by itself"
                 )
             }
-            Change::SetCursors(updates) => {
-                let set = updates.into_iter().zip(cursors).map(|((_, id, _), cursor)| {
-                    self.round.commands.push((id, Command::SetCursor(cursor.clone())));
-                    CursorStatus::of(cursor, self.tail(id).extent.next)
-                });
-                return Ok(set.collect());
-            }
-        };
-        self.round.commands.push(command);
-        Ok(Vec::new())
+            _ => self.catalog.edits_of(change)?,
+        })
     }
 
-    fn change_group(&mut self, name: &str, change: &GroupChange) -> Result<(), LogError> {
-        let may_mark = self.may_mark();
-        if !may_mark && matches!(change, GroupChange::Reset { .. }) {
-            return Err(LogError::UpgradeNeeded);
-        }
-        let edits = self.catalog.change_group(name, change, may_mark)?;
-        edits.into_iter().try_for_each(|edit| self.push_edit(edit).map(drop))
-    }
-
-    /// Adds the command for an edit that the catalog has already got, and returns the id of its log.
+    /// Adds a result to the round and to the catalog, and returns the id of its log.
     pub(super) fn push_edit(&mut self, edit: Edit) -> Result<LogId, LogError> {
-        let (log, command) = Command::of_edit(edit);
-        let id = self.catalog.get(&log)?.id;
-        self.round.commands.push((id, command));
-        Ok(id)
+        let log = self.round.push_edit(&self.catalog, edit.clone())?;
+        let is_deletion = matches!(edit, Edit::Delete(_));
+        self.catalog.put(edit);
+        if is_deletion {
+            // Only a standalone server's catalog marks its deleted logs.
+            self.catalog.put(Edit::Forget(log));
+            self.tails.remove(&log);
+        }
+        Ok(log)
     }
 
     /// Rejects cursors beyond the end of their logs.

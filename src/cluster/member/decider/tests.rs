@@ -1,4 +1,4 @@
-//! The decisions about transactions that depend on the order within a round, on the term, or on the members.
+//! The decisions that depend on the order within a round, on the term, or on the members.
 
 use std::path::Path;
 
@@ -8,8 +8,9 @@ use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCO
 use crate::cluster::raft::tests::alone;
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, LogName, LogSettings, NumberEdit, ProducerEpoch, ProducerStamp, SegmentInfo,
-    TransactionChange, TransactionError, TransactionOutcome,
+    Change, Definition, DefinitionChange, LogName, LogSettings, NumberEdit, ProducerEpoch,
+    ProducerStamp, SegmentInfo, SettingsChange, TransactionChange, TransactionError,
+    TransactionOutcome,
 };
 use crate::service::ServiceError;
 use crate::wire::peers::NodeInfo;
@@ -176,4 +177,25 @@ async fn the_first_id_waits_until_all_members_know_transactions() {
     assert_eq!(decider.round.commands, []);
     report(TRANSACTIONS_PROTOCOL);
     assert!(matches!(decider.decide(&init()).await, Outcome::Producer(Some(PRODUCER))));
+}
+
+#[tokio::test]
+async fn the_results_of_a_change_of_logs_are_commands_in_the_order_of_all_releases() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut decider = decider_after(dir.path(), []).await;
+    decider.finish_round();
+    let (name, id) = log();
+    let change = DefinitionChange { n_replicas: Some(3), ..DefinitionChange::default() };
+    let define = Change::Define { name: name.clone(), id, change };
+    let configure = Change::Configure { name: name.clone(), id, change: SettingsChange::default() };
+    let delete = Change::Delete { name, id };
+
+    decider.change(&Change::All(vec![delete.clone(), configure.clone()])).unwrap_err();
+    assert_eq!(decider.round.commands, [], "a change that is rejected in part adds nothing");
+
+    decider.change(&Change::All(vec![configure.clone(), define, configure, delete])).unwrap();
+    let configured = || Command::Configure(LogSettings::default());
+    let defined = || Command::Define(Definition::new(Some(3), []));
+    let expected = [configured(), defined(), defined(), configured(), Command::Delete];
+    assert_eq!(decider.round.commands, expected.map(|command| (id, command)));
 }

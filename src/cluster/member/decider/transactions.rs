@@ -30,7 +30,7 @@ impl Decider {
             }
             _ => {}
         }
-        for edit in self.catalog.change_transaction(id, &change)? {
+        for edit in self.catalog.edits_of_transaction(id, &change)? {
             let log = self.push_edit(edit.clone())?;
             match edit {
                 // The log's later appends have to be applied after the join, so they need a command of their own.

@@ -58,7 +58,7 @@ fn add_bucket(catalog: &mut Catalog) -> Vec<u8> {
 fn append(catalog: &mut Catalog, changes: &[Change]) -> Vec<u8> {
     let mut edits = Vec::new();
     for change in changes {
-        tail::apply(catalog, change, &mut edits).unwrap();
+        edits.extend(catalog.apply(change).unwrap());
     }
     tail::encode(&edits).unwrap()
 }

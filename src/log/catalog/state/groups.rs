@@ -116,9 +116,9 @@ impl Catalog {
         }
     }
 
-    /// Applies a change of a group, or nothing of it, and returns its results. Only `may_mark` allows new marks.
-    pub(crate) fn change_group(
-        &mut self,
+    /// The results of a change of a group. Only `may_mark` allows new marks.
+    pub(crate) fn edits_of_group(
+        &self,
         group: &str,
         change: &GroupChange,
         may_mark: bool,
@@ -126,7 +126,7 @@ impl Catalog {
         GroupChange::check_name(group)?;
         let updates = self.updates_of(group, change)?;
         let marks = may_mark && !matches!(change, GroupChange::Vacate);
-        let mut edits = self.edits_of(group, updates, marks)?;
+        let mut edits = self.edits_of_updates(group, updates, marks)?;
         let keeps_members = matches!(
             change,
             GroupChange::Commit { .. }
@@ -136,7 +136,6 @@ impl Catalog {
         if !keeps_members && self.has_members(group) {
             edits.push(Edit::SetGroup(group.to_owned(), None));
         }
-        edits.iter().cloned().for_each(|edit| self.put(edit));
         Ok(edits)
     }
 
@@ -200,7 +199,7 @@ impl Catalog {
         })
     }
 
-    fn edits_of(
+    fn edits_of_updates(
         &self,
         group: &str,
         updates: Vec<OffsetUpdate>,

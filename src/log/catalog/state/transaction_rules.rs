@@ -21,8 +21,8 @@ const MAX_ID_BYTES: u64 = 8 << 20;
 type Edits = Result<Vec<Edit>, CatalogError>;
 
 impl Catalog {
-    /// Applies a change of a transactional id, or nothing of it, and returns its results. A retry has none.
-    pub(crate) fn change_transaction(&mut self, id: &str, change: &TransactionChange) -> Edits {
+    /// The results of a change of a transactional id. A retry has none.
+    pub(crate) fn edits_of_transaction(&self, id: &str, change: &TransactionChange) -> Edits {
         TransactionChange::check_id(id)?;
         let edits = match change {
             TransactionChange::Init { timeout_ms, named, new_producer_id, max_timeout_ms } => {
@@ -48,7 +48,6 @@ impl Catalog {
                 Vec::from_iter(expires.then(|| Edit::SetTransaction(id.to_owned(), None)))
             }
         };
-        edits.iter().cloned().for_each(|edit| self.put(edit));
         Ok(edits)
     }
 

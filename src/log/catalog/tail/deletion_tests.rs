@@ -1,6 +1,6 @@
 //! The bytes of deleted records in the catalog and in its tail.
 
-use super::{apply, encode, replay};
+use super::{encode, replay};
 use crate::log::catalog::{Catalog, Change, codec};
 use crate::log::types::{LogId, LogName, Offset};
 
@@ -14,8 +14,7 @@ fn a_catalog_with_a_deletion_is_written_and_read_as_ever() {
     catalog.apply(&delete(3)).unwrap();
     let first = codec::encode(&catalog).unwrap();
     assert_eq!(replay(&first).unwrap().catalog, catalog);
-    let mut edits = Vec::new();
-    apply(&mut catalog, &delete(5), &mut edits).unwrap();
+    let edits = catalog.apply(&delete(5)).unwrap();
     assert_eq!([first, encode(&edits).unwrap()].concat(), GOLDEN);
     assert_eq!(replay(GOLDEN).unwrap().catalog, catalog);
 }

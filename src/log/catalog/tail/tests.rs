@@ -3,7 +3,7 @@
 use super::*;
 use crate::log::catalog::batch_codec::BatchCodec;
 use crate::log::catalog::definition::DefinitionChange;
-use crate::log::catalog::{Definition, LogSettings, SettingsChange};
+use crate::log::catalog::{Change, Cursor, Definition, LogSettings, SettingsChange};
 use crate::log::types::{LogId, Offset};
 
 const OF_CURSORS: &str = "catalog-with-tail";
@@ -55,8 +55,8 @@ fn items() -> [(Vec<u8>, Catalog); 3] {
     ];
     [
         (codec::encode(&first).expect("bytes"), first),
-        (encode(&moved.map(TailEdit::State)).expect("bytes"), second),
-        (encode(&others.map(TailEdit::State)).expect("bytes"), third),
+        (encode(&moved).expect("bytes"), second),
+        (encode(&others).expect("bytes"), third),
     ]
 }
 
@@ -120,9 +120,7 @@ fn changes_of_logs() -> [Change; 5] {
 fn changes_of_logs_are_written_as_ever_and_replayed_to_the_same_catalog() {
     let [(mut bytes, mut catalog), ..] = items();
     for change in changes_of_logs() {
-        let mut edits = Vec::new();
-        apply(&mut catalog.clone(), &change, &mut edits).expect("applied");
-        catalog.apply(&change).expect("applied");
+        let edits = catalog.apply(&change).expect("applied");
         bytes.extend(encode(&edits).expect("bytes"));
         assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog, "TAIL {change:?}");
     }
@@ -146,8 +144,7 @@ fn a_definition_and_an_id_are_written_and_read_as_ever() {
         Change::Define { name: orders(), id, change },
         Change::Configure { name: orders(), id, change: SettingsChange::to(compressed(false)) },
     ] {
-        let mut edits = Vec::new();
-        apply(&mut catalog, &change, &mut edits).expect("applied");
+        let edits = catalog.apply(&change).expect("applied");
         bytes.extend(encode(&edits).expect("bytes"));
         assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
     }
@@ -166,9 +163,7 @@ fn the_codec_of_the_producers_is_written_and_read_as_ever() {
     assert_eq!(replay(&bytes).expect("a catalog").catalog, catalog);
     for codec in BatchCodec::ALL {
         let change = DefinitionChange { producer_codec: Some(codec), ..Default::default() };
-        let mut edits = Vec::new();
-        apply(&mut catalog, &Change::Define { name: orders(), id, change }, &mut edits)
-            .expect("applied");
+        let edits = catalog.apply(&Change::Define { name: orders(), id, change }).expect("applied");
         bytes.extend(encode(&edits).expect("bytes"));
         assert_eq!(replay(&bytes).expect("a catalog").catalog.codec(&orders()), Some(codec));
     }
@@ -180,9 +175,8 @@ fn a_change_that_is_rejected_in_part_leaves_nothing() {
     let [(_, before), ..] = items();
     let [_, create, ..] = changes_of_logs();
     let mut catalog = before.clone();
-    let mut edits = Vec::new();
-    apply(&mut catalog, &Change::All(vec![create.clone(), create]), &mut edits).expect_err("twice");
-    assert!(catalog == before && edits.is_empty());
+    catalog.apply(&Change::All(vec![create.clone(), create])).expect_err("twice");
+    assert_eq!(catalog, before);
 }
 
 #[test]
@@ -190,17 +184,17 @@ fn a_change_of_logs_that_no_server_makes_is_damage() {
     let [(first, _), ..] = items();
     let settings = LogSettings::default();
     for edit in [
-        LogEdit::Create(orders(), LogId(0xB2), settings),
-        LogEdit::Create(name("new"), LogId(0xA1), settings),
-        LogEdit::Create(name("new"), LogId::default(), settings),
-        LogEdit::Configure(name("absent"), settings),
-        LogEdit::Configure(LogName::default(), settings),
-        LogEdit::Define(name("absent"), Definition::default()),
-        LogEdit::Define(LogName::default(), Definition::default()),
-        LogEdit::Delete(name("absent")),
-        LogEdit::Delete(LogName::default()),
+        Edit::Create(orders(), LogId(0xB2), settings),
+        Edit::Create(name("new"), LogId(0xA1), settings),
+        Edit::Create(name("new"), LogId::default(), settings),
+        Edit::Configure(name("absent"), settings, None),
+        Edit::Configure(LogName::default(), settings, None),
+        Edit::Define(name("absent"), Definition::default()),
+        Edit::Define(LogName::default(), Definition::default()),
+        Edit::Delete(name("absent")),
+        Edit::Delete(LogName::default()),
     ] {
-        let item = encode(&[TailEdit::Log(edit.clone())]).expect("bytes");
+        let item = encode(std::slice::from_ref(&edit)).expect("bytes");
         let read = replay(&[&first[..], &item].concat());
         assert!(matches!(read, Err(DecodeError::Damage(_))), "{edit:?}");
     }

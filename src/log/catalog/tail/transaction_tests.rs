@@ -8,7 +8,7 @@ use crate::log::catalog::LogSettings;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionState,
 };
-use crate::log::transactions::{Numbers, TransactionOutcome};
+use crate::log::transactions::{NumberEdit, Numbers, TransactionOutcome};
 use crate::log::types::{LogId, Offset};
 
 const GOLDEN: &[u8] = include_bytes!("../../../../tests/data/transactions/logs/catalog");
@@ -61,7 +61,7 @@ fn a_catalog_with_transactions_is_written_and_read_as_ever() {
     let mut written = codec::encode(&catalog).unwrap();
     for edits in items_of_tail() {
         assert_eq!(replay(&GOLDEN[..written.len()]).unwrap().catalog, catalog);
-        written.extend(encode(&edits.clone().map(TailEdit::State)).unwrap());
+        written.extend(encode(&edits).unwrap());
         edits.into_iter().for_each(|edit| catalog.put(edit));
     }
     assert_eq!(written, GOLDEN);

@@ -1,6 +1,7 @@
 //! A catalog with a group, compared with a golden file, and the changes that only a coordinator makes.
 
 use super::*;
+use crate::log::catalog::Change;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::types::Offset;
@@ -43,7 +44,8 @@ fn a_commit_beside_older_nodes_marks_nothing() {
         GroupChange::Commit { updates: vec![(second, LogId(0xA2), update)], needs_members: true };
     let mut catalog = catalog();
     for may_mark in [false, true] {
-        catalog.change_group(GROUP, &commit, may_mark).expect("committed");
+        let edits = catalog.edits_of_group(GROUP, &commit, may_mark).expect("committed");
+        edits.into_iter().for_each(|edit| catalog.put(edit));
         assert_eq!(marks(&catalog), [true, may_mark]);
     }
 }
@@ -55,18 +57,24 @@ fn a_commit_that_a_forced_reset_has_overtaken_moves_nothing() {
     let updates = vec![(second, LogId(0xA2), Some(CursorUpdate::new(GROUP, Offset(7))))];
     let commit = |needs_members| GroupChange::Commit { updates: updates.clone(), needs_members };
     let mut catalog = catalog();
-    catalog.change_group(GROUP, &GroupChange::Reset { offsets, force: true }, true).expect("reset");
+    catalog
+        .apply(&Change::Group(GROUP.to_owned(), GroupChange::Reset { offsets, force: true }))
+        .expect("reset");
     let reset = catalog.clone();
-    let rejected = catalog.change_group(GROUP, &commit(true), true).err();
+    let rejected = catalog.apply(&Change::Group(GROUP.to_owned(), commit(true))).err();
     assert_eq!(rejected, Some(CatalogError::NoSuchGroup { name: GROUP.to_owned() }));
     assert_eq!(catalog, reset);
-    catalog.change_group(GROUP, &commit(false), true).expect("a client outside the group commits");
+    catalog
+        .apply(&Change::Group(GROUP.to_owned(), commit(false)))
+        .expect("a client outside the group commits");
 }
 
 #[test]
 fn an_expiry_that_members_or_a_commit_have_overtaken_deletes_nothing() {
     let expire = |catalog: &mut Catalog, before_us| {
-        catalog.change_group(GROUP, &GroupChange::Expire { before_us }, true).expect("applied");
+        catalog
+            .apply(&Change::Group(GROUP.to_owned(), GroupChange::Expire { before_us }))
+            .expect("applied");
         catalog.find_group(GROUP).is_err()
     };
     let mut catalog = catalog();

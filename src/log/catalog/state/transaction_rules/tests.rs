@@ -49,9 +49,8 @@ impl Fixture {
 
     /// Applies a change, and checks that both forms of the file lead to the same catalog.
     fn apply(&mut self, change: &Change) -> Result<(), CatalogError> {
-        let mut edits = Vec::new();
-        let applied = tail::apply(&mut self.catalog, change, &mut edits);
-        self.file.extend(tail::encode(&edits).unwrap());
+        let applied = self.catalog.apply(change);
+        self.file.extend(tail::encode(applied.as_deref().unwrap_or_default()).unwrap());
         for file in [&self.file, &codec::encode(&self.catalog).unwrap()] {
             assert_eq!(tail::replay(file).unwrap().catalog, self.catalog);
         }
@@ -168,11 +167,12 @@ fn a_group_with_pending_cursors_is_neither_reset_nor_deleted_even_by_force() {
 fn a_full_catalog_rejects_a_new_id_but_lets_a_transaction_end() {
     let Fixture { mut catalog, .. } = Fixture::with_open_transaction();
     catalog.put_group("large", Some(vec![0; MAX_BYTES as usize].into()));
-    let rejection = catalog.change_transaction("other", &init(None)).unwrap_err();
+    let rejection =
+        catalog.apply(&Change::Transaction("other".to_owned(), init(None))).unwrap_err();
     assert_eq!(rejection.code(), "catalog_full");
     let producer = catalog.transaction(ID).unwrap().producer;
     let end = TransactionChange::End { producer, outcome: TransactionOutcome::Commit };
-    catalog.change_transaction(ID, &end).unwrap();
+    catalog.apply(&Change::Transaction(ID.to_owned(), end)).unwrap();
     assert_eq!(catalog.open_transactions().count(), 0);
 }
 
@@ -181,12 +181,12 @@ fn a_new_id_replaces_only_one_that_has_been_idle_for_longer_than_any_timeout() {
     let Fixture { mut catalog, .. } = Fixture::new();
     let id = |number: u64| format!("{number:0255}");
     let mut ids = (0..).map(id);
-    let rejection = ids.find_map(|id| catalog.change_transaction(&id, &init(None)).err());
+    let rejection = ids.find_map(|id| catalog.apply(&Change::Transaction(id, init(None))).err());
     assert_eq!(rejection, Some(TransactionError::TooManyIds.into()));
 
     let idle = TransactionState { used_us: 1, ..catalog.transaction(&id(5)).unwrap().clone() };
     catalog.put_transaction(&id(5), Some(Arc::new(idle)));
-    catalog.change_transaction(&id(u64::MAX), &init(None)).unwrap();
+    catalog.apply(&Change::Transaction(id(u64::MAX), init(None))).unwrap();
     assert!(catalog.transaction(&id(5)).is_none() && catalog.transaction(ID).is_some());
 }
 
@@ -194,7 +194,7 @@ fn a_new_id_replaces_only_one_that_has_been_idle_for_longer_than_any_timeout() {
 fn a_deciders_copy_counts_aborts_but_keeps_none() {
     let Fixture { mut catalog, .. } = Fixture::with_open_transaction();
     catalog.forget_all_aborts();
-    catalog.change_transaction(ID, &init(None)).unwrap();
+    catalog.apply(&Change::Transaction(ID.to_owned(), init(None))).unwrap();
     let numbers = &catalog.get(&log(1).0).unwrap().numbers;
     assert_eq!((numbers.n_aborts(), numbers.n_unsaved()), (1, 0));
 }
