@@ -83,7 +83,8 @@ impl Restore {
         let begun =
             backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
         let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());
-        let manifest = bucket.manifest(begun.filter(|_| at_us.is_none()).unwrap_or(chosen)).await?;
+        let wanted = if at_us.is_some() { chosen } else { begun.unwrap_or(chosen) };
+        let manifest = bucket.manifest(wanted).await?;
         let catalog = download::catalog(&bucket, &manifest)?;
         let is_selected = |log: &&LogEntry| {
             if let Scope::Only(only) = &scope { only.covers(&log.name) } else { true }
@@ -126,7 +127,8 @@ impl Restore {
     /// each run of offsets.
     pub(crate) async fn run(
         &self,
-        (fs, dir): (Arc<dyn FileSystem>, &Path),
+        fs: Arc<dyn FileSystem>,
+        dir: &Path,
         compresses: bool,
         progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(), LogError> {
@@ -318,11 +320,8 @@ fn restored_entry(log: &LogEntry, copy: &BucketCopy, takes_over: bool) -> LogEnt
     };
     let mut entry = log.with_cursors(log.cursors().map(restored));
     entry.deleted_to = log.deleted_to.min(copy.end);
-    if let Some(last) = copy
-        .packs
-        .last()
-        .filter(|_| takes_over && !log.settings.compact && copy.compacted_to <= ONLY_GAPS)
-    {
+    let stays_in_bucket = takes_over && !log.settings.compact && copy.compacted_to <= ONLY_GAPS;
+    if stays_in_bucket && let Some(last) = copy.packs.last() {
         entry.eviction =
             Eviction::default().extended(copy.start..copy.packed_to(), last.info.last_timestamp_us);
     }

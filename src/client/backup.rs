@@ -34,9 +34,10 @@ impl Client {
                     pages.push(page);
                     continue;
                 }
-                match logs.last_mut().filter(|_| part.log.is_empty()) {
-                    Some(log) => log.cursors.extend(part.cursors),
-                    None => logs.push(part),
+                match logs.last_mut() {
+                    // A part without a name continues the cursors of the log before it.
+                    Some(log) if part.log.is_empty() => log.cursors.extend(part.cursors),
+                    _ => logs.push(part),
                 }
             }
             Ok(Response::new((logs, pages)))

@@ -109,7 +109,7 @@ pub async fn restore(
 ) -> Result<(), LogError> {
     let scope = if successor.is_some() { Scope::TakeOver } else { Scope::All };
     let restore = Restore::prepare(bucket.client(), scope, at_us, dir).await?;
-    restore.run((Arc::clone(&files), dir), false, &|_| {}).await?;
+    restore.run(Arc::clone(&files), dir, false, &|_| {}).await?;
     let Some(name) = successor else { return Ok(()) };
     let (ids, boundary) = beginning(dir, name, Offset(0))?;
     Replica::adopt(files, dir, ids, boundary)?.close()

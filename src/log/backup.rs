@@ -74,7 +74,7 @@ pub(crate) struct LogCopy {
     root: LogDir,
     is_default: bool,
     /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
-    /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can cut the log back.
+    /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can truncate the log.
     marked_at: Option<Offset>,
     /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
     last_tag: Option<u64>,
@@ -440,7 +440,7 @@ impl LogCopy {
     ///
     /// A backup that was complete before this run should stay complete. So if a named log's copy isn't whole, this
     /// removes everything from the first pack that the run has added, and then removes the file `incomplete`. The
-    /// default log can't be cut back, because it stays open, so in its case the backup stays marked as incomplete.
+    /// default log can't be truncated, because it stays open, so in its case the backup stays marked as incomplete.
     pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
         self.receiver.end_pack()?;
         let log = self.log();

@@ -115,7 +115,7 @@ impl<'a> Offsets<'a> {
         log.with_cursors(cursors)
     }
 
-    /// Gives a cursor the hold of the old one, and its time if nothing else has changed.
+    /// Gives a new cursor the old one's hold. It also keeps the old time, unless it has changed or that time is too old.
     fn dated(&self, mut new: Cursor, old: Option<&Cursor>) -> Cursor {
         new.hold = old.is_some_and(|old| old.hold);
         new.updated_us = old.map_or(0, |old| old.updated_us);

@@ -142,7 +142,7 @@ impl Partition {
         Some(time_us.saturating_add(micros.try_into().unwrap_or(u64::MAX)))
     }
 
-    /// Notes that no delete marker from before `time_us` is missing for a value in the copy.
+    /// Notes that the copy has every delete marker that Kafka got before `time_us` for one of the copy's keys.
     pub(super) fn note_complete(&mut self, time_us: u64) {
         self.progress.complete_us = time_us;
         self.progress.expires_us = self.purge_time(time_us);

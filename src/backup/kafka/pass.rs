@@ -303,7 +303,7 @@ impl<'a> KafkaPass<'a> {
         let groups_error = self.source.groups_error.as_ref();
         outcome.failures.extend(groups_error.map(|error| groups::unreadable("the groups", error)));
         session.finish_first_copy(catalog, outcome)?;
-        // No flag leaves out such a group or topic, so they mustn't keep the backup from being served.
+        // The following failures don't keep the backup incomplete, because no flag could leave out their causes.
         outcome
             .failures
             .extend(groups::failure(&self.source.groups).into_iter().chain(listing.bad_name));

@@ -66,7 +66,7 @@ pub(crate) fn run(
     #[cfg(feature = "program")]
     match from.to_str().filter(|text| BucketUrl::is_meant(text)) {
         Some(url) => {
-            return args.bucket.restore(url, (args.only.as_ref(), args.compress), context, out);
+            return args.bucket.restore(url, args.only.as_ref(), args.compress, context, out);
         }
         None => args.bucket.check_unused()?,
     }

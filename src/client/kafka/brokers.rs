@@ -105,7 +105,7 @@ impl Brokers {
             attempts.push(async move { self.ask(&address, query).await.map(|it| (address, it)) });
         }
         first_success(attempts).await.map_err(|errors| {
-            // A rejection tells more than a broker that is down.
+            // Report a broker's rejection in preference to an unreachable broker, because it says more.
             let error = errors.into_iter().min_by_key(KafkaError::is_transient);
             error.unwrap_or_else(|| unavailable("no broker is known"))
         })

@@ -1,4 +1,4 @@
-//! The client's calls. They block, retry what may pass, and end promptly when the caller asks them to stop.
+//! The client's calls. They block, retry transient errors, and end promptly when the caller asks them to stop.
 
 use std::panic::resume_unwind;
 use std::pin::pin;
@@ -72,7 +72,7 @@ impl KafkaClient {
     /// Begins to read the committed records of these ranges.
     pub(crate) fn read(&self, ranges: Vec<PartitionRange>) -> Chunks<'_> {
         let skipped: Arc<[_]> = ranges.iter().map(|_| AtomicBool::new(false)).collect();
-        // With the chunk that the task holds, two are ready while the caller stores a third.
+        // The channel and the task each hold a chunk, so two are ready while the caller stores a third.
         let (sender, receiver) = mpsc::channel(1);
         let reading = Reading::new(Arc::clone(&self.brokers), ranges, Arc::clone(&skipped), sender);
         Chunks { client: self, receiver, skipped, task: Some(self.runtime.spawn(reading.run())) }

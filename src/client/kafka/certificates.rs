@@ -32,7 +32,7 @@ pub(super) fn tls(
     }
     let algorithm = properties.take_any("ssl.endpoint.identification.algorithm");
     let checks_name = !algorithm.is_some_and(|it| it.is_empty() || it.eq_ignore_ascii_case("none"));
-    // A store's type is evident from its content.
+    // The type of a key store or trust store is ignored, because its content shows it.
     for key in ["ssl.truststore.type", "ssl.keystore.type"] {
         properties.take(key);
     }
@@ -96,7 +96,7 @@ impl Finder<'_> {
     }
 
     fn load(&mut self, key: &str, value: &str) -> Result<NamedPem, KafkaError> {
-        // PEM in place of a path must not be quoted as the name of a missing file.
+        // A value that is PEM isn't opened as a path, because the error for a missing file would print it.
         if key.ends_with(".location") && !value.contains("-----") {
             return self.read(key, Path::new(value));
         }
@@ -109,8 +109,12 @@ impl Finder<'_> {
         if !contains(&text, "-----BEGIN") {
             return Err(not_pem(key, path, text.expose()));
         }
-        let note = exposure.filter(|_| contains(&text, "PRIVATE KEY")).map(|it| it.to_string());
-        self.notes.extend(note.filter(|note| !self.notes.contains(note)));
+        if contains(&text, "PRIVATE KEY")
+            && let Some(note) = exposure.map(|exposure| exposure.to_string())
+            && !self.notes.contains(&note)
+        {
+            self.notes.push(note);
+        }
         Ok(NamedPem { name: path.to_owned(), text })
     }
 }

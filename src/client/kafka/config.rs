@@ -85,7 +85,9 @@ impl KafkaConfig {
             Properties::parse(bytes.expose()).map_err(bad_config).map_err(in_file)?;
         self.apply(&mut properties).map_err(in_file)?;
         let has_secret = self.sasl.is_some() || certificates::contains(&bytes, "PRIVATE KEY");
-        self.notes.extend(exposure.filter(|_| has_secret).map(|it| it.to_string()));
+        if has_secret && let Some(exposure) = exposure {
+            self.notes.push(exposure.to_string());
+        }
         let unused = properties.unused();
         if !unused.is_empty() {
             let unused = unused.join(", ");
@@ -188,9 +190,10 @@ impl Address {
     /// Like Kafka's clients, this ignores a listener's name in front, as in `SASL_SSL://HOST:PORT`.
     fn parse(text: &str) -> Option<Address> {
         let text = text.split_once("://").map_or(text, |(_, rest)| rest);
-        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().ok()?),
-            None => (text, DEFAULT_PORT),
+        let (host, port) = match text.rsplit_once(':') {
+            // The colons of an IPv6 address in brackets don't begin a port.
+            Some((host, port)) if !text.ends_with(']') => (host, port.parse().ok()?),
+            _ => (text, DEFAULT_PORT),
         };
         let host = strip_brackets(host);
         let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:%".contains(&byte);

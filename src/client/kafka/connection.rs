@@ -124,7 +124,7 @@ impl Connection {
             let message = format!("a response of {address} has {length} bytes, which is too large");
             return Err(KafkaErrorKind::TooLarge { offset: 0 }.because(message));
         }
-        // The list of versions is short, so other bytes in place of its length come from another protocol.
+        // The first response, a list of versions, is short. A large length means that the peer isn't Kafka.
         match length.to_be_bytes() {
             [0, 0, ..] => Ok(length as usize),
             _ if self.n_requests > 1 => Ok(length as usize),

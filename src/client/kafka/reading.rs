@@ -116,7 +116,7 @@ impl Reading {
         if let Some(fetched) = self.early.remove(&index) {
             self.deliver(index, fetched).await?;
         } else if self.early.is_empty() && self.is_wanted(index) && !later.is_empty() {
-            // A failure may be that of another range. If it isn't, the fetch for this range alone meets it again.
+            // Another range may have caused a shared fetch to fail. So ignore that, and fetch this range alone.
             if let Ok(fetched) = self.fetch(index, later).await {
                 self.deliver(index, fetched).await?;
             }
@@ -203,8 +203,11 @@ impl Reading {
         for other in later.iter().copied().take(PARTITIONS_PER_FETCH - 1) {
             let id = &self.ranges[other].partition;
             let is_new = indexes.iter().all(|at| self.ranges[*at].partition != *id);
-            let located = locate(&layout, &self.ranges[other]).ok().filter(|it| it.0 == leader);
-            if let Some((_, from)) = located.filter(|_| is_new && self.is_wanted(other)) {
+            if is_new
+                && self.is_wanted(other)
+                && let Ok((its_leader, from)) = locate(&layout, &self.ranges[other])
+                && its_leader == leader
+            {
                 indexes.push(other);
                 partitions.push(from);
             }

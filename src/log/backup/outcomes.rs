@@ -150,8 +150,8 @@ impl LogCopy {
             return Ok(Some(Conflict::SourceIsOlder(number)));
         }
         let own = &self.outcomes;
-        let other = first_committed(own, (theirs, cut), theirs.complete_from_number)
-            .or_else(|| first_committed(theirs, (own, &self.numbers), own.complete_from_number));
+        let other = first_committed(own, theirs, cut, theirs.complete_from_number)
+            .or_else(|| first_committed(theirs, own, &self.numbers, own.complete_from_number));
         let other =
             other.map_or_else(|| self.find_long_commit(theirs), |number| Ok(Some(number)))?;
         Ok(other.map(Conflict::OtherOutcome))
@@ -232,7 +232,8 @@ fn is_decided(numbers: &Numbers, number: u64) -> bool {
 /// The lowest number from `from` on that one side has `aborted`, and that the other has decided without aborting it.
 fn first_committed(
     aborted: &Outcomes,
-    (other, numbers): (&Outcomes, &Numbers),
+    other: &Outcomes,
+    numbers: &Numbers,
     from: u64,
 ) -> Option<u64> {
     let mut parts = aborted.saved.iter().flat_map(|range| unlisted(range, other));

@@ -36,7 +36,8 @@ struct Cached<T> {
 
 fn read_cached<T: Clone>(
     cache: &mut Option<Cached<T>>,
-    (dir, path): (&LogDir, &Path),
+    dir: &LogDir,
+    path: &Path,
     read: impl FnOnce() -> Result<T, LogError>,
 ) -> Result<T, LogError> {
     let file = dir.fs.open(path, Access::Read).ok();
@@ -66,7 +67,7 @@ impl SharedCatalog {
         let root = &self.file.folder.root;
         let loaded = if RaftDir::of(root).has_checkpoint()? {
             let path = root.path.join(RAFT_DIR).join(FileKind::Checkpoint.name());
-            read_cached(&mut self.checkpoint.lock(), (root, &path), || self.file.load())
+            read_cached(&mut self.checkpoint.lock(), root, &path, || self.file.load())
         } else {
             self.file.load()
         };
@@ -192,7 +193,7 @@ impl OutcomeWatch {
         let catalog = entry.map(|entry| entry.numbers);
         let path = self.dir.path.join(OUTCOMES_FILE);
         let read = || OutcomeSources::of_file(&self.dir);
-        let sources = read_cached(&mut self.file, (&self.dir, &path), read)?;
+        let sources = read_cached(&mut self.file, &self.dir, &path, read)?;
         let mut sources = OutcomeSources { catalog, deleted_to, ..sources };
         let is_ahead =
             |numbers: Option<&Numbers>| numbers.is_some_and(|it| sources.is_ahead_of(it));

@@ -95,7 +95,7 @@ pub(crate) enum TransactionChange {
 }
 
 impl ProducerEpoch {
-    /// A new producer id. Kafka's clients take a negative one for none.
+    /// A new producer id. It isn't negative, because Kafka's clients would take that to mean no id.
     pub(crate) fn random_id() -> i64 {
         (LogId::random().0 >> 1).cast_signed()
     }

@@ -33,7 +33,8 @@ impl NumberedRecord {
 
 /// The finding about the log's outcomes, if there is one. `highest` is from frames that were read before this call.
 pub(super) fn finding(
-    (dir, mut watch): (&LogDir, OutcomeWatch),
+    dir: &LogDir,
+    mut watch: OutcomeWatch,
     highest: Option<NumberedRecord>,
     lowest_offset: Offset,
 ) -> Result<Option<Finding>, LogError> {
@@ -66,7 +67,7 @@ pub(super) fn finding(
     Ok(Some(Finding { kind, segment, offset, position, message }))
 }
 
-/// An open transaction that nothing can end. In a backup that is normal, because a restore aborts it.
+/// Finds an open transaction that no producer can end. A backup may have one, since a restore aborts it.
 fn find_ownerless(
     dir: &LogDir,
     sources: &OutcomeSources,

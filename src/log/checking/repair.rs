@@ -132,7 +132,7 @@ fn repair_segments(
         let lowest = planned.kept.first().map_or(Offset(0), |first| first.base());
         let end = planned.kept.iter().map(|kept| kept.next()).chain(planned.lost_end).max();
         let offsets = lowest..end.unwrap_or(lowest);
-        repair_outcomes::accept_unknown(dir, (highest, offsets), &mut quarantine)?;
+        repair_outcomes::accept_unknown(dir, highest, offsets, &mut quarantine)?;
     }
     if lossy.iter().any(|step| matches!(step, RepairStep::AbortTransactions { .. })) {
         repair_outcomes::abort_open(dir)?;

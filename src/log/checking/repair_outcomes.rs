@@ -24,7 +24,7 @@ pub(super) fn plan(
     of_segments: &[RepairStep],
 ) -> Result<Vec<RepairStep>, LogError> {
     let is_lost =
-        outcomes_check::finding((dir, OutcomeWatch::new(dir, None)), highest, Offset(0))?.is_some();
+        outcomes_check::finding(dir, OutcomeWatch::new(dir, None), highest, Offset(0))?.is_some();
     let mut steps = Vec::from_iter(is_lost.then_some(RepairStep::AcceptUnknownOutcomes));
     let owners = CatalogEntry::find(dir)?.filter(|log| !log.owners.is_empty());
     if let Some(offset) = owners.and_then(|log| log.entry.numbers.stable_limit())
@@ -54,7 +54,8 @@ pub(super) fn abort_open(dir: &LogDir) -> Result<(), LogError> {
 /// Makes the catalog and the file agree with each other and with the frames, for a log with these offsets.
 pub(super) fn accept_unknown(
     dir: &LogDir,
-    (highest, offsets): (Option<NumberedRecord>, Range<Offset>),
+    highest: Option<NumberedRecord>,
+    offsets: Range<Offset>,
     quarantine: &mut Quarantine,
 ) -> Result<(), LogError> {
     match quarantine.keep(&dir.path.join(OUTCOMES_FILE)) {

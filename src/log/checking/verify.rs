@@ -135,7 +135,7 @@ pub(in crate::log) fn verify_in(
     }
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     let watch = OutcomeWatch::new(&dir, catalog);
-    findings.extend(outcomes_check::finding((&dir, watch), highest, lowest_offset)?);
+    findings.extend(outcomes_check::finding(&dir, watch, highest, lowest_offset)?);
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));
     findings.sort_by_key(|finding| (finding.segment, finding.position, finding.offset));

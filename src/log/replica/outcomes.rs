@@ -50,7 +50,7 @@ impl Replica {
     pub(super) fn save_outcomes_of(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
         let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
-        // The applier tells the log of an abort after the catalog, so only between entries does the log have them all.
+        // The applier adds an abort to the catalog before the log, so the log has all aborts only between entries.
         let applier = self.applier.lock();
         let aborts = Vec::from_iter(self.numbers(&log.name).unsaved_aborts());
         drop(applier);

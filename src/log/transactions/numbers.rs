@@ -26,7 +26,7 @@ pub(crate) enum NumberEdit {
         number: u64,
         outcome: TransactionOutcome,
     },
-    /// The log's file has these aborts.
+    /// The catalog forgets these aborts, because the log's file has them.
     Forget(Vec<u64>),
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Numbers {
     open: RedBlackTreeMapSync<u64, Offset>,
     /// The aborted numbers that the log's file may lack.
     unsaved: RedBlackTreeSetSync<u64>,
-    /// The count of all aborts ever, by which a missing or outdated file is found.
+    /// The number of all aborts so far. A file that is missing or outdated has a lower one.
     n_aborts: u64,
 }
 

@@ -111,7 +111,7 @@ impl Outcomes {
         self.numbers.next() > catalog.next()
             || self.numbers.n_aborts() > catalog.n_aborts()
             || catalog.open().any(|(number, _)| self.fate(number) != Fate::Undecided)
-            // A timeout aborts what an old catalog calls open, even if it has been committed since.
+            // A timeout may have aborted a committed transaction, because an outdated catalog called it open.
             || catalog.unsaved_aborts().any(|number| self.has_committed(number))
     }
 

@@ -33,7 +33,8 @@ pub(super) const fn producer_epoch(id: i64, epoch: i16) -> ProducerEpoch {
 pub(super) async fn lock(
     call: &Call<'_>,
     api: ApiKey,
-    (id, sender): (&str, Sender),
+    id: &str,
+    sender: Sender,
     to_failure: fn(ServiceError) -> Failure,
 ) -> Result<IdLock, Failure> {
     if !call.broker.offers_transactions() {
@@ -74,10 +75,12 @@ fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> 
 /// because the log checks again during the append that the number is open.
 pub(super) async fn number_for_batch(
     call: &Call<'_>,
-    (id, producer): (&str, ProducerEpoch),
-    (name, log): (&LogName, &LogHandle),
+    id: &str,
+    producer: ProducerEpoch,
+    name: &LogName,
+    log: &LogHandle,
 ) -> Result<u64, Failure> {
-    let lock = lock(call, ApiKey::Produce, (id, Sender::Running(producer)), Failure::from).await?;
+    let lock = lock(call, ApiKey::Produce, id, Sender::Running(producer), Failure::from).await?;
     if let Ok(number) = lock.number_in(producer, name, log.id) {
         return Ok(number);
     }

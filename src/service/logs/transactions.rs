@@ -29,7 +29,7 @@ impl Logs {
         let guard = backend.coordinator().ids.lock(id, || backend.cached_catalog()).await;
         let term = backend.leading_term().ok_or(LogError::NoLeader)?;
         let catalog = self.catalog_as_leader(term).await?;
-        Ok(IdLock::new(Arc::clone(backend), (id.to_owned(), guard), term, catalog))
+        Ok(IdLock::new(Arc::clone(backend), id.to_owned(), guard, term, catalog))
     }
 
     /// The catalog with all that earlier leaders have acknowledged. That takes one read barrier in each term.

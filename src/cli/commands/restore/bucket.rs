@@ -90,7 +90,8 @@ impl BucketArgs {
     pub(super) fn restore(
         &self,
         url: &str,
-        (only, compresses): (Option<&LogName>, bool),
+        only: Option<&LogName>,
+        compresses: bool,
         context: &Context,
         out: &mut impl Write,
     ) -> anyhow::Result<Exit> {
@@ -119,8 +120,7 @@ impl BucketArgs {
         check_objects(&restore, &bucket.url)?;
         let bar = progress::of_records(context, "restoring", restore.n_records());
         let restored =
-            runtime
-                .block_on(restore.run((Arc::new(OsFileSystem), dir), compresses, &|n| bar.inc(n)));
+            runtime.block_on(restore.run(Arc::new(OsFileSystem), dir, compresses, &|n| bar.inc(n)));
         bar.finish_and_clear();
         restored?;
         let exit = report(&restore, context, out)?;

@@ -30,13 +30,13 @@ impl Catalog {
                     return Err(TransactionError::BadTimeout { max_ms: *max_timeout_ms }.into());
                 }
                 match self.transaction(id) {
-                    Some(old) => self.restart((id, old), *named, *timeout_ms, *new_producer_id)?,
+                    Some(old) => self.restart(id, old, *named, *timeout_ms, *new_producer_id)?,
                     None => self.add_id(id, *timeout_ms, *new_producer_id, *max_timeout_ms)?,
                 }
             }
             TransactionChange::Join { producer, logs } => self.join(id, *producer, logs)?,
             TransactionChange::SetCursors { producer, group, cursors, needs_members } => {
-                self.add_cursors((id, *producer), group, cursors, *needs_members)?
+                self.add_cursors(id, *producer, group, cursors, *needs_members)?
             }
             TransactionChange::End { producer, outcome } => self.end(id, *producer, *outcome)?,
             TransactionChange::Abort { started_us, new_producer_id } => {
@@ -76,10 +76,11 @@ impl Catalog {
         Ok(edits)
     }
 
-    /// Gives a known id its next epoch. A zombie that names its own epoch changes nothing.
+    /// Gives a known id its next epoch. A producer that names an older epoch is fenced, unless it only retries.
     fn restart(
         &self,
-        (id, old): (&str, &TransactionState),
+        id: &str,
+        old: &TransactionState,
         named: Option<ProducerEpoch>,
         timeout_ms: u32,
         new_producer_id: i64,
@@ -116,13 +117,14 @@ impl Catalog {
                 edits.push(Edit::Number(name.clone(), NumberEdit::Join { number, end: *end }));
             }
         }
-        edits.extend(self.grow((id, old), state, MAX_BYTES)?);
+        edits.extend(self.grow(id, old, state, MAX_BYTES)?);
         Ok(edits)
     }
 
     fn add_cursors(
         &self,
-        (id, producer): (&str, ProducerEpoch),
+        id: &str,
+        producer: ProducerEpoch,
         group: &str,
         cursors: &[(LogName, PendingCursor)],
         needs_members: bool,
@@ -139,13 +141,14 @@ impl Catalog {
             update_of(group, cursor).validate()?;
             open.cursors.insert((group.to_owned(), log.clone()), cursor.clone());
         }
-        Ok(Vec::from_iter(self.grow((id, old), state, self.max_bytes_for(group))?))
+        Ok(Vec::from_iter(self.grow(id, old, state, self.max_bytes_for(group))?))
     }
 
     /// The edit that stores a state with more logs or cursors, if the catalog has room. `None` if nothing is new.
     fn grow(
         &self,
-        (id, old): (&str, &TransactionState),
+        id: &str,
+        old: &TransactionState,
         state: TransactionState,
         max_bytes: u64,
     ) -> Result<Option<Edit>, CatalogError> {

@@ -98,7 +98,9 @@ fn the_rule_holds_for_records_of_any_length_in_plain_and_packed_segments() {
         let first =
             scene.append_records(&[NewRecord::new(&value); 2], number).unwrap().first_offset;
         scene.end("worker", if round % 2 == 0 { COMMIT } else { ABORT });
-        expected.extend([first.0, first.0 + 1].into_iter().filter(|_| round % 2 == 0));
+        if round % 2 == 0 {
+            expected.extend([first.0, first.0 + 1]);
+        }
         // This key ends like the number of an aborted transaction.
         let plain = NewRecord { key: Some(b"\x70\x02"), ..NewRecord::new(&value) };
         expected.push(scene.append_records(&[plain], 0).unwrap().first_offset.0);

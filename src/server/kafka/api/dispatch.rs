@@ -38,7 +38,7 @@ pub(in crate::server::kafka) async fn respond(
             transactions::add_offsets(call, &claim, &group, out).await
         }
         Other::TxnOffsetCommit(claim, member, topics) => {
-            transactions::commit_offsets(call, &claim, (&member, &topics), out).await
+            transactions::commit_offsets(call, &claim, &member, &topics, out).await
         }
         Other::EndTxn { claim, is_commit } => transactions::end(call, &claim, is_commit, out).await,
         Other::ListTransactions(filter) => transaction_admin::list(call, &filter, out).await,

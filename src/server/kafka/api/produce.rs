@@ -206,7 +206,7 @@ async fn submit_batch(
 ) -> Result<Submitted, Failure> {
     let (decompressed, _permit) = ahead.unzip();
     let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
-    let transaction = transaction_of(call, transactional_id, (name, log), &batch).await?;
+    let transaction = transaction_of(call, transactional_id, name, log, &batch).await?;
     let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
     let producer = producer.map(|producer| producer.in_transaction(transaction));
     // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
@@ -264,7 +264,8 @@ async fn submit_batch(
 async fn transaction_of(
     call: &Call<'_>,
     transactional_id: Option<&str>,
-    partition: (&LogName, &LogHandle),
+    name: &LogName,
+    log: &LogHandle,
     batch: &RecordBatch,
 ) -> Result<u64, Failure> {
     match (transactional_id, batch.is_transactional, batch.producer) {
@@ -274,7 +275,7 @@ async fn transaction_of(
         (Some(id), true, Some((producer_id, epoch, _))) => {
             let producer = producer_epoch(producer_id, epoch);
             // Boxing this future keeps that of every other append small.
-            Box::pin(number_for_batch(call, (id, producer), partition)).await
+            Box::pin(number_for_batch(call, id, producer, name, log)).await
         }
         (Some(_), ..) => Err(code::INVALID_RECORD.because(
             "the request has a transactional id, so its batches must be transactional, \

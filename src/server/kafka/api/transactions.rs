@@ -52,8 +52,8 @@ async fn start(
         }
         (producer_id, epoch) => Some(producer_epoch(producer_id, epoch)),
     };
-    let sender = (id, Sender::Starting(named));
-    let lock = fencing::lock(call, ApiKey::InitProducerId, sender, of_transaction).await?;
+    let sender = Sender::Starting(named);
+    let lock = fencing::lock(call, ApiKey::InitProducerId, id, sender, of_transaction).await?;
     lock.init(request.timeout_ms, named).await.map_err(of_transaction)
 }
 
@@ -65,8 +65,8 @@ async fn lock(
 ) -> Result<(IdLock, ProducerEpoch), Failure> {
     call.check_transactional_id(&claim.id)?;
     let producer = producer_epoch(claim.producer_id, claim.epoch);
-    let sender = (&*claim.id, Sender::Running(producer));
-    Ok((fencing::lock(call, api, sender, of_transaction).await?, producer))
+    let sender = Sender::Running(producer);
+    Ok((fencing::lock(call, api, &claim.id, sender, of_transaction).await?, producer))
 }
 
 fn in_version<T>(result: Result<T, Failure>, has_producer_fenced: bool) -> Result<T, Failure> {
@@ -141,7 +141,8 @@ pub(super) async fn add_offsets(
 pub(super) async fn commit_offsets(
     call: &Call<'_>,
     claim: &ProducerClaim,
-    (membership, topics): (&Membership, &Topics<Commit>),
+    membership: &Membership,
+    topics: &Topics<Commit>,
     out: &mut Writer,
 ) {
     let Membership { group, generation, member } = membership;
@@ -151,7 +152,7 @@ pub(super) async fn commit_offsets(
         call.check_group(group)?;
         let coordinator = &call.broker.groups;
         let _writing = coordinator.begin_transactional_commit(group, member, *generation).await?;
-        let cursors = pending_cursors(call, &lock.catalog(), (group, topics), &mut checked);
+        let cursors = pending_cursors(call, &lock.catalog(), group, topics, &mut checked);
         let stored = lock.set_cursors(producer, group.clone(), cursors, *generation >= 0);
         stored.await.map_err(of_transaction)
     };
@@ -163,7 +164,8 @@ pub(super) async fn commit_offsets(
 fn pending_cursors(
     call: &Call<'_>,
     catalog: &Catalog,
-    (group, topics): (&str, &Topics<Commit>),
+    group: &str,
+    topics: &Topics<Commit>,
     checked: &mut Vec<Result<(), Failure>>,
 ) -> Vec<(LogName, PendingCursor)> {
     let mut cursors = BTreeMap::new();

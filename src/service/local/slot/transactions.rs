@@ -113,7 +113,7 @@ impl Slot {
         }
     }
 
-    /// The catalog forgets an abort only once the file has it.
+    /// Saves the file, and only then lets the catalog forget the aborts that are in it.
     pub(super) fn save(&self, log: &Log) -> Result<(), LogError> {
         // A file with an outcome that a power cut can still take from the catalog would make the log count as damaged.
         let Some(owner) = self.owner.as_ref().filter(|owner| owner.is_catalog_durable()) else {

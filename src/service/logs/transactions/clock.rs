@@ -40,7 +40,7 @@ pub(in crate::service) struct TransactionClock {
 
 #[derive(Clone, Copy, Debug)]
 struct Deadline {
-    /// Tells the transaction from the id's next one.
+    /// When the transaction began, which distinguishes it from the id's next one.
     started_us: u64,
     timeout_ms: u32,
     at: Instant,
@@ -83,7 +83,10 @@ impl TransactionClock {
         }
         let catalog = logs.backend.cached_catalog();
         let has_ids = catalog.is_some_and(|catalog| catalog.n_transactional_ids() > 0);
-        let Some(term) = term.filter(|_| has_ids) else { return false };
+        if !has_ids {
+            return false;
+        }
+        let Some(term) = term else { return false };
         let catalog = match logs.catalog_as_leader(term).await {
             Ok(catalog) => catalog,
             Err(error) => return !matches!(error, ServiceError::Closed),

@@ -28,7 +28,8 @@ pub(crate) struct IdLock {
 impl IdLock {
     pub(super) fn new(
         backend: Arc<dyn Backend>,
-        (id, connections): (String, OwnedMutexGuard<Connections>),
+        id: String,
+        connections: OwnedMutexGuard<Connections>,
         term: u64,
         catalog: Arc<Catalog>,
     ) -> IdLock {

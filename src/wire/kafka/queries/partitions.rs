@@ -157,9 +157,9 @@ impl Query for Fetch<'_> {
         let topics = self.partitions.chunk_by(|a, b| a.partition.topic == b.partition.topic);
         out.array(Vec::from_iter(topics), |out, partitions| {
             let AskedPartition { topic, topic_id, .. } = partitions[0].partition;
-            match topic_id.filter(|_| out.version >= FETCH_BY_ID) {
-                Some(id) => out.uuid(id),
-                None => out.string(topic),
+            match topic_id {
+                Some(id) if out.version >= FETCH_BY_ID => out.uuid(id),
+                _ => out.string(topic),
             };
             out.array(partitions, |out, from| {
                 out.i32(from.partition.index).since(9, |out| out.i32(from.partition.leader_epoch));

@@ -52,7 +52,8 @@ fn reader(disk: &MemoryDisk) -> LogReader {
 
 fn record<'a>(
     offset: u64,
-    (key, value): (Option<&'a [u8]>, Option<&'a [u8]>),
+    key: Option<&'a [u8]>,
+    value: Option<&'a [u8]>,
     headers: Headers<'a>,
 ) -> KafkaRecord<'a, impl Clone + Iterator<Item = (&'a [u8], Option<&'a [u8]>)>> {
     KafkaRecord {
@@ -65,7 +66,7 @@ fn record<'a>(
 }
 
 fn put(copy: &mut KafkaCopy, offset: u64, value: &[u8]) -> Result<(), LogError> {
-    copy.put(record(offset, (None, Some(value)), &[])).map(Result::unwrap)
+    copy.put(record(offset, None, Some(value), &[])).map(Result::unwrap)
 }
 
 /// The offsets of all records, and the bounds of the log.
@@ -95,8 +96,9 @@ fn null_and_empty_parts_of_a_record_stay_apart() {
     ];
     let pairs = parts.into_iter().flat_map(|key| parts.map(|value| (key, value)));
     let cases = pairs.flat_map(|pair| lists.map(|headers| (pair, headers)));
-    let records =
-        Vec::from_iter((0..).zip(cases).map(|(at, (pair, headers))| record(at, pair, headers)));
+    let records = Vec::from_iter(
+        (0..).zip(cases).map(|(at, ((key, value), headers))| record(at, key, value, headers)),
+    );
     records.iter().for_each(|record| copy.put(record.clone()).unwrap().unwrap());
     copy.finish().unwrap();
     assert_eq!(reader(&disk).pack_status().n_packs, 0, "records without gaps are stored plain");
@@ -123,7 +125,7 @@ fn the_logs_time_is_the_greatest_plausible_time_of_a_producer() {
         let times_ms = [2_000, 1_000, 3_000, odd_ms, 4_000];
         for (offset, timestamp_ms) in (0..).zip(times_ms) {
             let (backup, mut copy) = open(&disk, 0);
-            let record = KafkaRecord { timestamp_ms, ..record(offset, (None, None), &[]) };
+            let record = KafkaRecord { timestamp_ms, ..record(offset, None, None, &[]) };
             copy.put(record.clone()).unwrap().unwrap();
             copy.finish().unwrap();
             let found = backup.open_kafka_copy(&entry()).unwrap().find(Offset(offset));
@@ -154,7 +156,7 @@ fn a_record_that_would_change_ends_the_copy_at_its_offset() {
         let disk = MemoryDisk::new(true);
         let (_backup, mut copy) = open(&disk, 0);
         put(&mut copy, 0, b"a").unwrap();
-        assert_eq!(copy.put(record(3, (None, Some(value)), headers)).unwrap(), Err(reason));
+        assert_eq!(copy.put(record(3, None, Some(value), headers)).unwrap(), Err(reason));
         copy.finish().unwrap();
         assert_eq!(content(&disk), (vec![0], 0..3));
     }
@@ -192,7 +194,7 @@ fn the_first_compaction_sees_all_keys_of_copied_packs() {
     for step in steps {
         let (_backup, mut copy) = open(&disk, 0);
         for (offset, key, value) in step {
-            copy.put(record(offset, (Some(key), value), &[])).unwrap().unwrap();
+            copy.put(record(offset, Some(key), value, &[])).unwrap().unwrap();
         }
         copy.finish().unwrap();
     }
@@ -343,7 +345,7 @@ fn a_copy_can_be_cut_at_any_offset() {
 }
 
 #[test]
-fn a_crash_at_any_call_of_a_cut_loses_no_later_record() {
+fn a_crash_at_any_call_of_an_exact_pruning_loses_no_later_record() {
     let random = &mut Random::new(2);
     for (n_plain, start) in [(40, 7), (10, 15)] {
         let before = uncut(n_plain);
@@ -373,9 +375,7 @@ fn a_log_that_begins_and_ends_with_gaps_has_the_times_of_its_records() {
     let disk = MemoryDisk::new(true);
     let (backup, mut copy) = open(&disk, 0);
     for (offset, timestamp_ms) in [(3, 1_000), (4, 2_000)] {
-        copy.put(KafkaRecord { timestamp_ms, ..record(offset, (None, None), &[]) })
-            .unwrap()
-            .unwrap();
+        copy.put(KafkaRecord { timestamp_ms, ..record(offset, None, None, &[]) }).unwrap().unwrap();
     }
     copy.finish().unwrap();
     // Each of these steps adds a pack without records.

@@ -98,7 +98,7 @@ async fn a_takeover_fails_if_the_old_writer_has_committed_since_its_manifest_was
     let dir = &parent.path().join("restored");
     let prepare = || Restore::prepare(scene.client(), Scope::TakeOver, None, dir);
     let run =
-        async |restore: Restore| restore.run((Arc::new(OsFileSystem), dir), false, &|_| {}).await;
+        async |restore: Restore| restore.run(Arc::new(OsFileSystem), dir, false, &|_| {}).await;
     let stale = prepare().await.unwrap();
     scene.fill("a", 6..7).await;
     scene.back_up().await;
@@ -149,7 +149,7 @@ async fn a_restore_fails_if_an_object_is_lost() {
 
 async fn restore_into(scene: &Scene, scope: Scope, dir: &Path) -> Result<(), LogError> {
     let restore = Restore::prepare(scene.client(), scope, None, dir).await?;
-    restore.run((Arc::new(OsFileSystem), dir), false, &|_| {}).await
+    restore.run(Arc::new(OsFileSystem), dir, false, &|_| {}).await
 }
 
 /// A server with seven records, and a real directory whose restore has failed before the last one.

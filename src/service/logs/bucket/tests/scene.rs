@@ -286,7 +286,7 @@ impl Scene {
 }
 
 pub(super) async fn run_restore(restore: &Restore, disk: &MemoryDisk) -> Result<(), LogError> {
-    restore.run((Arc::new(disk.clone()), Path::new(DIR)), false, &|_| {}).await
+    restore.run(Arc::new(disk.clone()), Path::new(DIR), false, &|_| {}).await
 }
 
 /// Checks that a flush writes, deletes and evicts nothing.
