@@ -44,34 +44,39 @@
 //! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
 //! replicates one with Raft. Kafka's protocol is served only by the program, with `proglog serve --kafka-addr`.
 
+// The default build still reports unused code.
+#![cfg_attr(
+    not(feature = "program"),
+    allow(
+        dead_code,
+        unused_imports,
+        unreachable_pub,
+        reason = "only a server or a client uses some of the code"
+    )
+)]
+
 // The simulated disk of the integration tests serves unit tests, too.
 #[cfg(test)]
 extern crate self as proglog;
 
 #[cfg(feature = "directory")]
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "some of it is for Kafka"))]
 mod backup;
 #[cfg(feature = "program")]
 mod bucket;
 #[cfg(feature = "directory")]
-#[cfg_attr(
-    not(feature = "program"),
-    allow(dead_code, unused_imports, reason = "some of it is for servers")
-)]
 pub mod cli;
 #[cfg(feature = "program")]
 pub mod client;
 #[cfg(feature = "program")]
 pub mod cluster;
 #[cfg(feature = "text")]
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "the fuzzer reads no such files"))]
 mod encoding;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[doc(hidden)]
 #[path = "../fuzz/properties/mod.rs"]
 pub mod fuzzing;
 #[cfg_attr(
-    any(not(feature = "program"), feature = "shuttle"),
+    feature = "shuttle",
     allow(dead_code, unused_imports, reason = "some of it is for servers")
 )]
 mod locks;
@@ -89,15 +94,6 @@ pub mod service;
 #[cfg(feature = "program")]
 pub mod telemetry;
 #[cfg(feature = "text")]
-#[cfg_attr(
-    not(feature = "program"),
-    allow(
-        dead_code,
-        unreachable_pub,
-        unused_imports,
-        reason = "some of it is for servers, and the fuzzer tries only a part"
-    )
-)]
 mod text;
 #[cfg(feature = "program")]
 #[doc(hidden)]

@@ -12,11 +12,8 @@
 mod bucket_copy;
 pub(crate) mod cut;
 mod deletion;
-#[cfg(feature = "program")]
 pub(crate) mod kafka_copy;
-#[cfg(feature = "program")]
 pub(crate) mod kafka_record;
-#[cfg(feature = "program")]
 pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
 pub(crate) mod outcomes;
@@ -159,7 +156,6 @@ impl BackupDir {
     }
 
     /// Creates the file `incomplete` durably, unless it exists.
-    #[cfg(feature = "program")]
     pub(crate) fn mark_incomplete(&self) -> Result<(), LogError> {
         self.default.dir().mark_incomplete()
     }

@@ -8,13 +8,11 @@ use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
     SharedCatalog,
 };
-#[cfg(feature = "directory")]
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::raft::RaftDir;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
-#[cfg(feature = "directory")]
 use crate::log::types::Offset;
 use crate::log::types::{CatalogError, LogError, LogId};
 
@@ -98,7 +96,6 @@ impl CatalogReader {
     }
 
     /// Like [`verify`](crate::log::verify), without reading the catalog again.
-    #[cfg(feature = "directory")]
     pub(crate) fn verify(
         &self,
         log: &LogEntry,
@@ -110,7 +107,6 @@ impl CatalogReader {
 
     /// In a node's directory: the offset below which the cluster has truncated a log. The files may still have older
     /// records, or only some of them. 0 in any other directory.
-    #[cfg(feature = "directory")]
     pub(crate) fn trimmed_to(&self, log: &LogEntry) -> Result<Offset, LogError> {
         let raft = RaftDir::of(&self.file.folder.root);
         if !raft.has_checkpoint()? {

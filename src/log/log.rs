@@ -3,14 +3,11 @@
 mod committed_log;
 mod deletion;
 mod open;
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has transactions"))]
 mod outcomes;
 mod packs;
 mod removal;
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node applies entries"))]
 mod replica_access;
 mod reset;
-#[cfg(feature = "program")]
 mod server_access;
 mod tailing_readers;
 
@@ -19,7 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
-#[cfg(feature = "program")]
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::EvictionWatch;
@@ -79,7 +75,6 @@ pub struct Log {
 }
 
 impl Log {
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only servers ask"))]
     pub(crate) fn path(&self) -> &Path {
         &self.dir.path
     }
@@ -194,7 +189,6 @@ impl Log {
         EvictionWatch::new(&self.dir, None).explain(error)
     }
 
-    #[cfg(feature = "program")]
     pub(in crate::log) fn revision(&self) -> crate::log::reading::revision::Revision {
         self.view.revision()
     }

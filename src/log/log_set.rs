@@ -1,6 +1,5 @@
 //! `LogSet`: creates, opens and deletes the named logs of a directory.
 
-#[cfg(feature = "directory")]
 mod topics;
 
 use std::collections::BTreeSet;
@@ -269,7 +268,6 @@ impl LogSet {
     }
 
     /// Like [`LogSet::get`], for a caller that appends nothing. A backup can be continued afterwards.
-    #[cfg(feature = "directory")]
     pub(crate) fn get_unsettled(&self, name: &LogName) -> Result<Log, LogError> {
         self.get_by(name, LogSet::open_unsettled)
     }

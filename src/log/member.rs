@@ -21,7 +21,6 @@ mod force_new_cluster;
 mod inspect;
 mod lag;
 mod open;
-#[cfg(feature = "program")]
 mod page_cache;
 mod read;
 mod summary;
@@ -35,7 +34,6 @@ use std::path::Path;
 
 pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
 use entry_index::EntryIndex;
-#[cfg(feature = "program")]
 pub(crate) use page_cache::Evicted;
 pub use summary::{Seat, Summary};
 
@@ -124,7 +122,6 @@ impl MemberLog {
     }
 
     /// This log, if a Raft node may vote with it: opening has found no damage, and its vote fits its entries.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a node votes"))]
     pub(crate) fn into_intact(self) -> Result<MemberLog, LogError> {
         let has_old_vote =
             self.vote().zip(self.last()).is_some_and(|(vote, last)| vote.is_older_than(last));

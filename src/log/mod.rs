@@ -36,7 +36,6 @@
 #[cfg(feature = "directory")]
 pub(crate) mod backup;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "the fuzzer only decodes"))]
 pub(crate) mod bucket;
 mod catalog;
 mod catalog_reader;
@@ -46,25 +45,19 @@ mod format;
 mod log;
 mod log_set;
 pub mod member;
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers have many open logs"))]
 pub(crate) mod open_logs;
 mod opening;
-#[cfg(feature = "directory")]
 mod pack_settings;
 mod packing;
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers know producers"))]
 pub(crate) mod producers;
 mod raft;
 mod reader;
 mod reading;
-#[cfg_attr(not(feature = "directory"), allow(unused, reason = "only backups and nodes copy logs"))]
 mod receiver;
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "only a node applies entries"))]
 pub(crate) mod replica;
 mod segments;
 mod settling;
 mod system;
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers run transactions"))]
 mod transactions;
 mod types;
 mod writing;
@@ -85,37 +78,22 @@ pub(crate) mod fuzzing_outcomes;
 #[path = "../../fuzz/properties/pack.rs"]
 pub(crate) mod fuzzing_pack;
 
-#[cfg(any(feature = "program", feature = "fuzzing"))]
-pub(crate) use catalog::BatchCodec;
-#[cfg(feature = "directory")]
+pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
 pub(crate) use catalog::{
-    Change, Destination, Eviction, GroupChange, GroupReader, PREVIOUS_RELEASE, ResetPlan,
-    SettingKey, SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression,
-    describe_hole, held_before,
+    BatchCodec, BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS,
+    Definition, DefinitionChange, Destination, Edit, Eviction, GroupChange, GroupReader,
+    MAX_PARTITIONS, ObjectId, OffsetUpdate, PREVIOUS_RELEASE, PendingCursor, ProducerEpoch,
+    ResetPlan, SettingKey, SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression,
+    TransactionChange, TransactionState, count_partitions, describe_hole, held_before,
+    max_segment_bytes,
 };
-#[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) use format::checksum::extend as extend_checksum;
-#[cfg(feature = "text")]
+pub(crate) use format::pack::ONLY_GAPS;
+pub(crate) use format::producer::ProducerStamp;
 pub(crate) use format::reserved_headers::Reserved;
-#[cfg(feature = "program")]
-pub(crate) use {
-    catalog::members::{GENERATION_FLOOR, StoredGroup},
-    catalog::{BucketState, ObjectId},
-    catalog::{
-        CatalogFile, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition, DefinitionChange,
-        Edit, MAX_PARTITIONS, OffsetUpdate, count_partitions, max_segment_bytes,
-    },
-    format::pack::ONLY_GAPS,
-    format::producer::ProducerStamp,
-    writing::batch::check_batch,
-    writing::writer::WriteBuffer,
-};
-#[cfg(feature = "directory")]
-#[cfg_attr(not(feature = "program"), allow(unused, reason = "only servers run transactions"))]
-pub(crate) use {
-    catalog::{PendingCursor, ProducerEpoch, TransactionChange, TransactionState},
-    transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome},
-};
+pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
+pub(crate) use writing::batch::check_batch;
+pub(crate) use writing::writer::WriteBuffer;
 
 #[cfg(feature = "directory")]
 pub use catalog::TopicSummary;
@@ -126,7 +104,6 @@ pub use catalog::{
 };
 pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};
-#[cfg(feature = "directory")]
 pub(crate) use checking::dump::{dump_numbered_index, dump_outcomes};
 pub use checking::dump_blocks::{DumpedBlock, dump_blocks};
 pub use checking::finding::{Finding, FindingKind};
@@ -137,12 +114,10 @@ pub use checking::repair_plan::{Plan, RepairStep};
 pub use checking::verify::{Report, Verdict, verify, verify_on};
 pub use format::headers::{Header, Headers};
 pub use format::record::{NewRecord, Record, RecordRef, TYPE_DATA, TYPE_LOST};
-#[cfg(feature = "program")]
 pub(crate) use log::StableHold;
 pub use log::{CommittedLog, Log};
 pub use log_set::LogSet;
 pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
-#[cfg(feature = "program")]
 pub(crate) use packing::{
     control::PassControl,
     options::{MAX_ACTIVE_BYTES, early_seal_bytes},
@@ -151,13 +126,10 @@ pub use reader::LogReader;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;
 pub use reading::pack_status::PackStatus;
-#[cfg(feature = "program")]
 pub(crate) use reading::revision::Revision;
 pub use reading::scan::Scan;
-#[cfg(feature = "program")]
 pub(crate) use reading::segment_size::SegmentSize;
 pub use reading::view::SegmentInfo;
-#[cfg(feature = "directory")]
 pub(crate) use reading::visibility::ReadStop;
 pub use system::fs;
 pub use types::{

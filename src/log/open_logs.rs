@@ -64,13 +64,11 @@ impl LogFiles {
     }
 
     /// The revision of the log. `None` while it is closed, or is being opened or closed. Never blocks.
-    #[cfg(feature = "program")]
     pub(crate) fn revision(&self) -> Option<crate::log::reading::revision::Revision> {
         self.lock.try_read()?.log().map(Log::revision)
     }
 
     /// Whether the log is open, and knows that the transaction with this number has committed. Never blocks.
-    #[cfg(feature = "program")]
     pub(crate) fn has_committed(&self, number: u64) -> bool {
         let fate =
             self.lock.try_read().and_then(|files| Some(files.log()?.outcomes().fate(number)));

@@ -10,7 +10,6 @@
 //!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
 //! - A refresh finds the end of the frames first, then reads the catalog, and then the file `outcomes`.
 
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only the program needs all of it"))]
 mod outcomes;
 mod refresh;
 
@@ -27,7 +26,6 @@ use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::reading::scan::Scan;
-#[cfg(feature = "program")]
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
@@ -158,7 +156,6 @@ impl LogReader {
     }
 
     /// The first frames of a range.
-    #[cfg(feature = "directory")]
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
@@ -167,19 +164,16 @@ impl LogReader {
     }
 
     /// What each segment counts towards a size limit.
-    #[cfg(feature = "program")]
     pub(crate) fn segment_sizes(&self) -> Vec<SegmentSize> {
         SegmentSize::of_all(&self.view)
     }
 
     /// The saved producer table, for a copy of this log. Empty if there is none.
-    #[cfg(feature = "directory")]
     pub(crate) fn saved_producers(&self) -> Result<Vec<u8>, LogError> {
         crate::log::producers::transfer::export(&self.dir, &self.view)
     }
 
     /// The first offset that is still kept, on the disk or in a server's bucket.
-    #[cfg(feature = "text")]
     pub(crate) fn log_start(&self) -> Result<Offset, LogError> {
         let first_local = self.view.first_readable();
         self.view.start.as_ref().map_or(Ok(first_local), |start| start.log_start(first_local))
@@ -219,7 +213,6 @@ impl LogReader {
     }
 
     /// Like [`LogReader::pack_status`], for a node's log that its cluster has truncated before `start`.
-    #[cfg(feature = "directory")]
     pub(crate) fn pack_status_from(&self, start: Offset) -> PackStatus {
         PackStatus::starting_at(&self.view, start)
     }

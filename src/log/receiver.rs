@@ -11,7 +11,6 @@
 
 use std::sync::Arc;
 
-#[cfg(feature = "directory")]
 use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
@@ -22,7 +21,6 @@ use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
-#[cfg(feature = "directory")]
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
@@ -99,7 +97,6 @@ impl Receiver {
     }
 
     /// The size of the frames in the pack that is being written, or else in the active segment.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn newest_bytes(&self) -> u64 {
         let of_active = || self.log.view().segments().last().map_or(0, |it| it.frame_bytes());
         self.pack.as_ref().map_or_else(of_active, |pack| pack.head().frame_bytes)

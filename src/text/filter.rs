@@ -35,7 +35,6 @@ pub struct RecordFilter {
 pub(crate) struct Pattern {
     pub(crate) regex: Regex,
     /// An upper bound on the size of its two automata.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "for a server's budget"))]
     pub(crate) compiled_bytes: usize,
 }
 
@@ -45,7 +44,6 @@ pub(crate) struct Pattern {
 #[non_exhaustive]
 pub struct BadPattern(String);
 
-#[cfg_attr(not(feature = "program"), allow(dead_code, unreachable_pub, reason = "for the client"))]
 impl RecordFilter {
     /// The key has to be exactly this.
     #[must_use]

@@ -15,7 +15,6 @@ const CHECKED_PARTITIONS: usize = 16;
 /// of one key end up in two partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 #[non_exhaustive]
-#[cfg_attr(not(feature = "program"), allow(unreachable_pub, reason = "for the client"))]
 pub enum Partitioner {
     /// The default of Java's client, kafka-python and kafkajs.
     #[default]

@@ -15,7 +15,6 @@ pub(crate) struct ScanRequest<'a> {
     pub(crate) filter: Option<&'a RecordFilter>,
     pub(crate) skips_corrupt: bool,
     /// About how many bytes the caller takes, so that a server sends no more at a time.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server sends ahead"))]
     pub(crate) max_bytes: u32,
 }
 

@@ -52,7 +52,6 @@ impl SourceOutcomes {
     }
 
     /// Decodes what a server has sent after it has reported `end`. `None` if the bytes are invalid.
-    #[cfg(feature = "program")]
     pub(crate) fn decode(bytes: &[u8], log: &LogEntry, end: Offset) -> Option<SourceOutcomes> {
         let outcomes =
             if bytes.is_empty() { Outcomes::default() } else { Outcomes::decode(bytes)? };

@@ -27,7 +27,6 @@ pub(crate) enum Change {
         change: SettingsChange,
     },
     /// Changes the definition of the topic whose partition 0 this log is.
-    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs have topics"))]
     Define {
         name: LogName,
         id: LogId,
@@ -48,30 +47,20 @@ pub(crate) enum Change {
         expected: Expected,
     },
     /// Stores the state of a consumer group, or removes it.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has groups"))]
     SetGroup(String, Option<Arc<[u8]>>),
     /// Applies changes in order: all or none.
-    #[cfg_attr(
-        not(feature = "directory"),
-        allow(dead_code, reason = "only the program has topics")
-    )]
     All(Vec<Change>),
     /// Changes the offsets of the group of this name: all or none.
-    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs have groups"))]
     Group(String, GroupChange),
     /// Changes the state of a transactional id, together with its logs' numbers and its cursors: all or none.
     Transaction(String, TransactionChange),
     /// Drops aborts that the log's file has durably.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server saves aborts"))]
     ForgetAborts(LogName, LogId, Vec<u64>),
     /// Replaces the state of the server's bucket.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a bucket"))]
     SetBucket(Arc<BucketState>),
     /// Replaces the range of a log's evicted records.
-    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs evict"))]
     SetEviction(LogName, LogId, Eviction),
     /// Deletes the records of a log below an offset. They have to be durable.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server deletes them"))]
     DeleteRecords(LogName, LogId, Offset),
 }
 
@@ -80,7 +69,6 @@ pub(crate) type OffsetUpdate = (LogName, LogId, Option<CursorUpdate>);
 
 /// A change of a consumer group's offsets. With `force`, its members are removed instead of being an obstacle.
 #[derive(Clone, Debug)]
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server coordinates"))]
 pub(crate) enum GroupChange {
     /// The coordinator sets and marks cursors, or deletes those without an update.
     Commit {

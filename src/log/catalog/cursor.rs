@@ -60,10 +60,8 @@ pub struct CursorUpdate {
 
 impl Cursor {
     /// How often a change of a note or a hold is tried again if a consumer has moved the cursor meanwhile.
-    #[cfg(feature = "directory")]
     pub(crate) const MAX_RETRIES: u32 = 100;
 
-    #[cfg(feature = "directory")]
     pub(crate) fn parse_name(name: &str) -> Result<String, CatalogError> {
         Cursor::check_name(name).map(|()| name.to_owned())
     }

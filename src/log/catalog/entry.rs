@@ -59,14 +59,12 @@ impl LogEntry {
     }
 
     /// The cursors whose names come after `name`, sorted by name.
-    #[cfg(feature = "program")]
     pub(crate) fn cursors_after(&self, name: &str) -> impl Iterator<Item = &Cursor> + use<'_> {
         use std::ops::Bound::{Excluded, Unbounded};
         self.cursors.range((Excluded(Box::<str>::from(name)), Unbounded)).map(|(_, cursor)| cursor)
     }
 
     /// Whether a backup reads the log's stable offset before the catalog, to tell whether compaction has overtaken it.
-    #[cfg(feature = "directory")]
     pub(crate) const fn needs_stable_offset(&self) -> bool {
         self.settings.compact && !self.numbers.is_unused()
     }
@@ -94,7 +92,6 @@ impl LogEntry {
     }
 
     /// The part of some stored offsets that isn't deleted.
-    #[cfg(feature = "directory")]
     pub(crate) fn without_deleted(&self, stored: Range<Offset>) -> Range<Offset> {
         stored.start.max(self.deleted_to.min(stored.end))..stored.end
     }
@@ -106,7 +103,6 @@ impl LogEntry {
 
     /// What a truncation before an offset makes of the evicted records, if it changes them. That has to be durable
     /// before the local records in `removed` go, which begin at the first local offset and may be none.
-    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only programs evict"))]
     pub(crate) fn eviction_after_truncation(
         &self,
         before: Offset,

@@ -78,7 +78,6 @@ impl CatalogFile {
     }
 
     /// The catalog as it was last read or written; `None` if reading it has failed. Never blocks.
-    #[cfg(feature = "program")]
     pub(crate) fn cached(&self) -> Option<Arc<Catalog>> {
         self.cached.load_full()
     }
@@ -159,7 +158,6 @@ impl CatalogFile {
     }
 
     /// Creates the file, unless there is one.
-    #[cfg(feature = "program")]
     pub(crate) fn create(&self) -> Result<(), LogError> {
         let is_missing = self.refresh(&mut self.seen.lock())?.is_none();
         if is_missing { self.change_all(&[]).map(drop) } else { Ok(()) }
@@ -177,7 +175,6 @@ impl CatalogFile {
 
     /// Like [`CatalogFile::change_all`], but may append to the file. The caller has to [fold](CatalogFile::fold) the
     /// tail when it starts and when it stops.
-    #[cfg(feature = "program")]
     pub(crate) fn append_all(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
         self.apply(changes, true)
     }
@@ -214,7 +211,6 @@ impl CatalogFile {
 
     /// Replaces a file that has a tail by one without. Afterwards all that the tail had is durable, and older versions
     /// can read the file.
-    #[cfg(feature = "program")]
     pub(crate) fn fold(&self) -> Result<(), LogError> {
         self.fold_if(Version::has_tail)
     }
@@ -292,7 +288,6 @@ impl Transaction<'_> {
     }
 
     /// Applies a change durably, and keeps the lock.
-    #[cfg(feature = "directory")]
     pub(in crate::log) fn commit(&mut self, change: &Change) -> Result<(), LogError> {
         let mut catalog = self.catalog();
         catalog.apply(change)?;

@@ -89,7 +89,6 @@ impl<'a> GroupReader<'a> {
     }
 
     /// Whether all partitions of a topic can be read. The lag leaves out those that can't.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only metrics ask"))]
     pub(crate) fn is_readable(&mut self, topic: &str) -> bool {
         LogName::new(topic)
             .is_ok_and(|name| self.topic(&name).is_some_and(|topic| topic.is_readable))

@@ -150,7 +150,6 @@ impl GroupSummary {
         self.topics.iter().any(|topic| topic.is_behind_retention)
     }
 
-    #[cfg(feature = "directory")]
     pub(crate) const fn state(&self) -> &'static str {
         match self.n_members {
             0 => "empty",

@@ -4,7 +4,6 @@ use crate::log::reading::view::SegmentInfo;
 use crate::log::types::Offset;
 
 /// The default limit on what holds keep of a log, so that a dead consumer can't fill the disk.
-#[cfg(feature = "program")]
 pub(crate) const DEFAULT_HOLD_BYTES: u64 = 10 << 30;
 
 /// Lowers the offset `before` which segments are to be removed, so that those from `hold` on stay: the newest of them

@@ -26,7 +26,6 @@ impl Catalog {
 
     /// Whether a log's size limit is Kafka's `retention.bytes`. Our own commands remove that text when they set a
     /// topic's limit, so nothing else has to be stored to tell the two apart.
-    #[cfg(feature = "program")]
     pub(crate) fn has_kafka_size_limit(&self, log: &LogName, settings: &LogSettings) -> bool {
         settings.retain_bytes.is_some()
             && settings.retain_bytes == self.kafka_limit(log, SettingKey::RetainBytes)

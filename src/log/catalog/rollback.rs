@@ -5,7 +5,6 @@
 use super::state::Catalog;
 
 /// The release to which a rollback is supported.
-#[cfg(feature = "directory")]
 pub(crate) const PREVIOUS_RELEASE: &str = "0.1.3";
 
 impl Catalog {

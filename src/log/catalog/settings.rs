@@ -70,7 +70,6 @@ setting_keys! {
     RetainDeletes,
 }
 
-#[cfg(feature = "program")]
 impl SettingKey {
     /// The name of the setting in gRPC requests.
     pub(crate) const fn name(self) -> &'static str {
@@ -131,14 +130,12 @@ impl SettingsChange {
     }
 
     /// The names of the settings that this change unsets.
-    #[cfg(feature = "program")]
     pub(crate) fn unset_names(self) -> Vec<String> {
         let unset = SettingKey::ALL.into_iter().filter(|key| self[*key] == Some(None));
         unset.map(|key| key.name().to_owned()).collect()
     }
 
     /// This change without unsetting what version 0.1.1 doesn't know.
-    #[cfg(feature = "program")]
     pub(crate) fn without_unset_packing(self) -> SettingsChange {
         SettingsChange::from_fn(|key| match self[key] {
             Some(None) if key.is_about_packing() => None,
@@ -152,7 +149,6 @@ impl SettingsChange {
     }
 
     /// The settings that it sets.
-    #[cfg(feature = "directory")]
     pub(crate) fn settings(self) -> LogSettings {
         LogSettings::default().changed(self)
     }
@@ -164,7 +160,6 @@ impl LogSettings {
     pub(crate) const DELETE_WITHOUT_LIMIT_MS: u64 = u64::MAX - 1;
 
     /// Whether an age or a lag is a limit, and doesn't stand for "unlimited".
-    #[cfg(feature = "directory")]
     pub(crate) fn is_limited(time: &Duration) -> bool {
         LogSettings::age_to_ms(*time) < LogSettings::DELETE_WITHOUT_LIMIT_MS
     }
@@ -207,13 +202,11 @@ impl LogSettings {
     }
 
     /// Whether there is a setting about packing, which version 0.1.1 doesn't know.
-    #[cfg(feature = "program")]
     pub(crate) fn has_packing(self) -> bool {
         SettingKey::ALL.into_iter().any(|key| key.is_about_packing() && self.number(key).is_some())
     }
 
     /// `compact_max_lag`, or its default. `retain_deletes` is the one in force.
-    #[cfg(feature = "program")]
     pub(crate) fn max_lag(&self, retain_deletes: Option<Duration>) -> Duration {
         const HOUR: Duration = Duration::from_secs(3600);
         let for_deletes = retain_deletes.filter(|time| *time != Duration::MAX);

@@ -2,15 +2,11 @@
 //!
 //! All collections are persistent: a copy shares them, and a change copies only the path to what it touches.
 
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has a bucket"))]
 mod bucket;
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
 mod groups;
 mod marks;
 mod transaction_rules;
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
 mod transaction_table;
-#[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server needs all lookups"))]
 mod transactions;
 
 use std::ops::Bound;
@@ -24,7 +20,6 @@ use super::bucket::BucketState;
 use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
 use super::definition::Definition;
-#[cfg(feature = "directory")]
 use super::definition::TimeRules;
 use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
@@ -129,7 +124,6 @@ impl Catalog {
     }
 
     /// The distinct names of all cursors, sorted.
-    #[cfg(feature = "program")]
     pub(crate) fn cursor_names(&self) -> impl Iterator<Item = &str> {
         self.logs_by_cursor.keys().map(|name| &**name)
     }
@@ -141,13 +135,11 @@ impl Catalog {
     }
 
     /// The size that counts towards the limit, and that limit.
-    #[cfg(feature = "program")]
     pub(crate) const fn usage_bytes(&self) -> (u64, u64) {
         (self.n_bytes, MAX_BYTES)
     }
 
     /// Fails if the catalog would be too large with these entries in place of those with the same names.
-    #[cfg(feature = "program")]
     pub(crate) fn check_room_for(&self, logs: &[LogEntry]) -> Result<(), CatalogError> {
         let replaced = logs.iter().filter_map(|log| self.logs.get(&log.name));
         self.check_size(logs.iter().map(log_bytes).sum(), replaced.map(log_bytes).sum(), MAX_BYTES)
@@ -175,7 +167,6 @@ impl Catalog {
     }
 
     /// The rules of the topic that a log belongs to.
-    #[cfg(feature = "directory")]
     pub(crate) fn time_rules(&self, log: &LogName) -> TimeRules {
         let first = self.logs.get(&log.topic_name());
         first.map(|first| first.definition.time_rules()).unwrap_or_default()

@@ -2,10 +2,8 @@
 
 use super::cursor::Cursor;
 use super::definition::Definition;
-#[cfg(feature = "directory")]
 use super::entry::LogEntry;
 use super::settings::LogSettings;
-#[cfg(feature = "directory")]
 use crate::log::reading::{pack_status::PackStatus, view::SegmentInfo};
 use crate::log::types::{LogId, LogName, Offset};
 
@@ -60,7 +58,6 @@ pub struct CursorStatus {
     pub lag: u64,
 }
 
-#[cfg(feature = "directory")]
 impl LogSummary {
     pub(crate) fn of(
         entry: &LogEntry,
@@ -108,14 +105,12 @@ impl LogSummary {
     }
 }
 
-#[cfg(feature = "directory")]
 impl CursorStatus {
     pub(crate) const fn of(cursor: Cursor, next: Offset) -> CursorStatus {
         CursorStatus { lag: next.0.saturating_sub(cursor.offset.0), cursor }
     }
 
     /// The cursors of a log that ends at `next`; with `only`, just that one.
-    #[cfg(feature = "program")]
     pub(crate) fn list(
         log: &LogEntry,
         only: Option<&str>,

@@ -1,7 +1,6 @@
 //! Topics: the logs `orders`, `orders~1`, ... up to the first missing one. A topic has no entry of its own in the
 //! catalog, so a change of a topic is a list of changes of its logs, which are applied all or none.
 
-#[cfg(feature = "program")]
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -56,7 +55,6 @@ impl TopicChange {
     }
 
     /// The number of partitions that the request asks for.
-    #[cfg(feature = "program")]
     pub(crate) const fn n_partitions(&self) -> Option<u32> {
         match self.action {
             TopicAction::Create { n_partitions, .. } => Some(n_partitions),
@@ -103,14 +101,12 @@ impl Catalog {
     }
 
     /// The names of all topics, sorted. The default log isn't among them, since Kafka doesn't allow its name.
-    #[cfg(feature = "program")]
     pub(crate) fn topic_names(&self) -> BTreeSet<LogName> {
         let named = self.logs().filter(|log| !log.name.is_default());
         named.map(|log| log.name.topic_name()).collect()
     }
 
     /// The logs of each topic that has several, or a hole; by partition.
-    #[cfg(feature = "program")]
     pub(crate) fn partitioned_topics(&self) -> impl Iterator<Item = Vec<&LogEntry>> {
         let further = self.logs().filter(|log| log.name.partition_number() > 0);
         let names = BTreeSet::from_iter(further.map(|log| log.name.topic_name()));
@@ -178,7 +174,6 @@ impl Catalog {
     }
 
     /// The number of logs that a change would create; 0 if it would be rejected.
-    #[cfg(feature = "program")]
     pub(crate) fn n_new_logs(&self, change: &TopicChange, max_logs: u64) -> u64 {
         let plan = self.plan(change, max_logs).unwrap_or_default();
         plan.iter().filter(|change| matches!(change, Change::Create { .. })).count() as u64

@@ -65,7 +65,6 @@ pub fn dump_index(
 
 /// What is known about the transactions of the log in `dir`; `None` if it has never been in one. After damage, all are
 /// undecided.
-#[cfg(feature = "directory")]
 pub(crate) fn dump_outcomes(
     dir: &Path,
 ) -> Result<Option<crate::log::transactions::Outcomes>, LogError> {

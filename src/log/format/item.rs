@@ -28,14 +28,10 @@ pub(in crate::log) enum FileKind {
     Catalog = 7,
     Checkpoint = 8,
     Producers = 9,
-    #[cfg(feature = "program")]
     KafkaSource = 10,
     Outcomes = 11,
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     Root = 12,
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     Manifest = 13,
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     Increment = 14,
 }
 
@@ -51,14 +47,10 @@ impl FileKind {
             FileKind::Catalog => "catalog",
             FileKind::Checkpoint => "checkpoint",
             FileKind::Producers => "producers",
-            #[cfg(feature = "program")]
             FileKind::KafkaSource => "kafka-source",
             FileKind::Outcomes => "outcomes",
-            #[cfg(any(feature = "program", feature = "fuzzing"))]
             FileKind::Root => "root",
-            #[cfg(any(feature = "program", feature = "fuzzing"))]
             FileKind::Manifest => "manifest",
-            #[cfg(any(feature = "program", feature = "fuzzing"))]
             FileKind::Increment => "increment",
         }
     }

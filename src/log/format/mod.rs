@@ -14,10 +14,6 @@ pub(in crate::log) mod pack;
 pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;
-#[cfg_attr(
-    not(feature = "program"),
-    allow(dead_code, reason = "only Kafka's records need all of it")
-)]
 pub(in crate::log) mod reserved_headers;
 mod tag;
 pub(in crate::log) mod torn_tail;

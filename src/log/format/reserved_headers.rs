@@ -32,7 +32,6 @@ impl Reserved {
     }
 
     /// Removes the producer's own timestamp from the headers of a record.
-    #[cfg(feature = "text")]
     pub(crate) fn remove_created(headers: &mut Vec<Header>) {
         while Reserved::has_created_ms(headers) {
             headers.pop();
@@ -40,7 +39,6 @@ impl Reserved {
     }
 
     /// Whether the last header is the producer's timestamp.
-    #[cfg(feature = "text")]
     pub(crate) fn has_created_ms(headers: &[Header]) -> bool {
         let is_number = |value| str::from_utf8(value).ok().and_then(number::<i64>).is_some();
         headers.last().is_some_and(|last| last.name == CREATED_MS && is_number(&last.value))

@@ -26,7 +26,6 @@ pub struct CommittedLog {
 
 impl CommittedLog {
     /// The first frames of a range.
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
@@ -35,7 +34,6 @@ impl CommittedLog {
     }
 
     /// Like [`CommittedLog::frames`] for a client, which gets no deleted records.
-    #[cfg(feature = "program")]
     pub(crate) fn readable_frames(
         &self,
         range: std::ops::Range<Offset>,
@@ -45,18 +43,15 @@ impl CommittedLog {
     }
 
     /// Records that belong to no open log, and to which none is added.
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     pub(in crate::log) fn detached(view: View) -> CommittedLog {
         CommittedLog::new(Arc::new(view), Arc::default())
     }
 
-    #[cfg(feature = "program")]
     pub(in crate::log) fn view(&self) -> &View {
         &self.view
     }
 
     /// About the size of the frames in a range, before compression.
-    #[cfg(feature = "program")]
     pub(crate) fn frame_bytes(&self, range: std::ops::Range<Offset>) -> Result<u64, LogError> {
         let mut n_bytes = 0;
         for segment in
@@ -90,7 +85,6 @@ impl CommittedLog {
     }
 
     /// What has become of the log's transactions.
-    #[cfg(feature = "program")]
     pub(crate) fn outcomes(&self) -> Arc<crate::log::transactions::Outcomes> {
         self.view.outcomes()
     }
@@ -102,7 +96,6 @@ impl CommittedLog {
     }
 
     /// The first offset in the log's files, even if its record is deleted.
-    #[cfg(feature = "program")]
     pub(crate) fn first_stored(&self) -> Offset {
         self.view.lowest()
     }

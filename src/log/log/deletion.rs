@@ -32,7 +32,6 @@ impl Log {
 
     /// Whether readers in other processes would miss a deletion unless the file `outcomes` is saved. Those of a named
     /// log need only the first deletion there. Those of the default log never read the catalog.
-    #[cfg(feature = "program")]
     pub(crate) fn has_unsaved_deletion(&self) -> bool {
         let saved = self.view.visibility().sources().saved_deleted_to();
         saved < self.deleted_to() && (saved == Offset(0) || self.dir.as_named().is_none())

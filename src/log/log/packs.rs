@@ -13,7 +13,6 @@ use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
-#[cfg(feature = "program")]
 use crate::log::packing::{merge, new_start};
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
@@ -85,7 +84,6 @@ impl Log {
     }
 
     /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only servers have retention"))]
     pub(crate) fn pack_timestamp_us(&self, base: Offset) -> Option<u64> {
         self.view.pack_timestamp_us(base)
     }
@@ -135,7 +133,6 @@ impl Log {
 }
 
 /// For copies of compacted or compressed logs.
-#[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
 impl Log {
     /// Seals the active segment, and begins a pack at the log's end. Nothing may be appended before the pack is.
     pub(in crate::log) fn begin_pack(
@@ -158,7 +155,6 @@ impl Log {
     }
 
     /// Merges small sealed segments, until the log has only a few of them.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn merge_small_segments(&self) -> Result<(), LogError> {
         let _packing = self.packing.lock();
         loop {
@@ -177,7 +173,6 @@ impl Log {
     ///
     /// The rest of that segment is stored as a second pack. Recovery removes a segment that lies inside a pack, so
     /// the log begins at its old offset until the old pack is gone, and at `start` from then on.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn rewrite_from(&self, start: Offset) -> Result<(), LogError> {
         let _packing = self.packing.lock();
         while self.truncate_before(start)? < start {
@@ -203,7 +198,6 @@ impl Log {
     }
 
     /// Replaces the oldest segment, which is the pack at `base`, by a pack of its newer offsets.
-    #[cfg(feature = "program")]
     fn replace_oldest(&self, base: Offset, new: &NewPack, pack: &Pack) -> Result<(), LogError> {
         let mut lock = self.removing.lock();
         new.rename_store()?;

@@ -21,7 +21,6 @@ enum Removal {
 impl Log {
     /// Like [`Log::truncate_before`], but the next offset empties the log: the active segment is sealed, and removed.
     /// Returns the first offset that is still stored.
-    #[cfg(feature = "directory")]
     pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
         // This comes first, since a full disk has no space for the next segment.
         self.truncate_before(offset)?;

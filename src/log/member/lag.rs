@@ -15,7 +15,6 @@ impl MemberLog {
     }
 
     /// The bytes of all stores, with those that were purged since the log was opened.
-    #[cfg(feature = "program")]
     pub(crate) fn written_bytes(&self) -> u64 {
         let files = self.files();
         files.purged_bytes + self.store_bytes()

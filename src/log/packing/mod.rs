@@ -145,10 +145,8 @@
 
 pub(in crate::log) mod control;
 mod key_map;
-#[cfg(feature = "program")]
 pub(in crate::log) mod merge;
 pub(in crate::log) mod new_pack;
-#[cfg(feature = "program")]
 pub(in crate::log) mod new_start;
 pub(in crate::log) mod options;
 pub(in crate::log) mod pass;

@@ -55,7 +55,6 @@ impl NewPack {
     /// Verifies frames that a backup or a snapshot has fetched from another log, and adds them to the pack. They have
     /// to begin at the pack's end. With `is_standalone`, their Raft index is cleared, because the copy belongs to no
     /// cluster.
-    #[cfg_attr(not(feature = "directory"), allow(dead_code, reason = "only copies need it"))]
     pub(in crate::log) fn put_copied(
         &mut self,
         frames: &Frames,

@@ -12,7 +12,6 @@ pub(crate) const MAX_ACTIVE_BYTES: u64 = 64 << 20;
 
 /// The size from which a compressed log's active segment is sealed early: an eighth of the size of its packs, but at
 /// least 1 MiB. Each seal leaves a pack that is never merged, so the number of packs must grow more slowly than the log.
-#[cfg(feature = "directory")]
 pub(crate) fn early_seal_bytes(packed_bytes: u64) -> u64 {
     (packed_bytes / 8).clamp(1 << 20, MAX_ACTIVE_BYTES)
 }

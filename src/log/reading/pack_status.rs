@@ -39,7 +39,6 @@ pub struct PackStatus {
 
 impl PackStatus {
     /// Whether a pass has compacted the log. The gaps in a copy of Kafka don't count.
-    #[cfg(feature = "directory")]
     pub(crate) fn was_compacted(&self) -> bool {
         self.compacted_to > crate::log::format::pack::ONLY_GAPS
     }

@@ -3,13 +3,11 @@
 use super::frames::Frames;
 use crate::log::format::frame;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
-#[cfg(any(test, feature = "program"))]
 use crate::log::{reading::pack_status::PackStatus, types::Offset};
 
 impl Frames {
     /// Whether a reader gets each key's newest value from a log that has the status `own` and ends at `next`, with
     /// these frames in the place of its records from `start` on.
-    #[cfg(any(test, feature = "program"))]
     pub(crate) fn may_patch(&self, start: Offset, own: &PackStatus, next: Offset) -> bool {
         let clean_to = match self.bytes.is_empty() {
             true => own.clean_to,

@@ -6,7 +6,6 @@ use super::scan::Scan;
 use super::view::View;
 use crate::log::segments::segment::Segment;
 use crate::log::types::{LogError, Offset};
-#[cfg(feature = "program")]
 use crate::log::{format::record::RecordRef, transactions::Fate};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
@@ -38,7 +37,6 @@ pub(in crate::log) fn stable_offset_at_time(
     Ok(offset_at_time(view, timestamp_us)?.min(view.stable()))
 }
 
-#[cfg(feature = "program")]
 impl Scan {
     /// Returns the first result of `find` for the rest of the log from a time on. That includes the records from the
     /// stable offset on, unless they are known to be aborted.

@@ -43,7 +43,6 @@ pub struct SegmentInfo {
 
 impl SegmentInfo {
     /// Whether it is a pack of several offsets: only those have fewer index entries than offsets.
-    #[cfg(feature = "program")]
     pub(crate) fn is_pack(&self) -> bool {
         let n_entries = self.index_bytes / crate::log::segments::index::ENTRY_BYTES;
         n_entries < self.next_offset.since(self.base_offset)
@@ -206,7 +205,6 @@ impl View {
         self.shared.n_truncations.load(Ordering::Acquire)
     }
 
-    #[cfg(feature = "program")]
     pub(in crate::log) fn revision(&self) -> super::revision::Revision {
         self.shared.revision.get()
     }

@@ -49,7 +49,6 @@ impl MemberLog {
 
     /// Whether the stopped node in `dir` has lost data that it had acknowledged, or has a damaged Raft file. Takes no
     /// lock, so the result is meaningless while the node runs.
-    #[cfg(feature = "directory")]
     pub(crate) fn has_lost_data(dir: &Path) -> Result<bool, LogError> {
         let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
         let checked = RaftDir::of(&dir).has_wal().and_then(|has_wal| match has_wal {

@@ -66,7 +66,6 @@ impl Replica {
 
     /// Makes the logs roll early enough for the node's size limit, also those that are open already. Every node does
     /// so, because it frees only whole segments, and may become the leader.
-    #[cfg(feature = "program")]
     pub(crate) fn set_size_limit(&self, max_bytes: u64) {
         let _ = self.size_limit.set(max_bytes);
         let logs = Vec::from_iter(self.state().logs.values().cloned());

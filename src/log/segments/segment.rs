@@ -100,7 +100,6 @@ impl Segment {
     }
 
     /// A pack that has no file in `dir`, and so stays open.
-    #[cfg(any(feature = "program", feature = "fuzzing"))]
     pub(in crate::log) fn detached(dir: Arc<LogDir>, pack: Pack) -> Self {
         let segment = Segment::packed(dir, &pack);
         Segment { files: FileSlot::keeping(Arc::new(OpenFiles::of_pack(pack))), ..segment }

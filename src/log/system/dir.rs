@@ -265,7 +265,6 @@ impl LogDir {
     }
 
     /// Marks the directory as an unfinished copy, durably.
-    #[cfg(feature = "directory")]
     pub(in crate::log) fn mark_incomplete(&self) -> Result<(), LogError> {
         if !self.list()?.is_incomplete {
             self.open_file(&self.path.join(INCOMPLETE_FILE), Access::CreateNew)?;

@@ -79,32 +79,27 @@ impl LogName {
     }
 
     /// Whether `log` is this log, or a partition of the topic of this name.
-    #[cfg(feature = "directory")]
     pub(crate) fn covers(&self, log: &LogName) -> bool {
         self == log || self.as_str() == log.topic()
     }
 
     /// Checks the name of a topic.
-    #[cfg(feature = "directory")]
     pub(crate) fn parse_topic(name: &str) -> Result<LogName, CatalogError> {
         LogName::new(name).and_then(|name| name.check_topic().map(|()| name))
     }
 
     /// Rejects the name of a further partition.
-    #[cfg(feature = "directory")]
     pub(crate) fn check_topic(&self) -> Result<(), CatalogError> {
         let reason = "it names one partition";
         if self.partition_number() == 0 { Ok(()) } else { Err(self.bad_topic(reason)) }
     }
 
     /// Like [`LogName::check_topic`], and rejects the default log, too.
-    #[cfg(feature = "directory")]
     pub(crate) fn check_changeable_topic(&self) -> Result<(), CatalogError> {
         let reason = "the default log has one partition and the settings of its writer's flags, and can't be deleted";
         if self.is_default() { Err(self.bad_topic(reason)) } else { self.check_topic() }
     }
 
-    #[cfg(feature = "directory")]
     fn bad_topic(&self, reason: &'static str) -> CatalogError {
         CatalogError::BadTopicName { name: self.to_string(), reason }
     }

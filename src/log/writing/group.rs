@@ -33,7 +33,6 @@ pub(crate) struct WriteGroup<'w> {
     /// The number of results that are final. The others depend on the next write.
     n_settled: usize,
     /// Why batches that were staged have not been written.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server asks"))]
     failure: Option<LogError>,
 }
 
@@ -62,7 +61,6 @@ impl<'w> WriteGroup<'w> {
     }
 
     /// Why batches that [`WriteGroup::add`] has accepted failed, if that is known already.
-    #[cfg(feature = "program")]
     pub(crate) const fn failure(&self) -> Option<&LogError> {
         self.failure.as_ref()
     }

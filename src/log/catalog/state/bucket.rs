@@ -26,7 +26,6 @@ impl Catalog {
     }
 
     /// Whether any log has records that are only in the bucket.
-    #[cfg(feature = "program")]
     pub(crate) fn has_evicted_records(&self) -> bool {
         self.logs().any(|log| log.eviction.has_records())
     }

@@ -19,14 +19,12 @@ impl Scan {
 
     /// Bounds the work of [`Scan::next_record`]: each time that the scan has skipped `n_bytes` of aborted frames, it
     /// returns `None` once. [`Scan::position`] has moved on then.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has limits"))]
     pub(crate) const fn limit_skipping(&mut self, n_bytes: u64) {
         self.gate.skipped_since_pause = 0;
         self.gate.max_skipped_bytes = n_bytes;
     }
 
     /// The bytes of the aborted frames that this scan has skipped.
-    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server has limits"))]
     pub(crate) const fn skipped_bytes(&self) -> u64 {
         self.gate.skipped_bytes
     }

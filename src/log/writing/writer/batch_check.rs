@@ -79,7 +79,6 @@ impl Writer {
     }
 
     /// Lowers the size at which a segment is full.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn lower_segment_bytes(&mut self, max_bytes: u64) {
         self.config.segment_bytes = self.config.segment_bytes.min(max_bytes);
     }

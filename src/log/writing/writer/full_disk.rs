@@ -43,7 +43,6 @@ impl Writer {
     }
 
     /// Like [`Writer::resume`], but doesn't wait until the rejected batches would fit.
-    #[cfg(feature = "program")]
     pub(in crate::log) fn resume_without_space(&mut self) -> Result<(), LogError> {
         self.discard_rejected()?;
         if let Some(SpaceNeeded::Bytes(n_bytes)) = &mut self.space_needed {
