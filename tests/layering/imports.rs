@@ -8,7 +8,7 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 29] = [
+const FOLDERS: [(&str, &str, &[&str]); 40] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
@@ -34,6 +34,39 @@ const FOLDERS: [(&str, &str, &[&str]); 29] = [
             "catalog",
             "opening",
         ],
+    ),
+    (
+        "log",
+        "bucket",
+        &[
+            LOOSE,
+            "types",
+            "system",
+            "format",
+            "segments",
+            "transactions",
+            "reading",
+            "packing",
+            "catalog",
+        ],
+    ),
+    ("service", "error", &[]),
+    ("service", "retention", &[]),
+    ("service", "audit", &["error"]),
+    ("service", "disk", &["error"]),
+    ("service", "types", &["error", "disk"]),
+    ("service", "meter", &["error", "types"]),
+    ("service", "appends", &["error", "types"]),
+    ("service", "logs", &[LOOSE, "error", "retention", "audit", "disk", "types", "meter"]),
+    (
+        "service",
+        "local",
+        &[LOOSE, "error", "retention", "disk", "types", "meter", "appends", "logs"],
+    ),
+    (
+        "service",
+        "local_set",
+        &[LOOSE, "error", "retention", "disk", "meter", "appends", "logs", "local"],
     ),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),

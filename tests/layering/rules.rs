@@ -19,7 +19,7 @@ const LAYERS: [(&str, &[&str]); 17] = [
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
     ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
-    ("backup", &["server", "client", "log", "text"]),
+    ("backup", &["server", "client", "service", "log", "text"]),
     (
         "cli",
         &[
