@@ -17,13 +17,13 @@ use super::parsing::settings::{ConfigFile, Settings};
 use super::reporting::context::Context;
 use super::reporting::exit::Exit;
 
-/// The subcommand that help lists among those that read.
+/// The subcommand that the manual page lists among those that read.
 #[derive(Subcommand, Debug)]
 pub(crate) enum WatchCommand {
     Top(TopArgs),
 }
 
-/// The subcommands that help lists after those for a directory.
+/// The subcommands that the manual page lists after those for a directory.
 #[derive(Subcommand, Debug)]
 pub(crate) enum ServerCommand {
     Serve(Box<ServeArgs>),

@@ -21,10 +21,7 @@ impl Help {
             let names = line.split([' ', ',', '.', '[']).filter(|word| word.starts_with('-'));
             flags.extend(names.map(|name| (name.to_owned(), line.contains(" <"))));
         }
-        let list = text.split_once("\nCommands:\n").map_or("", |(_, list)| list);
-        let rows = list.lines().take_while(|line| !line.is_empty());
-        let names = rows.filter_map(|row| row.get(2..)?.split(' ').next());
-        let names = names.filter(|name| !["", "help"].contains(name));
+        let names = crate::docs::subcommands(&text);
         let below = |name: &str| (name.to_owned(), Help::of(&[path, &[name]].concat()));
         Help { flags, subcommands: names.map(below).collect() }
     }

@@ -29,13 +29,17 @@ fn proglog(arguments: &[&str]) -> String {
     String::from_utf8(output.expect("proglog runs").stdout).expect("text")
 }
 
+/// Returns the subcommands that a help lists, under headings such as `Commands:` and `Main commands:`.
+fn subcommands(help: &str) -> impl Iterator<Item = &str> {
+    let lists = help.split("ommands:\n").skip(1);
+    let rows = lists.flat_map(|list| list.lines().take_while(|line| !line.is_empty()));
+    let names = rows.filter_map(|row| row.get(2..)?.split(' ').next());
+    names.filter(|name| !["", "help"].contains(name))
+}
+
 #[test]
 fn the_readme_lists_every_subcommand() {
-    let help = proglog(&["--help"]);
-    let (_, commands) = help.split_once("\nCommands:\n").expect("a list of commands");
-    let commands = commands.lines().take_while(|line| !line.is_empty());
-    let names = commands.filter_map(|line| line.split_whitespace().next());
-    let names: BTreeSet<_> = names.filter(|name| *name != "help").map(str::to_owned).collect();
+    let names: BTreeSet<_> = subcommands(&proglog(&["--help"])).map(str::to_owned).collect();
     let rows = Page::read("README.md").rows("Subcommands");
     let listed: BTreeSet<_> = rows.iter().map(|row| row[0].clone()).collect();
     assert_eq!(listed, names);

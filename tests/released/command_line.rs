@@ -29,7 +29,9 @@ fn add_help(words: &[&str], offered: &mut BTreeSet<String>) {
         let word = text.split(' ').next().unwrap_or_default();
         match (section, line.len() - text.len()) {
             (_, 0) if line.ends_with(':') => section = line,
-            ("Commands:", 2) if word != "help" => add_help(&[words, &[word]].concat(), offered),
+            (_, 2) if section.to_lowercase().ends_with("commands:") && word != "help" => {
+                add_help(&[words, &[word]].concat(), offered);
+            }
             ("Arguments:", 2) => {
                 flag = word.trim_matches(['<', '>', '[', ']', '.']);
                 offered.insert(format!("{name} {flag}"));

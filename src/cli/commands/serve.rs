@@ -70,18 +70,18 @@ use crate::text::time::parse_duration;
 const EXAMPLES: &str = "\
 Examples:
   proglog serve                                   HTTP on 127.0.0.1:8080, gRPC on 127.0.0.1:8400
+  proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
   proglog serve --http-addr localhost:0           any free port, which is printed
   proglog -v serve --fsync interval:1s            with one line per request on standard error
   proglog serve --retain-age 30d --retain-bytes 100GiB
   proglog serve --bucket s3://backups/proglog     with a backup that is updated each minute
   proglog --config proglog.toml serve --check-config
   proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
-  proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
   proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
   proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
                                                   one node of a three-node Raft cluster
-  curl -d '{\"record\": {\"value\": \"aGVsbG8=\"}}' localhost:8080
-  curl -X GET -d '{\"offset\": 0}' localhost:8080
+  curl -d hello localhost:8080/v1/records
+  curl localhost:8080/v1/records
   curl localhost:8080/readyz
   proglog read --server localhost:8400 --follow
 
@@ -94,18 +94,6 @@ signal ends it at once; what was acknowledged is safe in any case.";
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct ServeArgs {
-    #[command(flatten)]
-    listen: ListenArgs,
-
-    /// How long requests in flight may still take after a signal to stop
-    #[arg(long, env = "PROGLOG_GRACE", value_name = "DURATION", default_value = "10s")]
-    #[arg(value_parser = parse_duration)]
-    grace: Duration,
-
-    /// Listen on addresses that other machines can reach, even without encryption or authentication
-    #[arg(long)]
-    insecure: bool,
-
     /// Check the settings and print each with its source, instead of serving
     ///
     /// Prints TOML that works as a configuration file, or one document with --output json. Certificates, keys and
@@ -117,35 +105,48 @@ pub(crate) struct ServeArgs {
     #[arg(skip)]
     pub(crate) settings: Settings,
 
+    /// How long requests in flight may still take after a signal to stop
+    #[arg(long, env = "PROGLOG_GRACE", value_name = "DURATION", default_value = "10s")]
+    #[arg(value_parser = parse_duration)]
+    grace: Duration,
+
+    // The help shows the groups in this order, so the common ones come first.
+    #[command(flatten, next_help_heading = "Listeners")]
+    listen: ListenArgs,
+
+    /// Listen on addresses that other machines can reach, even without encryption or authentication
+    #[arg(long)]
+    insecure: bool,
+
     #[command(flatten)]
+    kafka: KafkaArgs,
+
+    #[command(flatten, next_help_heading = "Storage")]
     log: LogArgs,
 
     #[command(flatten)]
     retention: RetentionArgs,
 
     #[command(flatten)]
-    bucket: BucketArgs,
-
-    #[command(flatten)]
-    packer: PackerArgs,
+    disk: DiskArgs,
 
     #[command(flatten)]
     logs: LogSetArgs,
 
     #[command(flatten)]
-    disk: DiskArgs,
-
-    #[command(flatten)]
     security: SecurityArgs,
 
-    #[command(flatten)]
-    limits: LimitArgs,
+    #[command(flatten, next_help_heading = "Bucket")]
+    bucket: BucketArgs,
 
-    #[command(flatten)]
-    kafka: KafkaArgs,
+    #[command(flatten, next_help_heading = "Compaction")]
+    packer: PackerArgs,
 
     #[command(flatten)]
     cluster: ClusterArgs,
+
+    #[command(flatten)]
+    limits: LimitArgs,
 }
 
 /// Serves until a signal comes, then shuts down gracefully.
