@@ -49,7 +49,6 @@ mod error;
 mod frames;
 mod groups;
 pub(crate) mod kafka;
-mod kafka_port;
 mod logs;
 mod mixed_clusters;
 mod record_fingerprint;
@@ -60,6 +59,7 @@ mod token;
 mod topic_producer;
 mod topics;
 mod transactions;
+mod wrong_port;
 
 pub(crate) use address::authority;
 pub use appender::{Appender, PendingOffset};
