@@ -306,10 +306,13 @@ fn advise(failure: Failure, context: &Context, words: &[OsString]) -> Failure {
     #[cfg(feature = "program")]
     if failure.code == "unavailable"
         && let Some(Target::Server(server)) = place(words)
-        && let Some(address) = server.block_on(server.client.find_kafka_port())
+        && let Some(port) = server.block_on(server.client.find_wrong_port())
     {
-        let message =
-            format!("{address} is a port for Kafka's clients, but --server needs the port of gRPC");
+        let address = port.address;
+        let message = format!(
+            "{address} is a port for {}, but --server needs the port of gRPC",
+            port.purpose
+        );
         let hint = format!(
             "`serve` prints its addresses when it starts; by default, use --server {}:8400",
             address.host()

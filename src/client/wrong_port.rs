@@ -1,4 +1,4 @@
-//! Recognizes an address that was meant for Kafka's clients. Such a port just closes a gRPC connection.
+//! Recognizes an address that was meant for Kafka's clients or for HTTP. Such a port just closes a gRPC connection.
 
 use std::time::Duration;
 
@@ -21,29 +21,52 @@ const REQUEST_START: [u8; 8] = [0, 0, 0, 10, 0, 18, 0, 0];
 
 const EMPTY_CLIENT_ID: [u8; 2] = [0, 0];
 
+/// The start of a response. It is long enough for Kafka's correlation id, and for the first digit of HTTP's status.
+type ResponseStart = [u8; 10];
+
+/// An address at which another protocol than gRPC is served.
+#[derive(Debug)]
+pub(crate) struct WrongPort {
+    pub(crate) address: Authority,
+    /// Whom or what the port is for, as the end of a sentence.
+    pub(crate) purpose: &'static str,
+}
+
 impl Client {
-    /// The first of the listed addresses that responds to Kafka's protocol.
-    pub(crate) async fn find_kafka_port(&self) -> Option<Authority> {
+    /// The first of the listed addresses that responds to Kafka's protocol or to HTTP/1.
+    pub(crate) async fn find_wrong_port(&self) -> Option<WrongPort> {
         let probes = self.address().split(',').map(|address| async move {
             let address: Authority = address.trim().parse().ok()?;
-            timeout(TIMEOUT, self.ask_for_api_versions(&address)).await.ok()??;
-            Some(address)
+            let purpose = timeout(TIMEOUT, self.probe(&address)).await.ok()??;
+            Some(WrongPort { address, purpose })
         });
         join_all(probes).await.into_iter().flatten().next()
     }
 
-    /// `None` unless the response has the request's correlation id.
-    async fn ask_for_api_versions(&self, address: &Authority) -> Option<()> {
-        // With TLS, proglog's listener for Kafka rejects a client that offers only HTTP/2.
+    async fn probe(&self, address: &Authority) -> Option<&'static str> {
+        let api_versions = [&REQUEST_START[..], &CORRELATION_ID, &EMPTY_CLIENT_ID].concat();
+        let response = self.exchange(address, &api_versions).await;
+        if response.is_some_and(|response| response[4..8] == CORRELATION_ID) {
+            return Some("Kafka's clients");
+        }
+        let request =
+            format!("GET /livez HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+        let response = self.exchange(address, request.as_bytes()).await?;
+        // A proxy for gRPC may speak HTTP/1, too. While its server is down, it responds with a status of 5xx.
+        (response.starts_with(b"HTTP/1.") && !response.ends_with(b" 5")).then_some("HTTP")
+    }
+
+    /// Sends a request on a connection of its own.
+    async fn exchange(&self, address: &Authority, request: &[u8]) -> Option<ResponseStart> {
+        // With TLS, proglog's listeners for Kafka and HTTP reject a client that offers only HTTP/2.
         let tls = self.shared.config.tls.as_ref();
         let tls = tls.map(|tls| tls.connector(TIMEOUT).speaking(Alpn::Http1));
         let open = |socket| tls::open(socket, address.host(), tls.as_ref());
         let mut stream = net::connect(address.host(), address.port_u16()?, open).await.ok()?;
-        let request = [&REQUEST_START[..], &CORRELATION_ID, &EMPTY_CLIENT_ID].concat();
-        stream.write_all(&request).await.ok()?;
+        stream.write_all(request).await.ok()?;
         stream.flush().await.ok()?;
-        let mut length_and_id = [0; 8];
-        stream.read_exact(&mut length_and_id).await.ok()?;
-        length_and_id.ends_with(&CORRELATION_ID).then_some(())
+        let mut response = ResponseStart::default();
+        stream.read_exact(&mut response).await.ok()?;
+        Some(response)
     }
 }

@@ -168,7 +168,7 @@ fn what_cannot_be_seen_from_the_start_is_an_error() {
         ("top --http 127.0.0.1:1".to_owned(), 1, "can't reach 127.0.0.1:1: "),
         ("top --http localhost".to_owned(), 2, "is not an address: use HOST:PORT"),
         (format!("top --http {}", serving.grpc), 1, "can't reach 127.0.0.1:"),
-        (format!("top --server {}", serving.http), 1, "can't reach 127.0.0.1:"),
+        (format!("top --server {}", serving.http), 1, "is a port for HTTP"),
         (format!("-d x top --http {}", serving.http), 2, "--dir can't be used with --http"),
         ("-d nowhere top --count 1".to_owned(), 1, "nowhere"),
     ] {

@@ -114,12 +114,25 @@ fn no_hint_turns_a_destructive_command_against_another_name() {
 }
 
 #[test]
-fn the_port_for_kafka_is_recognized() {
+fn the_ports_for_kafka_and_http_are_recognized() {
     let place = Place::new();
     let server = place.serve_with("--kafka-addr 127.0.0.1:0");
     let kafka = server.kafka.expect("an address");
     let said = format!("{kafka} is a port for Kafka's clients");
     assert_fails(place.run(&format!("read --server {kafka}")), 1, &said);
     assert_fails(place.run(&format!("topics list --retry-for 0s --server {kafka}")), 1, &said);
-    assert_fails(place.run(&format!("read --server {}", server.http)), 1, "can't reach");
+    let http = server.http;
+    let said = format!("{http} is a port for HTTP");
+    assert_fails(place.run(&format!("append --server {http}")), 1, &said);
+    assert_fails(place.run(&format!("topics list --retry-for 0s --server {http}")), 1, &said);
+}
+
+/// A token isn't sent to another machine without TLS, so the error shows the address although nothing is called.
+#[test]
+fn a_server_without_a_port_has_the_default_one() {
+    for command in ["read", "topics list", "top"] {
+        let mut command = Place::new().bare_command(command.split(' '));
+        command.args(["--server", "log.invalid"]).env("PROGLOG_TOKEN", "a.b.c").current_dir("/");
+        assert_fails(RunOutput::of(command.output().expect("it runs")), 2, "log.invalid:8400");
+    }
 }

@@ -25,7 +25,7 @@ use self::sample::STARTING;
 use self::source::{SampleSource, WatchTarget};
 use self::view::View;
 use crate::cli::parsing::log_target::LogTarget;
-use crate::cli::parsing::server_args::AuthArgs;
+use crate::cli::parsing::server_args::{AuthArgs, parse_servers};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::system::named_log;
@@ -66,7 +66,7 @@ pub(crate) struct TopArgs {
     http: Option<String>,
 
     /// Watch the server at this address over gRPC, which shows offsets, segments and appends
-    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", value_parser = parse_servers)]
     server: Option<String>,
 
     /// Time between two updates

@@ -1,5 +1,6 @@
 //! Flags that name a server to use instead of a directory, and that say how to reach it.
 
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +22,30 @@ use crate::text::values::parse_positive;
 /// How long a single call is retried by default: long enough for a server that is just starting.
 const SHORT_RETRY_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The port on which `serve` listens for gRPC by default.
+const DEFAULT_PORT: u16 = 8400;
+
+/// Adds the default port to each address in the list that has none. The client rejects what is no address.
+pub(crate) fn parse_servers(list: &str) -> Result<String, Infallible> {
+    let with_port = |address: &str| {
+        let host = address.trim();
+        // A number alone is meant as a port, and an IPv6 address has its colons in brackets.
+        let is_name = !host.contains([':', '/']) && host.contains(|c: char| !c.is_ascii_digit());
+        if is_name || host.ends_with(']') {
+            format!("{host}:{DEFAULT_PORT}")
+        } else {
+            address.to_owned()
+        }
+    };
+    Ok(list.split(',').map(with_port).collect::<Vec<_>>().join(","))
+}
+
 /// Flags for a log that is reached through a server.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ServerArgs {
-    /// Use the server at this address (gRPC) instead of a directory; for a cluster, list all: a:8400,b:8400
-    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    /// Use the server at this address (gRPC, port 8400 if none is given) instead of a directory; for a cluster, list
+    /// all: a:8400,b:8400
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", value_parser = parse_servers)]
     pub(crate) server: Option<String>,
 
     /// How long to retry when the server can't be reached [default: 30s once it has responded, with --follow
@@ -41,7 +61,7 @@ pub(crate) struct ServerArgs {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CallArgs {
     /// Call the server at this address, over gRPC
-    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT")]
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", value_parser = parse_servers)]
     pub(crate) server: Option<String>,
 
     /// Number of clients that call the server at once, in the second run
@@ -216,6 +236,21 @@ impl ServerArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_host_without_a_port_gets_the_default_one() {
+        for (given, meant) in [
+            ("localhost", "localhost:8400"),
+            ("10.0.0.7", "10.0.0.7:8400"),
+            ("[::1]", "[::1]:8400"),
+            ("a, b:1,c", "a:8400, b:1,c:8400"),
+        ] {
+            assert_eq!(parse_servers(given), Ok(meant.to_owned()));
+        }
+        for unchanged in ["a:1", "[::1]:1", "", "8400", "a:", "::1", "http://a", "./data"] {
+            assert_eq!(parse_servers(unchanged), Ok(unchanged.to_owned()));
+        }
+    }
 
     #[test]
     fn an_incomplete_identity_is_rejected_wherever_it_comes_from() {
