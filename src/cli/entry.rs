@@ -289,10 +289,17 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     {
         note_one_partition(&context, cli.command.use_of_topic());
     }
+    #[cfg(feature = "program")]
+    let appends_to_directory =
+        matches!(cli.command, Command::Append(_)) && cli.command.uses_segments();
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,
         Err(error) => Failure::from_error(error).map_or(Exit::Done, |failure| {
-            report(advise(failure, &context, words).into(), context.output, words)
+            let failure = advise(failure, &context, words);
+            #[cfg(feature = "program")]
+            let failure =
+                if appends_to_directory { name_server(failure, &context, words) } else { failure };
+            report(failure.into(), context.output, words)
         }),
     };
     if let Some(traces) = traces {
@@ -327,6 +334,21 @@ fn advise(failure: Failure, context: &Context, words: &[OsString]) -> Failure {
         .and_then(|name| partition_hint(name, words))
         .or_else(|| Some(context.for_log(&context.for_place(failure.hint.as_deref()?))));
     Failure { hint, ..failure }
+}
+
+/// Suggests the command with the address of the server, if one is in the way of a write to its directory.
+#[cfg(feature = "program")]
+fn name_server(failure: Failure, context: &Context, words: &[OsString]) -> Failure {
+    use super::parsing::server_hints::through_server;
+    use super::system::running_server::RunningServer;
+
+    if !["in_use", "cluster_member"].contains(&&*failure.code) {
+        return failure;
+    }
+    match RunningServer::of(&context.root) {
+        Some(server) => failure.hint(through_server(words, server)),
+        None => failure,
+    }
 }
 
 fn report(error: anyhow::Error, format: OutputFormat, words: &[OsString]) -> Exit {

@@ -114,6 +114,16 @@ fn no_hint_turns_a_destructive_command_against_another_name() {
 }
 
 #[test]
+fn an_append_to_the_directory_of_a_server_is_led_to_that_server() {
+    let place = Place::new();
+    place.run("topics create t --partitions 2").success();
+    let server = place.serve();
+    follow_hint(&place, "append --topic t --fsync never --key k");
+    let read = place.run(&format!("read --topic t --key k --server {}", server.grpc));
+    assert_eq!(read.success(), "typed\n");
+}
+
+#[test]
 fn the_ports_for_kafka_and_http_are_recognized() {
     let place = Place::new();
     let server = place.serve_with("--kafka-addr 127.0.0.1:0");

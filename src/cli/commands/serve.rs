@@ -251,6 +251,7 @@ async fn serve(
             opened.service().watch_bucket(&metrics);
             uploads = opened.service().start_bucket();
             open.insert(opened).offer(&logs);
+            addresses.publish(&context.dir, args.security.has_tls_or_logins());
             notifier.status(&addresses);
             notifier.ready();
             Ok(addresses.announce(context, out)?)

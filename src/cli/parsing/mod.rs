@@ -4,7 +4,7 @@
 //!   `name_pattern`.
 //! - `settings` merges the command line, the environment and the configuration file.
 //! - Usage errors: `usage_error`, `guesses` (suggestions), `partition_hints` (wrong names of partitions), `missing`
-//!   (features that this build lacks).
+//!   (features that this build lacks). `server_hints` leads from a directory to its server.
 //! - Help layout: `help_text`, `short_help`.
 
 pub(super) mod flag_requirements;
@@ -23,6 +23,8 @@ pub(super) mod usage_error;
 
 #[cfg(feature = "program")]
 pub(super) mod server_args;
+#[cfg(feature = "program")]
+pub(super) mod server_hints;
 
 #[cfg(not(feature = "program"))]
 pub(super) mod no_server_args;

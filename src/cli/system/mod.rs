@@ -3,6 +3,7 @@
 //! - `signals` handles SIGINT and SIGTERM, `stop` ends a copy at one, and `file_limit` raises the limit on open files.
 //! - `log_dir` recognizes a log directory; `log_files` keeps a log's files from being used as input or output.
 //! - `blocking_client` wraps the async gRPC client for synchronous commands.
+//! - `running_server` finds the server that has a directory.
 //! - `temporary_file` writes files of keys and users, so that they appear whole.
 
 pub(super) mod file_limit;
@@ -14,5 +15,7 @@ pub(super) mod stop;
 
 #[cfg(feature = "program")]
 pub(super) mod blocking_client;
+#[cfg(feature = "program")]
+pub(super) mod running_server;
 #[cfg(feature = "program")]
 pub(super) mod temporary_file;

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{self, Write};
+use std::path::Path;
 
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -11,6 +12,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
+use crate::cli::system::running_server::RunningServer;
 
 /// The addresses, with the ports that the system chose for port 0.
 pub(super) struct BoundAddresses {
@@ -40,6 +42,14 @@ impl BoundAddresses {
             probes: address(ports.probes.as_ref())?,
             peers: address(ports.peers.as_ref())?,
         })
+    }
+
+    /// Lets commands on the server's directory find its address. Only a hint depends on that, so it may fail.
+    pub(super) fn publish(&self, dir: &Path, is_protected: bool) {
+        let Ok(grpc) = self.grpc.parse() else { return };
+        if let Err(error) = (RunningServer { grpc, is_protected }).publish(dir) {
+            tracing::debug!(%error, "commands on the directory can't find this server's address");
+        }
     }
 
     /// Prints that the server is ready, and its addresses. It doesn't matter if standard output was closed.

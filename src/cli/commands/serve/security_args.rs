@@ -88,6 +88,10 @@ impl SecurityArgs {
         self.has_tls() && self.knows_callers()
     }
 
+    pub(super) const fn has_tls_or_logins(&self) -> bool {
+        self.has_tls() || self.has_logins()
+    }
+
     fn knows_callers(&self) -> bool {
         self.has_client_ca() || self.has_logins()
     }
