@@ -170,15 +170,20 @@ impl Command {
             Command::Append(args) => Some(&mut args.topic),
             Command::Read(args) => Some(&mut args.topic),
             Command::Truncate(args) => Some(&mut args.topic),
+            Command::Info(args) => Some(&mut args.topic),
+            Command::Verify(args) => Some(&mut args.topic),
+            Command::DumpIndex(args) => Some(&mut args.topic),
             _ => None,
         }
     }
 
-    /// What a command that changes one partition would do with `--topic`, as the end of a sentence.
+    /// What a command that works on one partition would do with `--topic`, as the end of a sentence.
     pub(crate) const fn use_of_topic(&self) -> Option<&'static str> {
         match self {
             Command::Append(_) => Some("each record goes to its own partition"),
             Command::Truncate(_) => Some("all partitions are truncated"),
+            Command::Verify(_) => Some("all partitions are checked"),
+            Command::Info(_) | Command::DumpIndex(_) => Some("all partitions are shown"),
             _ => None,
         }
     }
@@ -251,9 +256,10 @@ mod tests {
                 // The offsets that are overwritten or deleted are always named on the command line.
                 let is_reset = ["reset", "delete"].contains(&command.get_name())
                     && ["topic", "partition", "to"].contains(&long);
-                // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that append to a log or truncate one.
-                // The other flags describe one input.
-                let is_of_one_run = ["append", "truncate"].contains(&command.get_name())
+                // `PROGLOG_TOPIC` is for `read`: it mustn't redirect the scripts that change or check a log. The other
+                // flags describe one input.
+                let is_of_one_run = ["append", "truncate", "info", "verify", "dump-index"]
+                    .contains(&command.get_name())
                     && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                         .contains(&long);
                 // A new user mustn't get the password with which the caller logs in.

@@ -185,10 +185,10 @@ fn a_command_for_one_log_says_that_the_topic_has_more() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
         fill(place, to);
-        for command in ["read --key k", "info", "cursors list"] {
+        for command in ["read --key k", "cursors list"] {
             assert_notes(run(&format!("--log t {command}")), "`proglog read --topic t -");
         }
-        for command in ["append", "truncate --before 0"] {
+        for command in ["append", "truncate --before 0", "info"] {
             assert_notes(run(&format!("--log t {command}")), "`--topic t` in place of --log");
         }
         run("topics create single").success();
@@ -198,6 +198,55 @@ fn a_command_for_one_log_says_that_the_topic_has_more() {
         run("logs delete t~1 --yes").success();
         assert_notes(run("--log t read"), "only partition 0");
     });
+}
+
+/// The value of a field in each line of JSON.
+fn column(lines: &str, field: &str) -> String {
+    let value =
+        |line| serde_json::from_str::<serde_json::Value>(line).expect("JSON")[field].to_string();
+    Vec::from_iter(lines.lines().map(value)).join(" ").replace('"', "")
+}
+
+#[test]
+fn info_shows_each_partition_of_a_topic() {
+    in_both_modes(|place, to| {
+        let run = |words: &str| place.run(&format!("{words}{to}"));
+        run("topics create t --partitions 2").success();
+        run("topics create other").success();
+        place.run_with(&format!("append --topic t --partition 1{to}"), b"a\nb\n").success();
+        let lines = run("info --topic t --output json").success();
+        assert_eq!(column(&lines, "log"), "t t~1");
+        assert_eq!(column(&lines, "records"), "0 2");
+        assert_eq!(run("info --topic t").success().split("\n\n").count(), 2);
+        assert_fails(run("info --topic missing"), 5, "there is no topic");
+        assert_fails(run("info --topic t --log t"), 2, "both say what to show");
+    });
+}
+
+#[test]
+fn verify_and_dump_index_find_damage_in_any_partition_of_a_topic() {
+    let place = Place::new();
+    place.run("topics create t --partitions 3").success();
+    place.run("topics create other").success();
+    for partition in 0..3 {
+        place.run_with(&format!("append --topic t --partition {partition}"), b"a\nb\n").success();
+    }
+    assert_eq!(column(&place.run("verify --topic t --output json").success(), "log"), "t t~1 t~2");
+    let entries = place.run("dump-index --topic t --offset 1 --output json").success();
+    assert_eq!(column(&entries, "log"), "t t~1 t~2");
+    assert!(place.run("dump-index --topic t").success().contains("\nlog t~1:\n"));
+
+    let dir = column(&place.run("--log t~1 info --output json").success(), "dir");
+    let store = format!("{dir}/0.store");
+    let mut bytes = std::fs::read(&store).expect("a store");
+    // The value follows the frame's length, and its own tag and length.
+    bytes[10] ^= 1;
+    std::fs::write(store, bytes).expect("written");
+    assert_eq!(place.run("verify --topic t").exit, Some(3));
+    assert_eq!(place.run("dump-index --topic t --check").exit, Some(3));
+    place.run("verify --topic other").success();
+    assert_fails(place.run("verify --topic missing"), 5, "there is no topic");
+    assert_fails(place.run("dump-index --topic t --segment 0"), 2, "--segment is for one log");
 }
 
 #[test]

@@ -10,9 +10,11 @@ use serde::Serialize;
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::system::log_dir;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::{log_dir, named_log};
 use crate::log::{
-    DumpedEntry, EntryState, Fate, LogReader, Offset, Outcomes, dump_numbered_index, dump_outcomes,
+    DumpedEntry, EntryState, Fate, LogName, LogReader, Offset, Outcomes, dump_numbered_index,
+    dump_outcomes,
 };
 use crate::text::offset_spec::OffsetSpec;
 
@@ -30,6 +32,7 @@ Segments that a writer removes or rewrites meanwhile may be left out.
 
 Examples:
   proglog dump-index
+  proglog dump-index --topic orders
   proglog dump-index --offset 100:110 --check
   proglog dump-index --segment 0 --output json | jq .position";
 
@@ -37,6 +40,10 @@ Examples:
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct DumpIndexArgs {
+    /// Show each partition of this topic, after a line with the name of its log
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
+
     /// Only the segment with this base offset
     #[arg(long, env = "PROGLOG_SEGMENT", value_name = "BASE")]
     segment: Option<u64>,
@@ -65,17 +72,38 @@ fn parse_offsets(text: &str) -> Result<Offsets, String> {
     }
 }
 
-/// Prints the entries.
+/// Prints the entries of the log, or of each partition of the topic. The exit code is the worst one.
 pub(crate) fn run(
     args: DumpIndexArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    let Some(topic) = &args.topic else { return dump(&args, context, out) };
+    if args.segment.is_some() {
+        let message = "--segment is for one log: each partition has its own segments";
+        let hint = format!("name one partition, as with --log {topic}");
+        return Err(Failure::usage(message).hint(hint).into());
+    }
+    let mut worst = Exit::Done;
+    for partition in named_log::partitions(context, topic)? {
+        if !context.is_json() {
+            writeln!(out, "log {}:", partition.log)?;
+        }
+        let exit = dump(&args, &partition, out)?;
+        if worst == Exit::Done || exit == Exit::Damaged {
+            worst = exit;
+        }
+    }
+    Ok(worst)
+}
+
+fn dump(args: &DumpIndexArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let json = context.is_json();
-    let offsets = args.offset.map_or(0..u64::MAX, |Offsets(offsets)| offsets);
-    let blocks = blocks::print(args.segment.map(Offset), &offsets, context, out)?;
+    let log = args.topic.is_some().then(|| context.log.as_str());
+    let offsets = args.offset.clone().map_or(0..u64::MAX, |Offsets(offsets)| offsets);
+    let blocks = blocks::print(args.segment.map(Offset), &offsets, log, context, out)?;
     let outcomes = dump_outcomes(&context.dir)?;
-    let mut printer = Printer { json, check: args.check, outcomes, has_head: json, out };
+    let mut printer = Printer { json, log, check: args.check, outcomes, has_head: json, out };
     let mut exit = if args.check && blocks.has_damage { Exit::Damaged } else { Exit::Done };
     let mut printed = Ok(());
     let mut has_entries = false;
@@ -116,6 +144,8 @@ fn worse(exit: Exit, state: &EntryState) -> Exit {
 /// Prints one line per entry.
 struct Printer<'a, W> {
     json: bool,
+    /// The name of the log for JSON, if the entries of several are printed.
+    log: Option<&'a str>,
     check: bool,
     /// `None` if the log isn't known to have been in a transaction.
     outcomes: Option<Outcomes>,
@@ -126,7 +156,9 @@ struct Printer<'a, W> {
 
 /// An index entry as JSON.
 #[derive(Serialize)]
-struct EntryDocument {
+struct EntryDocument<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    log: Option<&'a str>,
     segment: u64,
     offset: u64,
     relative: u32,
@@ -172,6 +204,7 @@ impl<W: Write> Printer<'_, W> {
         };
         if self.json {
             let document = EntryDocument {
+                log: self.log,
                 segment: entry.segment.0,
                 offset: entry.offset.0,
                 relative: entry.relative.0,

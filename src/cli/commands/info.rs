@@ -14,8 +14,9 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::named_log;
-use crate::log::{CatalogReader, LogError};
+use crate::log::{CatalogReader, LogError, LogName};
 use crate::text::rollback_status::RollbackStatus;
 
 const DETAILS: &str = "\
@@ -27,6 +28,7 @@ which is shown as the append offset.
 
 Examples:
   proglog info
+  proglog info --topic orders
   proglog info --output json | jq .next_offset
   proglog info --server localhost:8400";
 
@@ -34,6 +36,10 @@ Examples:
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct InfoArgs {
+    /// Show each partition of this topic
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(crate) topic: Option<LogName>,
+
     #[command(flatten)]
     pub(crate) server: ServerArgs,
 
@@ -43,8 +49,41 @@ pub(crate) struct InfoArgs {
     allow_unconfirmed: bool,
 }
 
-/// Prints the state of the log.
+/// Prints the state of the log, or of each partition of the topic.
 pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let logs = match &args.topic {
+        Some(topic) => partitions(topic, &args.server, context)?,
+        None => vec![context.clone()],
+    };
+    for (position, context) in logs.iter().enumerate() {
+        let info = info(&args, context)?;
+        if context.is_json() {
+            print_json(out, &info)?;
+            continue;
+        }
+        if position > 0 {
+            writeln!(out)?;
+        }
+        info.print(out)?;
+        note_stop(context, &context.log, info.stop);
+    }
+    Ok(Exit::Done)
+}
+
+fn partitions(
+    topic: &LogName,
+    server: &ServerArgs,
+    context: &Context,
+) -> anyhow::Result<Vec<Context>> {
+    if server.server.is_none() {
+        return named_log::partitions(context, topic);
+    }
+    let logs = server.target(&context.root)?.topic(topic)?.logs;
+    note_holes(logs.iter().map(|log| &log.name), context);
+    Ok(logs.into_iter().map(|log| Context { log: log.name, ..context.clone() }).collect())
+}
+
+fn info(args: &InfoArgs, context: &Context) -> anyhow::Result<Info> {
     let info = match args.server.server.clone() {
         #[cfg(feature = "program")]
         Some(address) if args.allow_unconfirmed => {
@@ -58,14 +97,7 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
             ..Info::of(context)?
         },
     };
-    let info = Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info };
-    if context.is_json() {
-        print_json(out, &info)?;
-    } else {
-        info.print(out)?;
-        note_stop(context, &context.log, info.stop);
-    }
-    Ok(Exit::Done)
+    Ok(Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info })
 }
 
 fn rollback(context: &Context) -> Option<RollbackStatus> {

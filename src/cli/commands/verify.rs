@@ -14,7 +14,7 @@ use crate::cli::reporting::log_failure::replace_node;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{self, Finding, FindingKind, Report, Verdict};
+use crate::log::{self, Finding, FindingKind, LogName, Report, Verdict};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -26,6 +26,7 @@ Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer doe
 Examples:
   proglog verify
   proglog verify --all
+  proglog verify --topic orders
   proglog --dir backup verify --output json | jq .findings";
 
 /// Check the whole log and list what is wrong; changes nothing
@@ -35,6 +36,10 @@ pub(crate) struct VerifyArgs {
     /// Check the default log and all named logs
     #[arg(long)]
     pub(crate) all: bool,
+
+    /// Check all partitions of this topic
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic, conflicts_with = "all")]
+    pub(crate) topic: Option<LogName>,
 }
 
 /// Prints the findings, then a summary in one line.
@@ -43,8 +48,10 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    if args.all {
-        return all::verify(context, out, |context, verify, out| {
+    if args.all || args.topic.is_some() {
+        // --all wins over a topic from the configuration file.
+        let topic = if args.all { None } else { args.topic.as_ref() };
+        return all::verify(topic, context, out, |context, verify, out| {
             show(&with_progress(context, verify)?, context, true, out)
         });
     }

@@ -80,8 +80,12 @@ pub(crate) fn choose_log_or_topic(
     };
     let is_said = |id| command.value_source(id) == Some(ValueSource::CommandLine);
     if is_said("log") == is_said("topic") {
-        let what = if name == "append" { "where" } else { "what" };
-        let message = format!("--log and --topic both say {what} to {name}");
+        let purpose = match name {
+            "append" => "where to append".to_owned(),
+            "info" | "dump-index" => "what to show".to_owned(),
+            _ => format!("what to {name}"),
+        };
+        let message = format!("--log and --topic both say {purpose}");
         return Err(Failure::usage(message).hint("leave one out"));
     }
     if is_said("log") {

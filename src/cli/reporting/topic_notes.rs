@@ -38,7 +38,7 @@ pub(crate) fn place_flags(words: &[OsString]) -> String {
     flags
 }
 
-/// Says that a command works on partition 0 alone, and what it would do with `--topic` if it changes the log.
+/// Says that a command works on partition 0 alone, and what it would do with `--topic`.
 pub(crate) fn note_one_partition(context: &Context, use_of_topic: Option<&str>) {
     let topic = &context.log;
     let advice = match use_of_topic {

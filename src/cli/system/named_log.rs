@@ -1,9 +1,11 @@
-//! Finds the log that `--log` names in a directory.
+//! Finds the logs that `--log` or `--topic` names in a directory.
 
 use std::path::Path;
 
+use super::log_files;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
+use crate::cli::reporting::topic_notes::note_holes;
 use crate::log::{
     CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet,
 };
@@ -15,6 +17,20 @@ pub(crate) fn locate(context: &mut Context) -> anyhow::Result<()> {
         context.dir = catalog.locate(&entry)?;
     }
     Ok(())
+}
+
+/// A context for each partition of a topic, in their order.
+pub(crate) fn partitions(context: &Context, topic: &LogName) -> anyhow::Result<Vec<Context>> {
+    let reader = CatalogReader::open(&context.root)?;
+    let catalog = reader.load()?;
+    let mut partitions = Vec::new();
+    for entry in catalog.topic(topic).map_err(LogError::from)? {
+        let dir = reader.locate(entry)?;
+        log_files::check_output(&dir)?;
+        partitions.push(Context { dir, log: entry.name.clone(), ..context.clone() });
+    }
+    note_holes(partitions.iter().map(|partition| &partition.log), context);
+    Ok(partitions)
 }
 
 /// The catalog of the directory, and the log in it.

@@ -15,10 +15,11 @@ pub(super) struct Listed {
     pub(super) has_damage: bool,
 }
 
-/// Prints the blocks that have any of these offsets, in a table of their own.
+/// Prints the blocks that have any of these offsets, in a table of their own. `log` is a name for JSON to include.
 pub(super) fn print(
     segment: Option<Offset>,
     offsets: &Range<u64>,
+    log: Option<&str>,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Listed> {
@@ -27,7 +28,7 @@ pub(super) fn print(
     dump_blocks(&context.dir, segment, &mut |block| {
         if block.offsets.start.0 < offsets.end && offsets.start < block.offsets.end.0 {
             printed = match context.is_json() {
-                true => write_json(&block, out),
+                true => write_json(&block, log, out),
                 false => write_row(&block, listed.n_blocks == 0, out),
             };
             listed.n_blocks += 1;
@@ -38,8 +39,8 @@ pub(super) fn print(
     Ok(printed.map(|()| listed)?)
 }
 
-fn write_json(block: &DumpedBlock, out: &mut impl Write) -> io::Result<()> {
-    let document = json!({
+fn write_json(block: &DumpedBlock, log: Option<&str>, out: &mut impl Write) -> io::Result<()> {
+    let mut document = json!({
         "segment": block.segment.0,
         "offset": block.offsets.start.0,
         "end_offset": block.offsets.end.0,
@@ -50,6 +51,9 @@ fn write_json(block: &DumpedBlock, out: &mut impl Write) -> io::Result<()> {
         "block": block.kind,
         "reason": block.damage.as_ref().map(ToString::to_string),
     });
+    if let Some(log) = log {
+        document["log"] = log.into();
+    }
     writeln!(out, "{document}")
 }
 
