@@ -11,9 +11,11 @@ COPY rust-toolchain.toml Cargo.toml Cargo.lock build.rs ./
 COPY proto proto
 COPY src src
 COPY deploy/licenses deploy/ca-certificates deploy/
+# With the default resolver, the program gets no features of test dependencies.
 # The C library is linked statically. Packed relocations save a megabyte.
 # Whoever runs the program can write to /data.
-RUN cargo rustc --release --locked --bin proglog -- \
+RUN sed -i '/^resolver = /d' Cargo.toml \
+    && cargo rustc --release --locked --bin proglog -- \
         -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs \
     && install -D target/release/proglog /image/proglog \
     && deploy/licenses /image/licenses \
