@@ -268,8 +268,10 @@ mod tests {
                     && command.get_arguments().any(|arg| arg.get_long() == Some("users-file"));
                 // `--sort` has none, since topics and groups are sorted by different columns.
                 // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
+                // `dev` reads no variable at all.
                 // A variable mustn't make a restore go back to an earlier time unnoticed.
                 if has_none
+                    || command.get_name() == "dev"
                     || long == "at"
                     || long == "kafka"
                     || is_of_one_run

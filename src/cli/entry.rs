@@ -46,6 +46,9 @@ pub fn main() -> ExitCode {
 }
 
 fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
+    if settings::is_isolated(command, words) {
+        return parse_isolated(words);
+    }
     let matches = settings::matches(with_help(command(), words), words)?;
     let cli = Cli::from_arg_matches(&matches)?;
     let Some(path) = &cli.global.config else { return complete(cli, words, &matches, None) };
@@ -53,6 +56,18 @@ fn parse(words: &[OsString]) -> anyhow::Result<Cli> {
     let (command, file) = settings::with_config_file(command(), path)?;
     let matches = settings::matches(command, words)?;
     complete(Cli::from_arg_matches(&matches)?, words, &matches, Some(&file))
+}
+
+/// Parses the command line alone, without the environment and a configuration file.
+fn parse_isolated(words: &[OsString]) -> anyhow::Result<Cli> {
+    let command = with_help(settings::without_environment(command()), words);
+    let matches = command.try_get_matches_from(words)?;
+    let cli = Cli::from_arg_matches(&matches)?;
+    if cli.global.config.is_some() {
+        let hint = "leave out --config, or use `proglog serve`";
+        return Err(Failure::usage("`dev` reads no configuration file").hint(hint).into());
+    }
+    complete(cli, words, &matches, None)
 }
 
 /// Tries to understand a command line that clap rejects. A guess that only reads and has one meaning is run; any other
@@ -280,7 +295,9 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     }
     let level = logging::level(cli.global.verbose, cli.global.quiet);
     let traces = logging::start(level, cli.global.log_format, cli.command.notes_recovery());
-    settings::warn_of_near_misses(command);
+    if !settings::is_isolated(command, words) {
+        settings::warn_of_near_misses(command);
+    }
     let names_topic = !context.log.is_default() && context.log.partition_number() == 0;
     if names_topic
         && !context.quiet

@@ -2,12 +2,14 @@
 
 use std::io::Write;
 
+use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, Subcommand};
 
 use super::commands::acl::{self, AclArgs};
 use super::commands::bucket::{self, BucketArgs};
 use super::commands::certs::{self, CertsArgs};
 use super::commands::cluster::{self, ClusterArgs};
+use super::commands::dev::{self, DevArgs};
 use super::commands::serve::{self, ServeArgs};
 use super::commands::token::{self, TokenArgs};
 use super::commands::top::{self, TopArgs};
@@ -27,6 +29,7 @@ pub(crate) enum WatchCommand {
 #[derive(Subcommand, Debug)]
 pub(crate) enum ServerCommand {
     Serve(Box<ServeArgs>),
+    Dev(DevArgs),
     Cluster(ClusterArgs),
     Bucket(BucketArgs),
     Users(UsersArgs),
@@ -54,7 +57,7 @@ impl WatchCommand {
 }
 
 impl ServerCommand {
-    /// Records where the values of flags come from, if the command prints that.
+    /// Records where the values of flags come from, if the command prints that or depends on it.
     pub(crate) fn note_settings(
         &mut self,
         command: fn() -> Command,
@@ -66,11 +69,15 @@ impl ServerCommand {
         {
             args.settings = Settings::of(&command(), matches, file);
         }
+        if let ServerCommand::Dev(args) = self {
+            args.has_dir = matches.value_source("dir") == Some(ValueSource::CommandLine);
+        }
     }
 
     pub(crate) fn run(self, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
         match self {
             ServerCommand::Serve(args) => serve::run(*args, context, out),
+            ServerCommand::Dev(args) => dev::run(args, context, out),
             ServerCommand::Cluster(args) => cluster::run(args, context, out),
             ServerCommand::Bucket(args) => bucket::run(args, context, out),
             ServerCommand::Users(args) => users::run(args, context, out),

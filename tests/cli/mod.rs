@@ -28,6 +28,7 @@
 //! - `token`: tokens, and keys that nobody else may read
 //! - `users`: the file of users, and logins with `--user`
 //! - `top` and `terminal`: metrics as lines, and what is drawn on a terminal
+//! - `dev`: a throwaway server, alone and around a command
 //! - `deploy`: the files of `deploy/` fit the program
 //!
 //! `support` gives each test a directory, `http` sends requests.
@@ -40,6 +41,7 @@ mod compaction;
 mod cursors;
 mod damage;
 mod deploy;
+mod dev;
 mod directories;
 mod exposure;
 mod filters;

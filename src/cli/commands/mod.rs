@@ -3,7 +3,7 @@
 //! - Data: `append`, `read`, `truncate`, `pack`, `logs`, `topics`, `cursors`, `groups`, `transactions`, `backup`,
 //!   `restore`.
 //! - Inspection and repair: `info`, `top`, `dump_index`, `verify`, `repair`, `bench`.
-//! - Servers: `serve`, `cluster`, and for security `users`, `token`, `acl`, `certs`.
+//! - Servers: `serve`, `dev`, `cluster`, and for security `users`, `token`, `acl`, `certs`.
 //! - Documentation: `completions`, `man`.
 
 pub(super) mod append;
@@ -33,6 +33,8 @@ pub(super) mod bucket;
 pub(super) mod certs;
 #[cfg(feature = "program")]
 pub(super) mod cluster;
+#[cfg(feature = "program")]
+pub(super) mod dev;
 #[cfg(feature = "program")]
 pub(super) mod serve;
 #[cfg(feature = "program")]

@@ -7,6 +7,7 @@ mod bucket_args;
 mod check_config;
 mod cluster_args;
 mod disk_args;
+mod embedding;
 mod http_origin;
 mod interface;
 mod kafka_args;
@@ -36,6 +37,8 @@ use self::bound_addresses::BoundAddresses;
 use self::bucket_args::BucketArgs;
 use self::cluster_args::{ClusterArgs, ClusterNode};
 use self::disk_args::DiskArgs;
+pub(super) use self::embedding::{Embedding, ReadyAddresses};
+pub(super) use self::interface::CANNOT_LISTEN;
 use self::interface::Interface;
 use self::kafka_args::KafkaArgs;
 use self::limit_args::LimitArgs;
@@ -59,7 +62,7 @@ use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
-use crate::server::{self, Protection, Server, ServerConfig};
+use crate::server::{self, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger};
 use crate::service::{
     self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, ProgressNote,
     ServedBucket, ServiceError,
@@ -155,6 +158,26 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    start(args, None, context, out)
+}
+
+/// Serves until the `embedding` asks for the shutdown.
+pub(super) fn run_embedded(
+    args: ServeArgs,
+    embedding: &Embedding,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    start(args, Some(embedding), context, out).map(drop)
+}
+
+/// Checks the flags, listens, and serves.
+fn start(
+    args: ServeArgs,
+    embedding: Option<&Embedding>,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<Exit> {
     let interfaces = args.listen.look_up(args.security.exposure(args.insecure))?;
     let kafka = args.kafka.look_up(&args.security, args.insecure)?;
     let n_interfaces = interfaces.n_for_clients() + kafka.count();
@@ -179,7 +202,7 @@ pub(crate) fn run(
         return check_config::run(&args.log, &args.settings, context, out);
     }
     log_dir::check_complete(&context.dir)?;
-    let notifier = Notifier::from_env();
+    let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =
         if args.security.has_custom_model() { config.max_connections * n_interfaces } else { 0 };
     let runtime = runtime::start(n_waiting).map_err(|error| failed("start the runtime", &error))?;
@@ -189,7 +212,8 @@ pub(crate) fn run(
         ports.kafka = kafka.bind()?;
         ports.peers = peers.as_ref().map(Interface::bind).transpose()?;
         let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
-        serve(Startup { ports, config, disk, node, bucket }, &args, context, &notifier, out).await
+        let startup = Startup { ports, config, disk, node, bucket, embedding };
+        serve(startup, &args, context, &notifier, out).await
     });
     // Don't wait for reads that hang on a stalled disk.
     runtime.shutdown_background();
@@ -204,20 +228,21 @@ struct Startup<'a> {
     /// `None` for a standalone server.
     node: Option<ClusterNode<'a>>,
     bucket: Option<Arc<ServedBucket>>,
+    embedding: Option<&'a Embedding>,
 }
 
 /// Serves from the start. Until the log is open, only probes are served, and other clients are told to retry.
 async fn serve(
-    Startup { mut ports, config, disk, node, bucket }: Startup<'_>,
+    Startup { mut ports, config, disk, node, bucket, embedding }: Startup<'_>,
     args: &ServeArgs,
     context: &Context,
     notifier: &Notifier,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let (trigger, mut shutdown) = server::shutdown();
-    server::trigger_on_signals(trigger.clone())
-        .and_then(|()| reload::start(config.protection.clone(), notifier.clone()))
-        .map_err(|error| failed("watch for signals", &error))?;
+    let (trigger, mut shutdown) = match embedding {
+        Some(embedding) => (embedding.trigger.clone(), embedding.shutdown.clone()),
+        None => watch_signals(&config.protection, notifier)?,
+    };
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
@@ -254,7 +279,11 @@ async fn serve(
             addresses.publish(&context.dir, args.security.has_tls_or_logins());
             notifier.status(&addresses);
             notifier.ready();
-            Ok(addresses.announce(context, out)?)
+            addresses.announce(context, out)?;
+            if let Some(embedding) = embedding {
+                (embedding.on_ready)(addresses.for_clients());
+            }
+            Ok(())
         }),
         never = notifier.recovery(&progress) => match never {},
         // Recovery may be interrupted at any time, as by a crash.
@@ -272,6 +301,18 @@ async fn serve(
     started?;
     served?;
     Ok(Exit::Done)
+}
+
+/// Lets SIGINT and SIGTERM request the shutdown, and SIGHUP a reload.
+fn watch_signals(
+    protection: &Protection,
+    notifier: &Notifier,
+) -> Result<(ShutdownTrigger, Shutdown), Failure> {
+    let (trigger, shutdown) = server::shutdown();
+    server::trigger_on_signals(trigger.clone())
+        .and_then(|()| reload::start(protection.clone(), notifier.clone()))
+        .map_err(|error| failed("watch for signals", &error))?;
+    Ok((trigger, shutdown))
 }
 
 /// What a standalone server and a cluster node both need to open their logs.

@@ -6,9 +6,10 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 18] = [
+const OF_PROGRAM: [&str; 19] = [
     "top",
     "serve",
+    "dev",
     "users",
     "token",
     "acl",

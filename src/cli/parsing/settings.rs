@@ -15,6 +15,7 @@ mod near_misses;
 mod sources;
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -24,7 +25,7 @@ use clap::{Arg, ArgAction, Command};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-pub(crate) use self::environment::{matches, name_variables};
+pub(crate) use self::environment::{matches, name_variables, without_environment};
 pub(crate) use self::keys::ConfigFile;
 use self::keys::{dotted, key_of};
 pub(crate) use self::near_misses::warn_of_near_misses;
@@ -32,6 +33,19 @@ pub(crate) use self::sources::{Setting, SettingSource, Settings};
 use super::missing;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
+
+/// The subcommand that takes settings only from its command line, so that nothing points it at real data.
+const ISOLATED: &str = "dev";
+
+/// Whether the words name the subcommand that ignores the environment and reads no file.
+pub(crate) fn is_isolated(command: fn() -> Command, words: &[OsString]) -> bool {
+    // Most command lines are spared a second parse.
+    if !words.iter().any(|word| word == ISOLATED) {
+        return false;
+    }
+    let lenient = without_environment(command()).ignore_errors(true).disable_help_flag(true);
+    lenient.try_get_matches_from(words).is_ok_and(|it| it.subcommand_name() == Some(ISOLATED))
+}
 
 /// Makes the values of the file the defaults of `command`.
 pub(crate) fn with_config_file(
@@ -47,7 +61,7 @@ fn with_config(
     text: &str,
 ) -> Result<(Command, ConfigFile), Failure> {
     // Check values without the environment, so that its mistakes aren't blamed on the file.
-    let root = environment::without_environment(command.clone());
+    let root = without_environment(command.clone());
     let mut file = ConfigReader { path: path.into(), text, root, lines: BTreeMap::new() };
     let table = DeTable::parse(text)
         .map_err(|error| file.malformed(error.span().unwrap_or_default(), error.message()))?;
@@ -78,7 +92,8 @@ impl ConfigReader<'_> {
                 if missing::is_missing(name) {
                     continue;
                 }
-                let Some(subcommand) = command.find_subcommand(name).cloned() else {
+                let found = command.find_subcommand(name).filter(|it| has_table(it));
+                let Some(subcommand) = found.cloned() else {
                     return Err(self.unknown(&command, key.span(), name, subcommands));
                 };
                 subcommands.push(name.to_owned());
@@ -174,7 +189,7 @@ impl ConfigReader<'_> {
         let keys: Vec<&str> = command.get_arguments().filter_map(key_of).collect();
         let tables: Vec<String> = command
             .get_subcommands()
-            .filter(|subcommand| has_keys(subcommand))
+            .filter(|subcommand| has_table(subcommand) && has_keys(subcommand))
             .map(|subcommand| format!("[{}]", subcommand.get_name()))
             .collect();
         let message = format!("unknown key `{}`", dotted(subcommands, name));
@@ -213,6 +228,10 @@ impl ConfigReader<'_> {
 
 fn find_arg<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
     command.get_arguments().find(|arg| key_of(arg) == Some(name))
+}
+
+fn has_table(command: &Command) -> bool {
+    command.get_name() != ISOLATED
 }
 
 fn has_keys(command: &Command) -> bool {

@@ -10,7 +10,7 @@ use super::help_text::{laid_out, width, wrapped};
 
 /// The groups of subcommands. The short help explains the first group, and lists the others by name only.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Main", &["append", "read", "dump-index", "verify", "serve"]),
+    ("Main", &["append", "read", "dump-index", "verify", "serve", "dev"]),
     ("Data", &["info", "topics", "logs", "groups", "cursors", "transactions"]),
     ("Maintenance", &["backup", "restore", "repair", "truncate", "pack"]),
     ("Server", &["top", "cluster", "bucket"]),

@@ -34,10 +34,14 @@ pub(crate) fn stop_flag() -> Result<Arc<AtomicBool>, Failure> {
 
 /// Calls `stop` on a new thread with the first signal that asks the program to stop. A later one kills the process.
 pub(crate) fn on_stop(stop: impl FnOnce(i32) + Send + 'static) -> Result<(), Failure> {
+    watch(&stop_signals(), stop).map_err(|error| failed(&error))
+}
+
+/// The signals that ask the program to stop: SIGINT and SIGTERM, and SIGQUIT and SIGHUP unless they are ignored.
+pub(crate) fn stop_signals() -> Vec<i32> {
     let ignored = ignored_signals();
     let heeded = [SIGQUIT, SIGHUP].into_iter().filter(|signal| ignored & mask_of(*signal) == 0);
-    let signals: Vec<i32> = [SIGINT, SIGTERM].into_iter().chain(heeded).collect();
-    watch(&signals, stop).map_err(|error| failed(&error))
+    [SIGINT, SIGTERM].into_iter().chain(heeded).collect()
 }
 
 /// Calls `stop` with the first of these signals. Once [`TOGETHER`] has passed, they have their default effect again,

@@ -7,6 +7,7 @@ use std::path::Path;
 use serde_json::json;
 use tokio::net::TcpListener;
 
+use super::embedding::ReadyAddresses;
 use super::listen_args::Ports;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -42,6 +43,10 @@ impl BoundAddresses {
             probes: address(ports.probes.as_ref())?,
             peers: address(ports.peers.as_ref())?,
         })
+    }
+
+    pub(super) fn for_clients(&self) -> ReadyAddresses {
+        ReadyAddresses { grpc: self.grpc.clone(), kafka: self.kafka.clone().unwrap_or_default() }
     }
 
     /// Lets commands on the server's directory find its address. Only a hint depends on that, so it may fail.

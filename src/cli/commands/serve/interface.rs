@@ -13,6 +13,9 @@ use crate::cli::reporting::failure::Failure;
 /// client that opens 1,000 at once: the rest is dropped, and retried after a second or more.
 const BACKLOG: u32 = 4096;
 
+/// How the message begins if an address can't be bound.
+pub(crate) const CANNOT_LISTEN: &str = "can't listen on";
+
 /// Which addresses a server may listen on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exposure {
@@ -78,7 +81,7 @@ impl<'a> Interface<'a> {
             } else {
                 format!("choose another address with {flag}")
             };
-            Failure::new(Exit::Failed, "io", format!("can't listen on {name}: {error}")).hint(hint)
+            Failure::new(Exit::Failed, "io", format!("{CANNOT_LISTEN} {name}: {error}")).hint(hint)
         })
     }
 }

@@ -75,7 +75,7 @@ fn is_about(message: &str, flag: &str, variable: &str) -> bool {
 }
 
 /// Removes all environment variables from `command`.
-pub(super) fn without_environment(command: Command) -> Command {
+pub(crate) fn without_environment(command: Command) -> Command {
     without(command, &|_| true)
 }
 

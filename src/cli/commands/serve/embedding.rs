@@ -1,0 +1,18 @@
+//! How another subcommand runs the server: it hears when the server is ready, and decides when it stops.
+
+use crate::server::{Shutdown, ShutdownTrigger};
+
+/// Takes the place of signals and of the service manager.
+pub(crate) struct Embedding {
+    pub(crate) trigger: ShutdownTrigger,
+    pub(crate) shutdown: Shutdown,
+    /// Is called after the server has printed its addresses.
+    pub(crate) on_ready: Box<dyn Fn(ReadyAddresses)>,
+}
+
+/// Where clients connect, as `HOST:PORT`.
+pub(crate) struct ReadyAddresses {
+    pub(crate) grpc: String,
+    /// Empty without a listener for Kafka's clients.
+    pub(crate) kafka: String,
+}
