@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use rustix::process::Signal;
 
-use crate::cli::support::Place;
+use crate::cli::support::{Place, RunOutput};
 
 const ENCRYPTED: &str = "--tls-cert certs/server.pem --tls-key certs/server-key.pem";
 const WITH_AUTH: &str = "--tls-client-ca certs/ca.pem --acl-policy-file policy.csv";
@@ -50,6 +50,23 @@ fn an_open_server_needs_consent_and_warns() {
     let (code, said) = serving.stop(Signal::TERM);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("INSECURE"), "{said}");
+}
+
+#[test]
+fn consent_may_come_from_a_variable_as_in_a_service_container() {
+    let place = Place::new();
+    for (value, exit, said) in [
+        ("true", 0, "INSECURE"),
+        ("false", 2, "is missing"),
+        ("", 2, "is missing"),
+        ("maybe", 2, "PROGLOG_INSECURE"),
+    ] {
+        let mut command = place.command(["serve", "--check-config", "--http-addr", "0.0.0.0:0"]);
+        let checked =
+            RunOutput::of(command.env("PROGLOG_INSECURE", value).output().expect("it runs"));
+        assert_eq!(checked.exit, Some(exit), "{value}: {}", checked.stderr);
+        assert!(checked.stderr.contains(said), "{value}: {}", checked.stderr);
+    }
 }
 
 #[test]

@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use tokio::net::TcpListener;
 
 use self::bound_addresses::BoundAddresses;
@@ -118,7 +119,7 @@ pub(crate) struct ServeArgs {
     listen: ListenArgs,
 
     /// Listen on addresses that other machines can reach, even without encryption or authentication
-    #[arg(long)]
+    #[arg(long, env = "PROGLOG_INSECURE", value_parser = BoolishValueParser::new())]
     insecure: bool,
 
     #[command(flatten)]

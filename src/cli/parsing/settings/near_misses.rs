@@ -93,7 +93,7 @@ mod tests {
             ("proglog_dir", "PROGLOG_DIR?"),
             ("PROGLOG_DRI", "PROGLOG_DIR?"),
             ("PROGLOG_TOKNE", "PROGLOG_TOKEN?"),
-            ("PROGLOG_INSECURE", "--insecure"),
+            ("PROGLOG_NO_CONSOLE", "--no-console"),
         ] {
             let warning = known.warning(name).expect(name);
             assert!(warning.starts_with(name) && warning.ends_with(meant), "{warning}");
