@@ -34,7 +34,7 @@ bench *ARGS:
 peers *ARGS:
     benches/peers/run {{ ARGS }}
 
-# Builds a release in dist/: the archive with a static binary, the image, and their checksums.
+# Builds a release in dist/: the archive with a static binary, the wheel, the Debian package, the image, checksums.
 dist *TARGET:
     deploy/dist {{ TARGET }}
 

@@ -32,7 +32,7 @@ jobs:
           - clippy embedded patches lint
           - macos
           - tests slow interface dockerfile simulation portable
-          - e2e chart disks backup bucket kafka console kubernetes
+          - e2e chart disks backup bucket kafka wheel console kubernetes
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
@@ -65,7 +65,7 @@ jobs:
       - name: The tag names the crate's version
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - if: runner.os == 'Linux'
-        run: sudo apt-get update && sudo apt-get install -y buildah
+        run: sudo apt-get update && sudo apt-get install -y buildah debhelper
       - run: rustup toolchain install
       - run: deploy/dist
       - uses: actions/upload-artifact@v4
