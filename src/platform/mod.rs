@@ -6,6 +6,8 @@
 #[cfg(target_os = "linux")]
 mod linux;
 mod portable;
+#[cfg(target_os = "linux")]
+mod writeback;
 
 use std::fs::File;
 use std::io;
@@ -55,6 +57,9 @@ switched! {
 
     /// Drops the clean pages of a range from the page cache, or fails with `Unsupported`.
     fn evict(file: &File, range: Range<u64>) -> io::Result<()>;
+
+    /// Starts to write the dirty pages of a range to the disk, or fails with `Unsupported`. Makes nothing durable.
+    fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()>;
 
     /// Makes a file's content durable.
     fn sync_data(file: &File) -> io::Result<()>;

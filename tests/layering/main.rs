@@ -1,5 +1,5 @@
 //! Holds the source to the rules of docs/architecture.md and CONTRIBUTING.md: layer arrows point down, `log` keeps
-//! to itself, one place calls the file system, three places are unsafe, and nothing grows out of hand.
+//! to itself, one place calls the file system, four places are unsafe, and nothing grows out of hand.
 //!
 //! - `rules`: the rules, and proof that each finds what breaks it
 //! - `imports`: the order of the folders in each layer, and that there is no cycle
@@ -74,7 +74,7 @@ fn only_fs_calls_the_file_system_in_the_log() {
 }
 
 #[test]
-fn only_mmap_and_lanes_are_unsafe() {
+fn only_the_listed_files_are_unsafe() {
     assert_none(sources("src").iter().flat_map(rules::unsafe_code).collect());
 }
 

@@ -135,7 +135,8 @@ fn is_in_path(source: &Source, at: usize) -> bool {
 }
 
 pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
-    const UNSAFE: [&str; 3] = ["log/system/mmap.rs", "log/format/checksum/lanes.rs", "main.rs"];
+    const UNSAFE: [&str; 4] =
+        ["log/system/mmap.rs", "log/format/checksum/lanes.rs", "platform/writeback.rs", "main.rs"];
     if UNSAFE.contains(&source.path.as_str()) {
         return Vec::new();
     }

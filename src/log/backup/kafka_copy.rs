@@ -18,9 +18,6 @@ use crate::log::writing::writer::unix_micros;
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
 const WRITE_BYTES: usize = 256 << 10;
 
-/// The disk is asked to write a plain segment each time that it has grown by this much.
-const WRITEBACK_BYTES: u64 = 4 << 20;
-
 /// The copy of a partition, open for writing.
 #[derive(Debug)]
 pub(crate) struct KafkaCopy {
@@ -157,8 +154,7 @@ impl KafkaCopy {
             return Ok(());
         }
         let max_bytes = if self.writes_packs { MAX_ACTIVE_BYTES } else { self.segment_bytes };
-        let old_bytes = receiver.newest_bytes();
-        let new_bytes = old_bytes + self.frames.bytes.len() as u64;
+        let new_bytes = receiver.newest_bytes() + self.frames.bytes.len() as u64;
         self.frames.starts_segment = new_bytes > max_bytes;
         self.frames.compacted_to = if self.writes_packs { ONLY_GAPS } else { Offset(0) };
         let appended = receiver.append(&self.frames);
@@ -166,19 +162,7 @@ impl KafkaCopy {
         self.frames.next = receiver.next();
         self.frames.bytes.clear();
         self.encoder.now_us = unix_micros();
-        if !self.writes_packs && new_bytes / WRITEBACK_BYTES > old_bytes / WRITEBACK_BYTES {
-            self.start_writeback();
-        }
         appended
-    }
-
-    /// Lets the disk work while more records are fetched, so that little is left for the final sync. Evicting a range
-    /// from the page cache starts the writeback of its dirty pages. It changes no content, so errors are ignored.
-    fn start_writeback(&self) {
-        let segments = self.copy.log().view().segments();
-        let Some(active) = segments.last() else { return };
-        let end = active.extent().end;
-        let _ = active.files().map(|files| files.store.evict(0..end - end % WRITEBACK_BYTES));
     }
 
     fn end_pack(&mut self) -> Result<(), LogError> {

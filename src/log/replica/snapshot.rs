@@ -29,10 +29,6 @@ use crate::log::receiver::Receiver;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 
-/// A copy is synced in the background each time that it has grown by this many bytes. The disk is hardly faster than
-/// the peer that sends the records, so it has to start writing early, or the final sync would take a long time.
-const BYTES_PER_SYNC: usize = 16 << 20;
-
 /// The records of one log that are being copied.
 #[derive(Debug)]
 pub(crate) struct LogCopy {
@@ -41,7 +37,6 @@ pub(crate) struct LogCopy {
     offsets: Range<Offset>,
     /// The log's stable offset in the snapshot.
     stable: Offset,
-    bytes_since_sync_request: usize,
 }
 
 impl LogCopy {
@@ -68,11 +63,6 @@ impl LogCopy {
     }
 
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        self.bytes_since_sync_request += frames.bytes.len();
-        if self.bytes_since_sync_request >= BYTES_PER_SYNC {
-            self.bytes_since_sync_request = 0;
-            self.receiver.log.writer().request_early_sync();
-        }
         // The peer's active segment is compressed here, too. The peer will soon pack it, whereas this node packs
         // nothing until all logs are copied.
         if self.receiver.compresses {
@@ -212,7 +202,7 @@ impl Replica {
         receiver.compresses = compresses;
         let offsets = extent.lowest..extent.next;
         let stable = extent.stable_offset(entry.numbers.stable_limit());
-        Ok(LogCopy { receiver, offsets, stable, bytes_since_sync_request: 0 })
+        Ok(LogCopy { receiver, offsets, stable })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records have been copied. Any failure stops

@@ -5,6 +5,7 @@ mod os;
 mod ownership;
 mod place;
 mod whole;
+mod write_behind;
 
 pub use interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 pub use os::OsFileSystem;

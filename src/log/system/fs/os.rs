@@ -12,6 +12,7 @@ use rustix::fs::{AtFlags, FlockOperation, OFlags, renameat, unlinkat};
 use super::interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 use super::ownership::Ownership;
 use super::place::Place;
+use super::write_behind;
 use crate::log::system::mmap::{MappedFile, Mapping};
 use crate::platform;
 
@@ -19,6 +20,8 @@ use crate::platform;
 ///
 /// A new file gets the owner and the group of the stores beside it, or else of its directory, and no wider mode. Root
 /// follows another user's symbolic link only to something that this user owns.
+///
+/// One thread of the process asks the disk to write each completed MiB of a file, so that no sync has much to write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsFileSystem;
 
@@ -71,7 +74,10 @@ impl FileSystem for OsFileSystem {
             Access::ReadWrite => place.open(OFlags::RDWR)?,
             Access::CreateNew => Ownership::of(&place.dir)?.create_file(&place)?,
         };
-        Ok(Arc::new(OsFile { file: file.into() }))
+        if access != Access::Read {
+            write_behind::prepare();
+        }
+        Ok(Arc::new(OsFile { file: Arc::new(file.into()) }))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -131,7 +137,7 @@ fn id_of(metadata: &Metadata) -> FileId {
 
 #[derive(Debug)]
 struct OsFile {
-    file: File,
+    file: Arc<File>,
 }
 
 impl StorageFile for OsFile {
@@ -152,7 +158,9 @@ impl StorageFile for OsFile {
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize> {
-        self.file.write_at(bytes, position)
+        let n_written = self.file.write_at(bytes, position)?;
+        write_behind::note_write(&self.file, position..position + n_written as u64);
+        Ok(n_written)
     }
 
     fn reserve(&self, len: u64) -> io::Result<()> {

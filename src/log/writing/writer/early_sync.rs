@@ -2,7 +2,8 @@
 //! continue.
 //!
 //! The next segment is started only when all of this one is durable, and appends wait for that sync. With early syncs
-//! little is left for it to do.
+//! little is left for it to do. Write-behind alone doesn't ensure that: only Linux has it, and it leaves the bytes in
+//! the disk's own cache.
 
 use std::thread::{self, JoinHandle};
 
@@ -30,11 +31,6 @@ impl EarlySync {
     pub(super) fn after(position: u64, segment_bytes: u64) -> EarlySync {
         let due = (position + BYTES_BETWEEN).max((segment_bytes / 4).min(MAX_UNSYNCED_START_BYTES));
         EarlySync { due, thread: None }
-    }
-
-    /// Makes the next early sync due, however little was written.
-    pub(super) const fn make_due(&mut self) {
-        self.due = 0;
     }
 
     /// Whether an early sync has to start, now that the store has content up to `position`.

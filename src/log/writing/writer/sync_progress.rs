@@ -47,11 +47,6 @@ impl Writer {
         self.view.set_durable(synced);
     }
 
-    /// Starts an early sync with the next write that finds none running.
-    pub(in crate::log) const fn request_early_sync(&mut self) {
-        self.early_sync.make_due();
-    }
-
     /// Starts an early sync if one is due. Only for a log that doesn't sync its appends.
     pub(super) fn start_early_sync(&mut self) {
         if self.config.sync != SyncPolicy::Never || !self.early_sync.is_due(self.position) {
