@@ -56,6 +56,9 @@ pub struct MemberLog {
     index: Mutex<EntryIndex>,
     /// Locked while entries are written or truncated.
     files: Mutex<RaftFiles>,
+    /// The bytes of the stores that were purged since the log was opened. Locked while segments are purged or the
+    /// snapshot moves: after `files`, and before `durable_file`.
+    purged_bytes: Mutex<u64>,
     /// Locked after `files`, and before `index`.
     durable_file: Mutex<DurableFile>,
     committed_file: CommittedFile,
@@ -73,8 +76,6 @@ struct RaftFiles {
     /// The disk-full error that interrupted a journaled removal. Entries appended now would be removed at the next
     /// start.
     interruption: Option<LogError>,
-    /// The bytes of the stores that were purged since the log was opened.
-    purged_bytes: u64,
 }
 
 impl MemberLog {

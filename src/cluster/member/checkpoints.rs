@@ -43,8 +43,10 @@ pub(crate) async fn run(state: Arc<NodeState>) {
         let is_quiet = growth.at.elapsed() >= QUIET_TIME;
         let looked = spawn_blocking(move || {
             let replica = looking.consensus.replica();
+            let removed = replica.ballast().retry(|| replica.wal().remove_purged());
             // The next start replays the WAL up to there, before it has a leader.
-            let saved = replica.wal().save_committed().and(looking.discard_stale_copies());
+            let saved =
+                replica.wal().save_committed().and(looking.discard_stale_copies()).and(removed);
             let released = if is_quiet { prepare_release(&looking) } else { Ok(None) };
             let is_due = replica.needs_checkpoint(now_us());
             (is_due, purge_limit(&looking), released, saved, replica.wal().written_bytes())

@@ -16,8 +16,8 @@ impl MemberLog {
 
     /// The bytes of all stores, with those that were purged since the log was opened.
     pub(crate) fn written_bytes(&self) -> u64 {
-        let files = self.files();
-        files.purged_bytes + self.store_bytes()
+        let purged_bytes = self.purged_bytes.lock();
+        *purged_bytes + self.store_bytes()
     }
 
     /// The lag of a follower that has all records below `offset`.

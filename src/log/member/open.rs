@@ -145,19 +145,13 @@ impl MemberLog {
         let durable_file =
             DurableFile::create(&raft, identity, Watermark { vote_term, ..watermark })?;
         let index = EntryIndex::new(journal.state().clone(), snapshot.last);
-        let files = RaftFiles {
-            dir: raft,
-            journal,
-            vote,
-            failure: None,
-            interruption: None,
-            purged_bytes: 0,
-        };
+        let files = RaftFiles { dir: raft, journal, vote, failure: None, interruption: None };
         let mut member = MemberLog {
             records: log.committed(),
             log,
             index: Mutex::new(index),
             files: Mutex::new(files),
+            purged_bytes: Mutex::new(0),
             durable_file: Mutex::new(durable_file),
             committed_file,
             identity,

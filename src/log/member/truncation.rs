@@ -44,14 +44,20 @@ impl MemberLog {
     /// # Errors
     /// Why the log rejects entries, or an I/O error.
     pub fn install(&self, snapshot: &Boundary) -> Result<(), LogError> {
+        self.move_snapshot(snapshot)?;
+        // This also removes older segments that an earlier call has left, because removing them failed.
+        self.remove_purged()
+    }
+
+    /// Like [`MemberLog::install`], but leaves the segments before the snapshot to [`MemberLog::remove_purged`].
+    fn move_snapshot(&self, snapshot: &Boundary) -> Result<(), LogError> {
         let mut files = self.files();
+        let _purging = self.purged_bytes.lock();
         // Removing records may be what frees space on a full disk.
         files.check_controls(&self.log)?;
         let Some(id) = snapshot.last else { return Ok(()) };
-        let installed = self.boundary();
-        if installed.last.is_some_and(|last| last.index >= id.index) {
-            // Some older records may still be there, if removing them has failed.
-            return self.purge_before(installed.next_offset, &mut files);
+        if self.boundary().last.is_some_and(|last| last.index >= id.index) {
+            return Ok(());
         }
         if self.id_at(id.index)? == Some(id) {
             // The snapshot implies that all entries up to it were durable here.
@@ -59,8 +65,7 @@ impl MemberLog {
             files.journal.replace(snapshot.clone(), Keep::EntriesAfter)?;
             self.index().begin_removal(files.journal.state().clone());
             self.raise_watermark();
-            self.commit(id.index)?;
-            return self.purge_before(snapshot.next_offset, &mut files);
+            return self.commit(id.index);
         }
         files.check(&self.log)?;
         {
@@ -74,11 +79,21 @@ impl MemberLog {
         self.finish_removal(&mut files)
     }
 
-    fn purge_before(&self, offset: Offset, files: &mut RaftFiles) -> Result<(), LogError> {
-        let before = self.store_bytes();
-        let purged = self.log.truncate_before(offset);
-        files.purged_bytes += before.saturating_sub(self.store_bytes());
-        purged.map(drop)
+    /// Removes the segments that lie wholly before the snapshot. That may take long, so entries are appended meanwhile.
+    pub(crate) fn remove_purged(&self) -> Result<(), LogError> {
+        // With this lock, no snapshot can empty the log and let it begin again below `start`.
+        let mut purged_bytes = self.purged_bytes.lock();
+        // The snapshot lies beyond the log's end if a full disk has interrupted its installation.
+        let start = self.boundary().next_offset.min(self.log.next_offset());
+        let purgeable_bytes = || -> u64 {
+            let segments = self.log.view().segments();
+            let successors = segments.iter().skip(1).take_while(|next| next.base <= start);
+            segments.iter().zip(successors).map(|(segment, _)| segment.extent().end).sum()
+        };
+        let before = purgeable_bytes();
+        let removed = self.log.truncate_before(start);
+        *purged_bytes += before.saturating_sub(purgeable_bytes());
+        removed.map(drop)
     }
 
     /// Finishes the removal that the journal has recorded. Until then entries are rejected: records that are still
@@ -112,11 +127,17 @@ impl MemberLog {
     /// # Errors
     /// `NoSuchEntry`: the log doesn't have it. Why the log rejects entries, or an I/O error.
     pub fn purge(&self, id: EntryId) -> Result<(), LogError> {
+        self.forget_up_to(id)?;
+        self.remove_purged()
+    }
+
+    /// The quick part of [`MemberLog::purge`]: moves the snapshot durably, and removes no segment.
+    pub(crate) fn forget_up_to(&self, id: EntryId) -> Result<(), LogError> {
         let mut snapshot = self.boundary();
         if snapshot.last.is_none_or(|last| last.index < id.index) {
             snapshot = self.boundary_after(id)?;
         }
-        self.install(&snapshot)
+        self.move_snapshot(&snapshot)
     }
 
     /// The snapshot as of this entry: what another node needs to continue after it.

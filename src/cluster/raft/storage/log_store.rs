@@ -72,6 +72,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {
         let Some(checkpointed) = self.log.replica.durable().last else { return Ok(()) };
         let last = if last.index < checkpointed.index { entry_id(last) } else { checkpointed };
-        self.log.write_blocking(move |wal| wal.purge(last)).await
+        // Raft appends nothing until this returns, so `member/checkpoints.rs` removes the segments later.
+        self.log.write_blocking(move |wal| wal.forget_up_to(last)).await
     }
 }
