@@ -99,6 +99,7 @@ fn encoded(record: &RecordRef<'_>) -> Vec<u8> {
         batch: record.batch(),
         producer: record.producer(),
         transaction: record.transaction(),
+        created_ms: None,
     };
     let new = as_new(&owned);
     frame::encode(&mut buffer, &new, &stamp);

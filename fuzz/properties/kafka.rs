@@ -101,7 +101,7 @@ fn check_batch(bytes: &Bytes) {
         headers: Headers::listed(&record.headers),
         value: &record.value,
         key: record.key.as_deref(),
-        timestamp_us: None,
+        timestamp_us: record.timestamp_us,
         term: 0,
         record_type: 0,
         unsynced: 0,

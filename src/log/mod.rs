@@ -90,9 +90,9 @@ pub(crate) use catalog::{
 pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::pack::ONLY_GAPS;
 pub(crate) use format::producer::ProducerStamp;
-pub(crate) use format::reserved_headers::Reserved;
+pub(crate) use format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
 pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
-pub(crate) use writing::batch::check_batch;
+pub(crate) use writing::batch::{Origin, check_batch};
 pub(crate) use writing::writer::WriteBuffer;
 
 #[cfg(feature = "directory")]

@@ -35,6 +35,7 @@ use crate::log::{
     CommittedLog, Frames, Log, LogError, Offset, Revision, SegmentSize, TimeRules,
     max_segment_bytes,
 };
+use crate::service::AppendOptions;
 use crate::service::Evicted;
 use crate::telemetry::Metrics;
 use crate::text::time::now_us;
@@ -128,7 +129,7 @@ impl LocalLog {
         &self,
         mut batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> Result<PendingAppend, ServiceError> {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
@@ -145,7 +146,7 @@ impl LocalLog {
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
         let records = job.batch.records.iter().map(NewRecord::borrowed);
         job.producer = producer.map(|producer| (producer.claim, Content::of(records)));
-        job.record_limit = record_limit;
+        job.options = options;
         self.storage.pool.push(&self.slot, job)?;
         Ok(pending)
     }
@@ -176,13 +177,13 @@ impl LocalLog {
 }
 
 impl LocalCopy for LocalLog {
-    async fn submit_with_limit(
+    async fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, producer, record_limit).await
+        self.push(batch, producer, options).await
     }
 
     fn meter(&self) -> &Meter {
@@ -211,7 +212,7 @@ impl LocalCopy for LocalLog {
 
 impl CommitLog for LocalLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, None, None).await
+        self.push(batch, None, AppendOptions::default()).await
     }
 
     async fn submit_as(
@@ -219,7 +220,7 @@ impl CommitLog for LocalLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, Some(producer), None).await
+        self.push(batch, Some(producer), AppendOptions::default()).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

@@ -71,6 +71,7 @@ pub use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 pub use types::info::{LogDetails, LogInfo};
 pub use types::pending::{AppendAnswer, PendingAppend, Receipt};
 pub use types::progress::ProgressNote;
+pub(crate) use types::record::AppendOptions;
 pub use types::record::{Batch, BatchSize, NewRecord, Record};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};

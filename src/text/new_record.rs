@@ -60,6 +60,17 @@ impl NewRecord {
         Reserved::remove_created(&mut self.headers);
     }
 
+    /// Adds the reserved header with the record's timestamp, unless it has that header or no timestamp. Kafka's
+    /// consumers then get this time back, whichever timestamp the log gives the record.
+    pub(crate) fn keep_time_in_header(&mut self) {
+        if let Some(timestamp_us) = self.timestamp_us
+            && !Reserved::has_created_ms(&self.headers)
+        {
+            let created_ms = Some((timestamp_us / 1000).cast_signed());
+            Reserved { created_ms, ..Reserved::default() }.append_to(&mut self.headers);
+        }
+    }
+
     /// Counts the records at the start of a batch whose own times are before `time_us`. The log may give later ones a
     /// newer time, since times never go back.
     pub(crate) fn count_before(records: &[NewRecord], time_us: u64) -> u64 {

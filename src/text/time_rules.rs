@@ -38,12 +38,9 @@ impl NewRecord {
         now_us: u64,
     ) -> Result<(), TooFarAhead> {
         self.check_time(max_ahead, now_us)?;
-        if let Err(TooFarAhead { timestamp_us, .. }) = self.check_time(MAX_STORED_AHEAD, now_us) {
+        if self.check_time(MAX_STORED_AHEAD, now_us).is_err() {
+            self.keep_time_in_header();
             self.timestamp_us = None;
-            if !Reserved::has_created_ms(&self.headers) {
-                let created_ms = Some((timestamp_us / 1000).cast_signed());
-                Reserved { created_ms, ..Reserved::default() }.append_to(&mut self.headers);
-            }
         }
         Ok(())
     }

@@ -17,9 +17,9 @@ use crate::log::{
 };
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted, LogDetails, LogInfo,
-    Meter, Packing, PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
-    allow_peer_copy, wait_for_barrier,
+    AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted,
+    LogDetails, LogInfo, Meter, Packing, PendingAppend, Producer, Record, Retention, ScanLimits,
+    ServiceError, allow_peer_copy, wait_for_barrier,
 };
 
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
@@ -120,7 +120,7 @@ impl ClusterLog {
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> Result<PendingAppend, ServiceError> {
         match &self.frontend.health.borrow().rejection {
             // A leader may be elected before the batch's deadline.
@@ -132,7 +132,7 @@ impl ClusterLog {
         let (mut job, pending) = queue.admit(batch, self.meter.start()).await?;
         let log = (self.log.name.clone(), self.log.id);
         let batch = std::mem::take(&mut job.batch);
-        let request = Arc::new(Request::Append { log, batch, producer, record_limit });
+        let request = Arc::new(Request::Append { log, batch, producer, options });
         queue.send(Submission {
             request,
             deadline,
@@ -151,13 +151,13 @@ impl Drop for ClusterLog {
 impl LocalCopy for ClusterLog {
     const HAS_PEERS: bool = true;
 
-    async fn submit_with_limit(
+    async fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, producer, record_limit).await
+        self.submit_by(batch, producer, options).await
     }
 
     fn meter(&self) -> &Meter {
@@ -240,7 +240,7 @@ impl LocalCopy for ClusterLog {
 
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, None, None).await
+        self.submit_by(batch, None, AppendOptions::default()).await
     }
 
     async fn submit_as(
@@ -248,7 +248,7 @@ impl CommitLog for ClusterLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, Some(producer), None).await
+        self.submit_by(batch, Some(producer), AppendOptions::default()).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

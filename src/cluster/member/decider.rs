@@ -26,8 +26,8 @@ use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
-use crate::log::{Catalog, LogError, LogId, Offset, ProducerError, check_batch};
-use crate::service::{Batch, LogRef, NewRecord, Producer, time_rules};
+use crate::log::{Catalog, LogError, LogId, Offset, Origin, ProducerError, check_batch};
+use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer, time_rules};
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
@@ -108,8 +108,8 @@ impl Decider {
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
         let decided = match request {
             _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
-            Request::Append { log, batch, producer, record_limit } => {
-                self.append(log, batch, *producer, *record_limit).await
+            Request::Append { log, batch, producer, options } => {
+                self.append(log, batch, *producer, *options).await
             }
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
@@ -147,12 +147,12 @@ impl Decider {
         (name, id): &LogRef,
         batch: &Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> Result<Outcome, LogError> {
         let entry = self.catalog.find(name, Some(*id))?;
         let joined_at = transactions::joined_at(entry, producer.as_ref().map(|it| &it.claim))?;
         let settings = entry.settings;
-        let own_limit = record_limit.or(settings.max_record_bytes);
+        let own_limit = options.record_limit.or(settings.max_record_bytes);
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
         let records = batch.records.iter().map(NewRecord::borrowed);
@@ -183,12 +183,15 @@ impl Decider {
         let records = records.iter().map(NewRecord::borrowed);
         let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
-        let stamp = producer.map(|(claim, _)| claim.stamp);
-        let transaction = producer.map_or(0, |(claim, _)| claim.transaction);
+        let origin = Origin {
+            producer: producer.map(|(claim, _)| claim.stamp),
+            transaction: producer.map_or(0, |(claim, _)| claim.transaction),
+            keeps_times: options.keeps_times,
+        };
         let frames = self.frames(*id);
         // A buffer that grows record by record is copied again and again.
-        frames.reserve(size.max_store_bytes() as usize);
-        extent.append(frames, records, stamp, transaction, now_us);
+        frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
+        extent.append(frames, records, origin, now_us);
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = producer {

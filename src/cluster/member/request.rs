@@ -10,7 +10,7 @@ use crate::log::{
     Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
     TransactionChange,
 };
-use crate::service::{Batch, LogRef, NewRecord, Producer};
+use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
 use crate::wire::v1;
@@ -22,7 +22,7 @@ pub(crate) enum Request {
         batch: Batch,
         producer: Option<Producer>,
         /// Replaces the log's `max_record_bytes`. The leader's limit applies in any case.
-        record_limit: Option<u64>,
+        options: AppendOptions,
     },
     Change(Change),
     Topic(TopicChange),
@@ -109,9 +109,13 @@ impl Request {
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
         match self {
-            Request::Append { log, batch, producer, record_limit } => peers::Proposal {
-                record_limit: *record_limit,
-                records: batch.records.iter().cloned().map(v1::Record::from).collect(),
+            Request::Append { log, batch, producer, options } => peers::Proposal {
+                record_limit: options.record_limit,
+                records: batch
+                    .records
+                    .iter()
+                    .map(|it| options.spell_out(it.clone()).into())
+                    .collect(),
                 expected_offset: batch.expected_offset.map(|offset| offset.0),
                 log: from_log(&log.0, log.1),
                 producer: producer.map(|Producer { claim }| peers::Producer {
@@ -166,8 +170,8 @@ impl Request {
             records: message.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: message.expected_offset.map(Offset),
         };
-        let record_limit = message.record_limit;
-        Some(Request::Append { log: to_log(message.log)?, batch, producer, record_limit })
+        let options = AppendOptions { record_limit: message.record_limit, keeps_times: false };
+        Some(Request::Append { log: to_log(message.log)?, batch, producer, options })
     }
 }
 

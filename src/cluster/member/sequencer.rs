@@ -144,9 +144,11 @@ impl Sequencer {
             Request::Append { batch, .. } if batch.records.is_empty() => {
                 return Err(ServiceError::EmptyBatch);
             }
-            Request::Append { batch, .. } => {
+            Request::Append { batch, options, .. } => {
                 batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
-                (batch.size().content_bytes, FRAME_BYTES * batch.records.len() as u64)
+                let overhead =
+                    FRAME_BYTES * batch.records.len() as u64 + options.added_bytes(batch);
+                (batch.size().content_bytes, overhead)
             }
             Request::Change(Change::SetCursors(updates)) => {
                 (0, CURSOR_BYTES * updates.len() as u64)
@@ -401,7 +403,7 @@ mod tests {
             log: Default::default(),
             batch,
             producer,
-            record_limit: None,
+            options: Default::default(),
         });
         let _first = sequencer.submit(Arc::clone(&request));
         let mut retry = Box::pin(sequencer.submit(request));
@@ -428,8 +430,12 @@ mod tests {
             is_busy: Arc::default(),
         };
         let batch = Batch::of(NewRecord::new("a record"));
-        let request =
-            Request::Append { log: Default::default(), batch, producer: None, record_limit: None };
+        let request = Request::Append {
+            log: Default::default(),
+            batch,
+            producer: None,
+            options: Default::default(),
+        };
         let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");
         running.abort();

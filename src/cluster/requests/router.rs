@@ -285,7 +285,7 @@ mod tests {
                 log: Default::default(),
                 batch,
                 producer: None,
-                record_limit: None,
+                options: Default::default(),
             });
             let deadline = Submission::deadline();
             let reply = Reply::Append(job, Meter::default());

@@ -69,19 +69,19 @@ impl<'a> Headers<'a> {
 }
 
 /// Length of the encoded header, without the tag and length in front of it.
-pub(in crate::log) fn encoded_len(header: &Header) -> usize {
+pub(in crate::log) fn encoded_len(name: &str, value: &[u8]) -> usize {
     let field = |len: usize| if len == 0 { 0 } else { bytes_field_len(len) };
-    field(header.name.len()) + field(header.value.len())
+    field(name.len()) + field(value.len())
 }
 
-/// Writes a header as a field with this tag.
-pub(in crate::log) fn encode(fields: &mut FieldWriter<'_>, tag: u8, header: &Header) {
-    fields.tagged(tag, encoded_len(header) as u64);
-    if !header.name.is_empty() {
-        fields.bytes(TAG_NAME, header.name.as_bytes());
+/// Writes a header as a field of a frame.
+pub(in crate::log) fn encode(fields: &mut FieldWriter<'_>, name: &str, value: &[u8]) {
+    fields.tagged(TAG_HEADER, encoded_len(name, value) as u64);
+    if !name.is_empty() {
+        fields.bytes(TAG_NAME, name.as_bytes());
     }
-    if !header.value.is_empty() {
-        fields.bytes(TAG_VALUE, &header.value);
+    if !value.is_empty() {
+        fields.bytes(TAG_VALUE, value);
     }
 }
 

@@ -55,7 +55,8 @@ impl<'a> NewRecord<'a> {
     #[must_use]
     pub fn content_bytes(&self) -> u64 {
         let headers = self.headers.iter();
-        let headers: usize = headers.map(|header| bytes_field_len(encoded_len(header))).sum();
+        let headers: usize =
+            headers.map(|header| bytes_field_len(encoded_len(&header.name, &header.value))).sum();
         (self.value.len() + self.key.map_or(0, <[u8]>::len) + headers) as u64
     }
 }

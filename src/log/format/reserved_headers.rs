@@ -9,7 +9,11 @@ use super::record::{NewRecord, RecordRef};
 
 const NULL_HEADERS: &str = "proglog-null-headers";
 const NULL_VALUE: &str = "proglog-null-value";
-const CREATED_MS: &str = "proglog-created-ms";
+pub(super) const CREATED_MS: &str = "proglog-created-ms";
+
+/// The most bytes that the header with the producer's timestamp takes in a frame: its name, 20 characters, and three
+/// tags with their lengths.
+pub(crate) const MAX_CREATED_BYTES: u64 = CREATED_MS.len() as u64 + 20 + 6;
 
 /// The decoded reserved headers of a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -121,6 +125,14 @@ impl<'a> NewRecord<'a> {
             _ => *self,
         }
     }
+
+    /// The record's own time in milliseconds, if storing the record with this timestamp would lose it.
+    #[inline(always)]
+    pub(in crate::log) fn displaced_ms(&self, timestamp_us: u64) -> Option<u64> {
+        let own_us = self.timestamp_us.filter(|own_us| *own_us != timestamp_us)?;
+        let has_header = self.headers.last().is_some_and(|last| last.name == CREATED_MS);
+        (!has_header).then_some(own_us / 1000)
+    }
 }
 
 fn is_created_at(header: &Header, timestamp_us: u64) -> bool {
@@ -131,6 +143,7 @@ fn is_created_at(header: &Header, timestamp_us: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::format::frame::{self, Stamp};
 
     #[test]
     fn reserved_headers_have_these_bytes() {
@@ -147,6 +160,30 @@ mod tests {
         ];
         assert_eq!(pairs[2..], expected);
         assert_eq!((Reserved::take(b"", &mut pairs), pairs.len()), (reserved, 2));
+    }
+
+    #[test]
+    fn a_time_that_is_kept_as_a_number_gives_the_same_frame_as_its_header() {
+        let plain = vec![Header { name: "a".to_owned(), value: b"b".to_vec() }];
+        let frame_of = |record: &NewRecord<'_>, stored_us| {
+            let created_ms = record.displaced_ms(stored_us);
+            let stamp = Stamp { timestamp_us: Some(stored_us), created_ms, ..Stamp::default() };
+            let mut bytes = Vec::new();
+            frame::encode(&mut bytes, &record.stored_at(stored_us), &stamp);
+            bytes
+        };
+        for own_ms in [0, 9, 10, 1_800_000_000_000, u64::MAX / 1000] {
+            let timestamp_us = Some(own_ms * 1000);
+            let mut headers = plain.clone();
+            let created_ms = Some(own_ms.cast_signed());
+            Reserved { created_ms, ..Reserved::default() }.append_to(&mut headers);
+            let bare = NewRecord { headers: &plain, timestamp_us, ..NewRecord::new(b"v") };
+            let spelled_out = NewRecord { headers: &headers, ..bare };
+            assert!(spelled_out.content_bytes() <= bare.content_bytes() + MAX_CREATED_BYTES);
+            for stored_us in [own_ms * 1000, own_ms * 1000 + 1] {
+                assert_eq!(frame_of(&bare, stored_us), frame_of(&spelled_out, stored_us));
+            }
+        }
     }
 
     #[test]

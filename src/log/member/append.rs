@@ -7,8 +7,9 @@ use super::entry_index::Batch;
 use super::{MemberLog, RaftFiles};
 use crate::log::raft::{Control, ControlEntry};
 use crate::log::types::{EntryId, LogError};
+use crate::log::writing::batch::Origin;
 use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::{Appended, Origin, Writer};
+use crate::log::writing::writer::{Appended, Writer};
 
 /// The results of appending the run of batches with which a call's entries begin.
 #[derive(Default)]

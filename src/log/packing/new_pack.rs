@@ -163,6 +163,7 @@ fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
         batch: BatchFields { raft_index: if is_standalone { 0 } else { own.raft_index }, ..own },
         producer: record.producer(),
         transaction: record.transaction(),
+        created_ms: None,
     }
 }
 

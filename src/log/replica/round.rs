@@ -12,10 +12,10 @@ use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
-use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::writing::batch::Origin;
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -233,15 +233,14 @@ impl<'a> Command<'a> {
 
 impl Extent {
     /// Encodes a batch onto the end of `frames`, gives its records the log's next offsets, and advances this extent.
-    /// `transaction` is the batch's number in the log, or 0.
     pub(crate) fn append<'a>(
         &mut self,
         frames: &mut Vec<u8>,
         records: impl ExactSizeIterator<Item = NewRecord<'a>>,
-        mut producer: Option<ProducerStamp>,
-        transaction: u64,
+        origin: Origin,
         now_us: u64,
     ) {
+        let Origin { mut producer, transaction, keeps_times } = origin;
         let end = self.next.plus(records.len() as u64);
         for record in records {
             self.last_timestamp_us =
@@ -257,6 +256,11 @@ impl Extent {
                 batch: BatchFields { has_more: self.next.next() < end, raft_index: 0 },
                 producer: producer.take(),
                 transaction,
+                created_ms: if keeps_times {
+                    record.displaced_ms(self.last_timestamp_us)
+                } else {
+                    None
+                },
                 ..Stamp::default()
             };
             frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);

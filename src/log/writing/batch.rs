@@ -5,7 +5,9 @@ use std::ops::Range;
 
 use crate::log::format::frame;
 use crate::log::format::headers::Header;
+use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
+use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::types::{LogError, Offset};
 
 /// A batch of records. They get consecutive offsets, and readers see all of them or none, also after
@@ -51,6 +53,17 @@ impl<'a> Append<'a> {
     }
 }
 
+/// Who appends a batch.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Origin {
+    pub(crate) producer: Option<ProducerStamp>,
+    /// The number that the batch's transaction has in this log; 0 if it belongs to none.
+    pub(crate) transaction: u64,
+    /// Whether the records' timestamps are those of a Kafka producer, which its consumers have to get back. If the log
+    /// raises such a timestamp, the frame keeps the original in a reserved header.
+    pub(crate) keeps_times: bool,
+}
+
 /// The size of a batch, which determines the space that it needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchSize {
@@ -62,6 +75,15 @@ pub(crate) struct BatchSize {
 }
 
 impl BatchSize {
+    /// The size with the headers that the log may add to a batch of this origin.
+    pub(crate) const fn for_origin(mut self, origin: Origin) -> BatchSize {
+        if origin.keeps_times {
+            self.content_bytes += self.n_records * MAX_CREATED_BYTES;
+            self.max_content_bytes += MAX_CREATED_BYTES;
+        }
+        self
+    }
+
     /// The least number of bytes that the batch takes in a store. It takes few more.
     pub(in crate::log) fn store_bytes(self) -> u64 {
         self.content_bytes + self.n_records * frame::MIN_FRAME_BYTES

@@ -4,9 +4,8 @@
 
 use std::borrow::Borrow;
 
-use super::batch::Append;
-use super::writer::{Appended, Origin, Writer};
-use crate::log::format::producer::ProducerStamp;
+use super::batch::{Append, Origin};
+use super::writer::{Appended, Writer};
 use crate::log::format::record::NewRecord;
 use crate::log::types::{EntryId, LogError, Offset};
 
@@ -50,10 +49,8 @@ impl<'w> WriteGroup<'w> {
         records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
         expected_offset: Option<Offset>,
         term: u64,
-        producer: Option<ProducerStamp>,
-        transaction: u64,
+        origin: Origin,
     ) -> Option<Appended> {
-        let origin = Origin { producer, transaction };
         let result = self.check_and_stage(records, expected_offset, term, origin);
         let staged = result.as_ref().ok().copied();
         self.results.push(result);
@@ -74,6 +71,7 @@ impl<'w> WriteGroup<'w> {
     ) -> Result<Appended, LogError> {
         let size =
             self.writer.check_with_limit(records.clone(), expected_offset, self.record_limit)?;
+        let size = size.for_origin(origin);
         self.writer.check_open(origin.transaction)?;
         if self.writer.is_full_for(size) {
             self.write_staged()?;

@@ -17,7 +17,7 @@
 use std::mem;
 use std::sync::Arc;
 
-use super::batch::{Append, WaitingBatch};
+use super::batch::{Append, Origin, WaitingBatch};
 use super::group::{self, WriteGroup};
 use super::waiters::{AppendResult, Waiters, Wakeup};
 use super::writer::Writer;
@@ -87,7 +87,7 @@ impl GroupCommit {
         let mut writer = self.writer();
         let mut group = WriteGroup::new(&mut writer);
         for batch in batches {
-            group.add(batch.records.iter(), batch.expected_offset, batch.term, None, 0);
+            group.add(batch.records.iter(), batch.expected_offset, batch.term, Origin::default());
         }
         group.finish()
     }
@@ -188,7 +188,7 @@ impl Combiner<'_> {
             let mut writer = self.of.writer();
             let mut group = WriteGroup::new(&mut writer);
             for batch in &batches {
-                group.add(batch.records(), batch.expected_offset, batch.term, None, 0);
+                group.add(batch.records(), batch.expected_offset, batch.term, Origin::default());
             }
             group.finish()
         };

@@ -28,10 +28,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::batch::BatchSize;
+use super::batch::{BatchSize, Origin};
 use super::received::ReceivedBatch;
 use crate::log::format::frame::{self, BatchFields, Stamp};
-use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::reading::view::View;
 use crate::log::segments::index::{Index, MappedIndex};
@@ -57,14 +56,6 @@ pub struct Appended {
     pub last_offset: Offset,
     /// The batch's durability.
     pub durability: Durability,
-}
-
-/// Who appends a batch.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::log) struct Origin {
-    pub(in crate::log) producer: Option<ProducerStamp>,
-    /// The number that the batch's transaction has in this log; 0 if it belongs to none.
-    pub(in crate::log) transaction: u64,
 }
 
 /// The state of the active segment, and the batches that are staged for it.
@@ -231,13 +222,16 @@ impl Writer {
         let batch = BatchFields { has_more: false, raft_index: entry.index };
         let offset = self.next;
         let term = entry.term;
-        let Origin { producer, transaction } = origin;
+        let Origin { producer, transaction, keeps_times } = origin;
         let mut stamp =
-            Stamp { offset, term, timestamp_us: None, unsynced, batch, producer, transaction };
+            Stamp { offset, term, unsynced, batch, producer, transaction, ..Stamp::default() };
         for record in records {
             let record = record.borrow();
             timestamp_us = record.timestamp_us.unwrap_or(now).max(timestamp_us);
             stamp.timestamp_us = Some(timestamp_us);
+            if keeps_times {
+                stamp.created_ms = record.displaced_ms(timestamp_us);
+            }
             n_more -= 1;
             stamp.batch.has_more = keeps_batches_whole && n_more > 0;
             self.buffer.reserve(size.max_frame_bytes());
@@ -283,6 +277,7 @@ impl Writer {
                 batch: BatchFields { has_more, raft_index },
                 producer,
                 transaction: record.transaction(),
+                created_ms: None,
             };
             self.buffer.reserve(record.frame_bytes + frame::MAX_OVERHEAD_BYTES);
             self.buffer.add(self.active.base, self.position, record.offset, |out| {

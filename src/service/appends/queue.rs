@@ -14,7 +14,7 @@ use crate::log::DEFAULT_MAX_WAITING_BYTES;
 use crate::log::producers::{Claim, Content};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::types::record::BatchSize;
-use crate::service::{AppendAnswer, Batch, PendingAppend, ServiceError};
+use crate::service::{AppendAnswer, AppendOptions, Batch, PendingAppend, ServiceError};
 
 /// The limits of the appends that wait for the storage thread of a [`LocalLog`](crate::service::LocalLog).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,8 +47,7 @@ pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
     pub(in crate::service) producer: Option<(Claim, Content)>,
-    /// Replaces the log's `max_record_bytes` for this batch.
-    pub(in crate::service) record_limit: Option<u64>,
+    pub(in crate::service) options: AppendOptions,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
@@ -103,7 +102,7 @@ impl QueueBudget {
             batch,
             size,
             producer: None,
-            record_limit: None,
+            options: AppendOptions::default(),
             answer,
             started,
             span,

@@ -12,7 +12,8 @@ use super::slot::Slot;
 use super::sync_load::SyncLoad;
 use crate::log::producers::{Decision, LoadedTable, LogProducers};
 use crate::log::{
-    Appended, Log, LogError, Offset, ProducerError, SyncPolicy, TransactionError, WriteBuffer,
+    Appended, Log, LogError, Offset, Origin, ProducerError, SyncPolicy, TransactionError,
+    WriteBuffer,
 };
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::appends::queue::Job;
@@ -144,16 +145,21 @@ fn decide_and_write(
                 Ok(Decision::Append) => {
                     records.clear();
                     records.extend(job.batch.records.iter().map(NewRecord::borrowed));
-                    let stamp = job.producer.map(|(claim, _)| claim.stamp);
+                    let origin = Origin {
+                        producer: job.producer.map(|(claim, _)| claim.stamp),
+                        transaction: transaction_of(job),
+                        keeps_times: job.options.keeps_times,
+                    };
                     let expected = job.batch.expected_offset;
-                    group.record_limit = job.record_limit;
-                    let added = group.add(records.iter(), expected, 0, stamp, transaction_of(job));
+                    group.record_limit = job.options.record_limit;
+                    let added = group.add(records.iter(), expected, 0, origin);
                     if let (Some(added), Some((claim, content))) = (added, job.producer) {
                         producers.table.note(claim.stamp, content, added.first_offset);
                     }
                     next = added.map_or(next, |added| added.last_offset.next());
                     // A frame adds no more to a record than its memory does.
-                    n_bytes += added.map_or(0, |_| job.size.memory_bytes);
+                    let max_bytes = job.size.memory_bytes + job.options.added_bytes(&job.batch);
+                    n_bytes += added.map_or(0, |_| max_bytes);
                     staged.push(added.map(|added| added.first_offset));
                     Plan::Added(staged.len() - 1)
                 }

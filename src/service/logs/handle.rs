@@ -13,8 +13,8 @@ use super::reads::LocalCopy;
 use crate::bucket::Access;
 use crate::log::{Frames, LogError, LogId, Revision, Scan, TimeRules};
 use crate::service::{
-    Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter, Offset,
-    PendingAppend, Producer, Record, ScanLimits, ServiceError,
+    AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
+    Offset, PendingAppend, Producer, Record, ScanLimits, ServiceError,
 };
 
 /// A log of any kind. Cheap to clone.
@@ -110,16 +110,19 @@ impl LogHandle {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 
-    /// See [`LocalCopy::submit_with_limit`]. A log without a copy is the default one, which has the server's limit.
-    pub(crate) fn submit_with_limit(
+    /// See [`LocalCopy::submit_with`]. A log without a copy is the default one, which has the server's limit.
+    pub(crate) fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
         match &self.copy {
-            Some(copy) => copy.submit_with_limit(batch, producer, record_limit),
-            None => self.submit_by(batch, producer),
+            Some(copy) => copy.submit_with(batch, producer, options),
+            None => {
+                let records = batch.records.into_iter().map(|record| options.spell_out(record));
+                self.submit_by(Batch { records: records.collect(), ..batch }, producer)
+            }
         }
     }
 
@@ -154,11 +157,11 @@ type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
 
 /// [`LocalCopy`] as a trait object, for what Kafka's handlers need beyond [`CommitLog`].
 trait AnyCopy: Send + Sync {
-    fn submit_with_limit(
+    fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
 
     fn meter(&self) -> &Meter;
@@ -180,13 +183,13 @@ trait AnyCopy: Send + Sync {
 }
 
 impl<L: LocalCopy + Send> AnyCopy for L {
-    fn submit_with_limit(
+    fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        Box::pin(LocalCopy::submit_with_limit(self, batch, producer, record_limit))
+        Box::pin(LocalCopy::submit_with(self, batch, producer, options))
     }
 
     fn meter(&self) -> &Meter {

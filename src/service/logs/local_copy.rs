@@ -2,19 +2,21 @@
 
 use super::bucket::evicted::Evicted;
 use crate::log::{CommittedLog, LogError, Offset, Revision};
-use crate::service::{Batch, Chunk, Meter, PendingAppend, Producer, ScanLimits, ServiceError};
+use crate::service::{
+    AppendOptions, Batch, Chunk, Meter, PendingAppend, Producer, ScanLimits, ServiceError,
+};
 
 /// The copy of a log that a server reads. The defaults are those of a standalone server.
 pub(crate) trait LocalCopy: Sync {
     /// Whether other servers have copies of damaged records.
     const HAS_PEERS: bool = false;
 
-    /// Submits a batch. A `record_limit` replaces the log's own limit, and must not exceed the server's.
-    fn submit_with_limit(
+    /// Submits a batch of a Kafka producer.
+    fn submit_with(
         &self,
         batch: Batch,
         producer: Option<Producer>,
-        record_limit: Option<u64>,
+        options: AppendOptions,
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
 
     fn meter(&self) -> &Meter;

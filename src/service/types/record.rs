@@ -33,6 +33,31 @@ pub struct BatchSize {
     pub memory_bytes: u64,
 }
 
+/// How a log treats a batch of a Kafka producer. The default is for all other batches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AppendOptions {
+    /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
+    pub(crate) record_limit: Option<u64>,
+    /// Whether the log stores each record as if [`NewRecord::keep_time_in_header`] had been called. Few records need
+    /// that header in the end, and making it for all would take three allocations for each.
+    pub(crate) keeps_times: bool,
+}
+
+impl AppendOptions {
+    /// The most bytes that the log adds to the content of a batch.
+    pub(crate) const fn added_bytes(self, batch: &Batch) -> u64 {
+        if self.keeps_times { batch.records.len() as u64 * log::MAX_CREATED_BYTES } else { 0 }
+    }
+
+    /// Does in advance what `keeps_times` asks for, for a receiver that doesn't get these options.
+    pub(crate) fn spell_out(self, mut record: NewRecord) -> NewRecord {
+        if self.keeps_times {
+            record.keep_time_in_header();
+        }
+        record
+    }
+}
+
 /// Records that are appended together: readers see all of them or none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {

@@ -148,6 +148,7 @@ impl RecordBatch {
     }
 
     /// Decodes the records of an uncompressed batch. Keys and values aren't copied, but share the batch's buffer.
+    /// The producer's timestamp gets its reserved header only if `timestamp_us` can't hold it.
     pub(crate) fn decode(&self) -> Result<Vec<NewRecord>, Failure> {
         let mut rest = Fields(&self.records);
         let mut n_headers = 0;
@@ -189,8 +190,10 @@ impl RecordBatch {
         }
         let is_value_null = value.is_none();
         let null_headers = Vec::new();
-        let mut reserved = Reserved { null_headers, is_value_null, created_ms: Some(created_ms) };
-        let mut headers = Vec::with_capacity(count + 1);
+        let is_exact = u64::try_from(created_ms).is_ok_and(|ms| ms.checked_mul(1000).is_some());
+        let in_header = (!is_exact).then_some(created_ms);
+        let mut reserved = Reserved { null_headers, is_value_null, created_ms: in_header };
+        let mut headers = Vec::with_capacity(count);
         for position in 0..count {
             let name = str::from_utf8(fields.bytes()?.ok_or(MALFORMED)?);
             let name = name.map_err(|_| "has a header whose name isn't UTF-8")?;

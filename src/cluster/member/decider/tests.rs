@@ -12,6 +12,7 @@ use crate::log::{
     ProducerStamp, SegmentInfo, SettingsChange, TransactionChange, TransactionError,
     TransactionOutcome,
 };
+use crate::service::AppendOptions;
 use crate::service::ServiceError;
 use crate::wire::peers::NodeInfo;
 
@@ -50,7 +51,7 @@ fn plain() -> Request {
         log: log(),
         batch: Batch::of(NewRecord::new("a")),
         producer: None,
-        record_limit: None,
+        options: AppendOptions::default(),
     }
 }
 
@@ -62,7 +63,7 @@ fn produce(transaction: u64, sequence: u32) -> Request {
         log: log(),
         batch: Batch::of(NewRecord::new("a")),
         producer,
-        record_limit: None,
+        options: AppendOptions::default(),
     }
 }
 

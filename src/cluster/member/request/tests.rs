@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::log::LogSettings;
+use crate::service::AppendOptions;
 
 #[test]
 fn settings_about_packing_are_never_forwarded_to_an_older_leader() {
@@ -69,7 +70,7 @@ fn every_request_comes_through_whole() {
         log: (name, id),
         batch,
         producer: Some(producer.in_transaction(9)),
-        record_limit: None,
+        options: AppendOptions::default(),
     };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
     let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];

@@ -20,6 +20,7 @@ use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::member::Boundary;
 use crate::log::replica::{Replica, ReplicaConfig};
 use crate::log::{Change, LogId, LogName, Offset, SettingsChange};
+use crate::service::AppendOptions;
 use crate::service::Producer;
 use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
@@ -119,7 +120,7 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
             log: (name.clone(), id),
             batch: batch("x", 1, None),
             producer,
-            record_limit: None,
+            options: AppendOptions::default(),
         })
     };
     let create =

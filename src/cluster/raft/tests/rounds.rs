@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 
+use crate::log::Origin;
 use crate::log::replica::{Command, Replica, Round};
 use crate::log::{LogId, Offset};
 use crate::service::{Batch, NewRecord};
@@ -24,7 +25,7 @@ pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
     if batch.expected_offset.is_some_and(|expected| expected != next) {
         return (round.encode().into(), Outcome::Mismatch(next));
     }
-    extent.append(&mut frames, batch.records.iter().map(NewRecord::borrowed), None, 0, 1);
+    extent.append(&mut frames, batch.records.iter().map(NewRecord::borrowed), Origin::default(), 1);
     round.commands.push((LogId::default(), Command::Append(frames.into())));
     (round.encode().into(), Outcome::Appended(next))
 }

@@ -1,15 +1,16 @@
 //! Encodes a record as a frame.
 
 use super::layout::{
-    CHECKSUM_BYTES, MAX_OVERHEAD_BYTES, PREFIX_BYTES, TAG_CRC, TAG_HEADER, TAG_KEY, TAG_MORE,
-    TAG_OFFSET, TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP,
-    TAG_TRANSACTION, TAG_TYPE, TAG_UNSYNCED, TAG_VALUE,
+    CHECKSUM_BYTES, MAX_OVERHEAD_BYTES, PREFIX_BYTES, TAG_CRC, TAG_KEY, TAG_MORE, TAG_OFFSET,
+    TAG_PRODUCER, TAG_RAFT_INDEX, TAG_SEQUENCE, TAG_TERM, TAG_TIMESTAMP, TAG_TRANSACTION, TAG_TYPE,
+    TAG_UNSYNCED, TAG_VALUE,
 };
 use crate::log::format::checksum;
 use crate::log::format::headers;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::protobuf::FieldWriter;
 use crate::log::format::record::{NewRecord, RecordRef};
+use crate::log::format::reserved_headers::{CREATED_MS, MAX_CREATED_BYTES};
 use crate::log::types::Offset;
 
 /// Space for the numeric fields: tags and values at their longest, plus the bytes after them that [`FieldWriter`] may
@@ -30,6 +31,8 @@ pub(in crate::log) struct Stamp {
     pub(in crate::log) producer: Option<ProducerStamp>,
     /// The number that the record's transaction has in this log; 0 if it belongs to none.
     pub(in crate::log) transaction: u64,
+    /// The producer's timestamp, if it is to be added as the last header.
+    pub(in crate::log) created_ms: Option<u64>,
 }
 
 /// The fields that say which batch a record belongs to.
@@ -44,18 +47,23 @@ pub(in crate::log) struct BatchFields {
 /// Appends the frame of `record` to `buffer`.
 pub(in crate::log) fn encode(buffer: &mut Vec<u8>, record: &NewRecord<'_>, stamp: &Stamp) {
     let start = buffer.len();
-    buffer.resize(start + (record.content_bytes() + MAX_OVERHEAD_BYTES) as usize, 0);
+    let created_bytes = stamp.created_ms.map_or(0, |_| MAX_CREATED_BYTES);
+    let max_bytes = record.content_bytes() + created_bytes + MAX_OVERHEAD_BYTES;
+    buffer.resize(start + max_bytes as usize, 0);
     let n_bytes = encode_into(&mut buffer[start..], record, stamp);
     buffer.truncate(start + n_bytes);
 }
 
 /// Writes the frame of `record` to the start of `out`, and returns its length. `out` needs [`MAX_OVERHEAD_BYTES`] more
-/// than the content of the record.
+/// than the content of the record, which includes the header for the stamp's `created_ms`.
 #[inline(always)]
 pub(in crate::log) fn encode_into(out: &mut [u8], record: &NewRecord<'_>, stamp: &Stamp) -> usize {
     let mut end = put_start(out, record.value, record.record_type, stamp);
     if record.key.is_some() || !record.headers.is_empty() {
         end += put_key_and_headers(&mut out[end..], record);
+    }
+    if let Some(created_ms) = stamp.created_ms {
+        end += put_created(&mut out[end..], created_ms);
     }
     put_end(out, end, stamp)
 }
@@ -128,8 +136,22 @@ fn put_key_and_headers(out: &mut [u8], record: &NewRecord<'_>) -> usize {
         fields.bytes(TAG_KEY, key);
     }
     for header in record.headers {
-        headers::encode(&mut fields, TAG_HEADER, header);
+        headers::encode(&mut fields, &header.name, &header.value);
     }
+    fields.len()
+}
+
+#[inline(never)]
+fn put_created(out: &mut [u8], created_ms: u64) -> usize {
+    let mut digits = [0; 20];
+    let digits = &mut digits[..=created_ms.checked_ilog10().unwrap_or(0) as usize];
+    let mut rest = created_ms;
+    for digit in digits.iter_mut().rev() {
+        *digit = b'0' + (rest % 10) as u8;
+        rest /= 10;
+    }
+    let mut fields = FieldWriter::new(out);
+    headers::encode(&mut fields, CREATED_MS, digits);
     fields.len()
 }
 

@@ -244,7 +244,7 @@ proptest! {
             value: &value, key: key.as_deref(), headers: &headers, timestamp_us: None, record_type,
         };
         let batch = BatchFields { has_more, raft_index };
-        let stamp = Stamp { offset: Offset(offset), term, timestamp_us, unsynced, batch, transaction, producer: None };
+        let stamp = Stamp { offset: Offset(offset), term, timestamp_us, unsynced, batch, transaction, ..Stamp::default() };
         let frame = encoded(&record, &stamp);
         prop_assert_eq!(frame_len(*frame.first_chunk().expect("a prefix")), Ok(frame.len() as u64));
         let decoded = decode(&frame).expect("the encoded record");

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::random::Random;
+use crate::log::Origin;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Cursor, LogId, LogName, LogSettings, NewRecord, Offset};
@@ -124,7 +125,7 @@ pub(super) fn append_by(
     let mut extent = Extent { next: Offset(next), ..Extent::default() };
     let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
-    extent.append(&mut frames, records, producer, 0, next + 1);
+    extent.append(&mut frames, records, Origin { producer, ..Origin::default() }, next + 1);
     (log, Command::Append(frames.into()))
 }
 

@@ -9,6 +9,7 @@ use super::history::History;
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, follow, for_each_end, n_entries, receive, seeds};
 use super::random::Random;
+use crate::log::Origin;
 use crate::log::replica::{Checkpoint, Command, Extent, LogCopy, Replica};
 use crate::log::{
     Header, LogError, LogId, LogName, LogSettings, NewRecord, Offset, PackOptions, PackStatus,
@@ -59,7 +60,7 @@ impl Updates {
         });
         let mut extent = Extent { next: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
-        extent.append(&mut frames, records, None, 0, self.history.rounds.len() as u64);
+        extent.append(&mut frames, records, Origin::default(), self.history.rounds.len() as u64);
         self.history.push(vec![(LOG, Command::Append(frames.into()))]);
         self.records.extend(batch);
     }

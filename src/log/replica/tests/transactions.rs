@@ -9,6 +9,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, for_each_end, n_entries, receive};
 use super::random::Random;
 use super::snapshots::copy;
+use crate::log::Origin;
 use crate::log::fs::FileSystem;
 use crate::log::member::EntryId;
 use crate::log::replica::{Checkpoint, Command, EntryKind, Extent, Replica, WalEntry};
@@ -56,7 +57,12 @@ impl Script {
         let record = NewRecord { key: Some(b"k"), ..NewRecord::new(&[7; 450]) };
         let mut extent = Extent { next: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
-        extent.append(&mut frames, [record].into_iter(), None, number, 1);
+        extent.append(
+            &mut frames,
+            [record].into_iter(),
+            Origin { transaction: number, ..Origin::default() },
+            1,
+        );
         self.records.push(number);
         self.push(Command::Append(frames.into()))
     }

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{Appended, BatchCodec, LogError, LogName, Offset, ProducerError};
+use crate::log::{
+    Appended, BatchCodec, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError,
+};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
@@ -18,7 +20,9 @@ use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError};
+use crate::service::{
+    AppendOptions, Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError,
+};
 use crate::wire::kafka::batch::RecordBatch;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::request::Produce;
@@ -246,6 +250,7 @@ async fn submit_batch(
         // The log would do this too, but on a copy of the records.
         batch.records.iter_mut().for_each(NewRecord::forget_times);
     }
+    count_times_near_limit(&mut batch.records, max_record_bytes);
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
     let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
@@ -254,10 +259,21 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let submit = log.submit_with_limit(batch, producer, record_limit);
+    let submit =
+        log.submit_with(batch, producer, AppendOptions { record_limit, keeps_times: true });
     let pending = call.broker.batch_cache.keep(log, resendable, transaction, submit).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+}
+
+/// Adds the header with the producer's timestamp to each record that it could make too large. The limit then counts
+/// that header, whether the log will need it or not.
+fn count_times_near_limit(records: &mut [NewRecord], max_record_bytes: u64) {
+    for record in records {
+        if record.content_bytes() + MAX_CREATED_BYTES > max_record_bytes {
+            record.keep_time_in_header();
+        }
+    }
 }
 
 /// Returns the number that a batch's transaction has in its log, or 0 if the batch belongs to none.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use tempfile::TempDir;
 
+use crate::log::Origin;
 use crate::log::catalog::{Change, LogEntry, TransactionChange};
 use crate::log::format::record::NewRecord;
 use crate::log::transactions::{OUTCOMES_FILE, TransactionOutcome};
@@ -134,7 +135,7 @@ impl Scene {
         number: u64,
     ) -> Result<Appended, LogError> {
         let mut results = self.log.append_with(&mut WriteBuffer::default(), |group| {
-            group.add(records.iter(), None, 0, None, number);
+            group.add(records.iter(), None, 0, Origin { transaction: number, ..Origin::default() });
         });
         results.remove(0)
     }
