@@ -18,7 +18,7 @@ use crate::log::packing::options::PackOptions;
 use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::received::{FrameSource, ReceivedBatch};
 use crate::log::writing::writer::WriteBuffer;
 
 impl Frames {
@@ -74,8 +74,8 @@ pub(in crate::log) struct Receiver {
     pub(in crate::log) compresses: bool,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
-    /// Whether each pack that is written from copied frames is read back and decoded before the log gets it.
-    pub(in crate::log) reads_packs_back: bool,
+    /// Foreign frames are verified, and their packs are read back and decoded before the log gets them.
+    pub(in crate::log) source: FrameSource,
 }
 
 impl Receiver {
@@ -87,7 +87,7 @@ impl Receiver {
             buffer,
             compresses: false,
             is_standalone: false,
-            reads_packs_back: true,
+            source: FrameSource::Foreign,
         }
     }
 
@@ -141,7 +141,7 @@ impl Receiver {
             Some(pack) => pack,
             None => self.log.begin_pack(compresses, frames.compacted_to)?,
         };
-        pack.is_read_back = self.reads_packs_back;
+        pack.source = self.source;
         // A pack that has taken only some of the frames is dropped.
         pack.put_copied(frames, self.is_standalone)?;
         self.pack = Some(pack);
@@ -150,7 +150,7 @@ impl Receiver {
 
     fn append_plain(&mut self, frames: &Frames) -> Result<(), LogError> {
         self.end_pack()?;
-        let mut batch = ReceivedBatch::copied(&frames.bytes, None)?;
+        let mut batch = ReceivedBatch::copied(&frames.bytes, None, self.source)?;
         batch.is_standalone = self.is_standalone;
         let active = |log: &Log| log.view().segments().last().map(|active| active.base);
         let before = active(&self.log);

@@ -71,6 +71,7 @@ use crate::log::member::MemberLog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::ProducerBudget;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
+pub(crate) use crate::log::writing::received::FrameSource;
 use crate::log::writing::writer::WriteBuffer;
 
 /// The WAL and the logs of a running node.

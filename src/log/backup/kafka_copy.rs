@@ -13,6 +13,7 @@ use crate::log::format::record::TYPE_LOST;
 use crate::log::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
+use crate::log::writing::received::FrameSource;
 use crate::log::writing::writer::unix_micros;
 
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.
@@ -60,7 +61,7 @@ impl BackupDir {
     pub(crate) fn open_kafka_copy(&self, entry: &LogEntry) -> Result<KafkaCopy, LogError> {
         let mut copy = self.open_log(entry)?;
         // Kafka still has the records, and decoding a pack again would take a sixth of the CPU time of the copy.
-        copy.receiver.reads_packs_back = false;
+        copy.receiver.source = FrameSource::Own;
         let max_record_bytes =
             entry.settings.max_record_bytes.unwrap_or(0).max(DEFAULT_MAX_RECORD_BYTES);
         let time_us = copy.log().last_timestamp_us().unwrap_or(0);

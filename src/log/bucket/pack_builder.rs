@@ -13,6 +13,7 @@ use crate::log::packing::new_pack::{copy_frames, verify};
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::PackWriter;
 use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::FrameSource;
 
 /// What messages call the pack.
 const NAME: &str = "a pack for the bucket";
@@ -67,7 +68,8 @@ impl PackBuilder {
     /// Verifies frames, and adds them without their Raft index.
     pub(crate) fn add(&mut self, frames: &Frames) -> Result<(), LogError> {
         self.writer.head.compacted_to = self.compacted_to().max(frames.compacted_to);
-        self.ends_batch = copy_frames(&mut self.writer, Path::new(NAME), frames, true)?;
+        self.ends_batch =
+            copy_frames(&mut self.writer, Path::new(NAME), frames, true, FrameSource::Foreign)?;
         Ok(())
     }
 

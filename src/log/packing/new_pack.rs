@@ -15,6 +15,7 @@ use crate::log::segments::pack::{Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
 use crate::log::types::{LogError, Offset};
+use crate::log::writing::received::FrameSource;
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]
@@ -23,8 +24,9 @@ pub(in crate::log) struct NewPack {
     store_path: PathBuf,
     index_path: Option<PathBuf>,
     pub(super) writer: PackWriter,
-    /// Whether [`NewPack::finish`] verifies the store. It has to if the pack becomes the only copy of its records.
-    pub(in crate::log) is_read_back: bool,
+    /// With `Own`, neither the copied frames nor the finished store are verified. The pack must not become the only
+    /// copy of its records then.
+    pub(in crate::log) source: FrameSource,
 }
 
 impl NewPack {
@@ -32,7 +34,13 @@ impl NewPack {
     pub(in crate::log) fn create(dir: &LogDir, head: PackHead) -> Result<NewPack, LogError> {
         let (store_path, file) = dir.create_successor(&dir.store_path(head.base))?;
         let writer = PackWriter::new(file, head);
-        Ok(NewPack { dir: dir.clone(), store_path, index_path: None, writer, is_read_back: true })
+        Ok(NewPack {
+            dir: dir.clone(),
+            store_path,
+            index_path: None,
+            writer,
+            source: FrameSource::Foreign,
+        })
     }
 
     pub(in crate::log) const fn head(&self) -> &PackHead {
@@ -60,7 +68,7 @@ impl NewPack {
         frames: &Frames,
         is_standalone: bool,
     ) -> Result<(), LogError> {
-        copy_frames(&mut self.writer, &self.store_path, frames, is_standalone)?;
+        copy_frames(&mut self.writer, &self.store_path, frames, is_standalone, self.source)?;
         let head = self.head();
         if head.compacted_to == Offset(0) && head.n_records != head.end.since(head.base) {
             let reason = format!("a record before {} is missing", head.end);
@@ -73,7 +81,7 @@ impl NewPack {
     pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
-        if self.is_read_back {
+        if self.source == FrameSource::Foreign {
             verify(&pack).map_err(|error| LogError::io("verify", &self.store_path, error))?;
         }
         let (path, index) = self.dir.create_successor(&self.dir.index_path(pack.head.base))?;
@@ -117,13 +125,16 @@ pub(in crate::log) fn copy_frames(
     path: &Path,
     frames: &Frames,
     is_standalone: bool,
+    source: FrameSource,
 ) -> Result<bool, LogError> {
     let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
     let mut encoded = Vec::new();
+    let is_checked = source == FrameSource::Own;
     let mut ends_batch = true;
     let mut rest = &frames.bytes[..];
     while !rest.is_empty() {
-        let decoded = split_frame(rest).and_then(|(it, after)| Ok((frame::decode(it)?, after)));
+        let decoded = split_frame(rest)
+            .and_then(|(it, after)| Ok((frame::decode_with(it, is_checked)?, after)));
         let (record, after) =
             decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
         // Timestamps must not decrease, but the placeholders for lost records are exempt. Suppose that an earlier

@@ -13,7 +13,7 @@ use crate::log::format::message::DecodeError;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
-use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::received::{FrameSource, ReceivedBatch};
 use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
@@ -29,6 +29,17 @@ impl Replica {
         &self,
         id: EntryId,
         entry: Option<WalEntry<'_>>,
+        changed: &mut dyn FnMut(LogId),
+    ) -> Result<bool, LogError> {
+        self.apply_from(id, entry, FrameSource::Foreign, changed)
+    }
+
+    /// Like [`Replica::apply`], for a caller that knows whether this process has encoded the entry.
+    pub(crate) fn apply_from(
+        &self,
+        id: EntryId,
+        entry: Option<WalEntry<'_>>,
+        source: FrameSource,
         changed: &mut dyn FnMut(LogId),
     ) -> Result<bool, LogError> {
         let mut applier = self.applier.lock();
@@ -50,7 +61,7 @@ impl Replica {
                 applier.n_executed += n_edits;
                 continue;
             }
-            let executed = self.execute(id, *log, command, &mut applier.buffer);
+            let executed = self.execute(id, *log, command, source, &mut applier.buffer);
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
             applier.n_executed += 1;
@@ -113,6 +124,7 @@ impl Replica {
         entry: EntryId,
         id: LogId,
         command: &Command<'_>,
+        source: FrameSource,
         buffer: &mut WriteBuffer,
     ) -> Result<(), LogError> {
         let log = match (self.log(id), command) {
@@ -130,7 +142,7 @@ impl Replica {
         };
         let name = &log.name;
         match command {
-            Command::Append(frames) => self.append(&log, entry, frames, buffer)?,
+            Command::Append(frames) => self.append(&log, entry, frames, source, buffer)?,
             Command::Trim(lowest) => {
                 log.trim(*lowest);
                 self.state().reshaped_before = entry.index + 1;
@@ -169,11 +181,12 @@ impl Replica {
         log: &Arc<AppliedLog>,
         entry: EntryId,
         frames: &[u8],
+        source: FrameSource,
         buffer: &mut WriteBuffer,
     ) -> Result<(), LogError> {
         self.with_log(log, |open| {
             let appended = log.producers.with_table(open, |producers| {
-                let received = ReceivedBatch::copied(frames, Some(entry))?;
+                let received = ReceivedBatch::copied(frames, Some(entry), source)?;
                 open.append_received(&received, buffer)?;
                 producers.note_received(open, &received);
                 Ok(())

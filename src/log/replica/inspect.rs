@@ -19,7 +19,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{EntryId, LogError, LogId, LogName};
-use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::received::{FrameSource, ReceivedBatch};
 
 impl MemberLog {
     /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.
@@ -192,7 +192,7 @@ fn after_replay(
         for command in round.commands.into_iter().filter(|(log, _)| *log == LogId::default()) {
             match command.1 {
                 Command::Append(frames) => {
-                    let batch = ReceivedBatch::copied(&frames, None)?;
+                    let batch = ReceivedBatch::copied(&frames, None, FrameSource::Foreign)?;
                     summary.next_offset = batch.first_offset.plus(batch.size.n_records);
                 }
                 Command::Trim(lowest) | Command::DeleteRecords(lowest) => {

@@ -10,6 +10,19 @@ use crate::log::format::frame;
 use crate::log::format::record::RecordRef;
 use crate::log::types::{EntryId, LogError, Offset};
 
+/// Where frames come from, which decides whether their checksums are verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FrameSource {
+    /// A peer, a server or a file. The checksums are the only protection against damage on the way.
+    Foreign,
+    /// This process has just encoded them.
+    #[cfg_attr(
+        not(feature = "program"),
+        allow(dead_code, reason = "only a node or a copy of Kafka")
+    )]
+    Own,
+}
+
 /// The frames of a batch, each of which was found intact.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ReceivedBatch<'a> {
@@ -35,21 +48,23 @@ impl<'a> ReceivedBatch<'a> {
         frames: &'a [u8],
         entry: EntryId,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        ReceivedBatch::check(frames, Some(entry), true)
+        ReceivedBatch::check(frames, Some(entry), true, FrameSource::Foreign)
     }
 
     /// Checks that `frames` are consecutive records, of any batches.
     pub(in crate::log) fn copied(
         frames: &'a [u8],
         entry: Option<EntryId>,
+        source: FrameSource,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        ReceivedBatch::check(frames, entry, false)
+        ReceivedBatch::check(frames, entry, false, source)
     }
 
     fn check(
         frames: &'a [u8],
         entry: Option<EntryId>,
         is_one_batch: bool,
+        source: FrameSource,
     ) -> Result<ReceivedBatch<'a>, LogError> {
         let index = entry.map_or(0, |entry| entry.index);
         let rejected = |reason: String| LogError::EntryRefused { index, reason };
@@ -62,9 +77,13 @@ impl<'a> ReceivedBatch<'a> {
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
-            let record = frame::decode(bytes).map_err(|reason| {
-                rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
-            })?;
+            let record =
+                frame::decode_with(bytes, source == FrameSource::Own).map_err(|reason| {
+                    rejected(format!(
+                        "record {} of its batch can't be read: {reason}",
+                        size.n_records
+                    ))
+                })?;
             let batch = record.batch();
             let is_named = is_one_batch && batch.raft_index != 0;
             if is_named && entry != Some(EntryId { index: batch.raft_index, term: record.term }) {

@@ -22,7 +22,7 @@ use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
 use crate::log::member::{EntryId, MemberLog};
-use crate::log::replica::{Checkpoint, Replica, WalEntry};
+use crate::log::replica::{Checkpoint, FrameSource, Replica, WalEntry};
 use crate::log::{LogError, LogId, Offset};
 
 /// The read size for one replication request, counted without compression. A larger batch is sent alone.
@@ -119,9 +119,17 @@ impl SharedLog {
         knows_all.then_some(applied.index)
     }
 
+    /// The term in which this node leads, if it does. No leader continues its term after a restart, so this process
+    /// has encoded all entries of that term.
+    fn led_term(&self) -> Option<u64> {
+        let metrics = self.metrics.get()?.borrow_watched();
+        (metrics.state == ServerState::Leader).then_some(metrics.vote.leader_id.term)
+    }
+
     /// Applies committed entries, and returns for each whether it was executed. Waits while the disk is full.
     pub(crate) async fn apply(&self, entries: Vec<EntryOf<Types>>) -> io::Result<Vec<bool>> {
         let log = self.clone();
+        let led_term = self.led_term();
         let applied = blocking(&self.replica, move |replica| {
             let mut executed = Vec::with_capacity(entries.len());
             let mut changed = Vec::new();
@@ -130,7 +138,11 @@ impl SharedLog {
                 entries[executed.len()..].iter().try_for_each(|entry| {
                     let id = entry_id(entry.log_id);
                     let entry = wal_entry(entry)?;
-                    let is_executed = replica.apply(id, entry, &mut |log| {
+                    // The checksums of the frames are what shows that decompression has restored them.
+                    let is_own =
+                        led_term == Some(id.term) && !entry.is_some_and(WalEntry::is_compressed);
+                    let source = if is_own { FrameSource::Own } else { FrameSource::Foreign };
+                    let is_executed = replica.apply_from(id, entry, source, &mut |log| {
                         changed.push(log);
                         note_step();
                     });
