@@ -9,28 +9,39 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 /// longer limit on bodies allows larger windows.
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
-/// Decodes with the C library, which is several times as fast as [`Zstd`]. It writes straight into the result, so no
+/// Decodes with the C library, which is several times as fast as [`Zstd`]. It writes straight into a buffer, so no
 /// window takes memory. Returns `None` if the data is damaged or has more than `max_bytes`: [`Zstd`] then says which.
 #[cfg(feature = "zstd")]
 pub(crate) fn decode_quickly(compressed: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
-    use std::cell::RefCell;
-
     use ::zstd::zstd_safe::DCtx;
 
-    /// Most senders don't declare the length, and few records shrink to less than this part of their size.
-    const LIKELY_RATIO: usize = 16;
+    use crate::locks::Mutex;
 
-    thread_local! {
-        static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
-    }
-    let decode = |capacity| {
-        let mut out = Vec::with_capacity(capacity);
-        CONTEXT.with_borrow_mut(|context| context.decompress(&mut out, compressed)).ok()?;
-        out.shrink_to_fit();
-        Some(out).filter(|out| out.len() <= max_bytes)
+    /// Most senders don't declare the length, so data is decoded into a buffer of this size, and then copied. A new
+    /// buffer that is large enough would take fresh pages from the system each time, which costs more than the copy.
+    const BUFFER_BYTES: usize = 1 << 20;
+    const MAX_IDLE: usize = 4;
+
+    static IDLE: Mutex<Vec<(DCtx<'static>, Vec<u8>)>> = Mutex::new(Vec::new());
+
+    let idle = IDLE.lock().pop();
+    let (mut context, mut buffer) =
+        idle.unwrap_or_else(|| (DCtx::create(), Vec::with_capacity(BUFFER_BYTES)));
+    let decoded = match context.decompress(&mut buffer, compressed) {
+        Ok(_) => Some(buffer.clone()),
+        Err(_) if max_bytes <= BUFFER_BYTES => None,
+        Err(_) => {
+            let mut out = Vec::with_capacity(max_bytes);
+            let decoded = context.decompress(&mut out, compressed);
+            out.shrink_to_fit();
+            decoded.is_ok().then_some(out)
+        }
     };
-    let likely = Some(LIKELY_RATIO * compressed.len()).filter(|likely| *likely < max_bytes);
-    likely.and_then(decode).or_else(|| decode(max_bytes))
+    let mut idle = IDLE.lock();
+    if idle.len() < MAX_IDLE {
+        idle.push((context, buffer));
+    }
+    decoded.filter(|out| out.len() <= max_bytes)
 }
 
 /// Leaves all data to [`Zstd`], since this build lacks the C library.
@@ -143,6 +154,15 @@ mod tests {
     fn sample(random: &mut fastrand::Rng) -> Vec<u8> {
         let words = (0..random.usize(1..300)).map(|_| format!("word-{} ", random.u16(..300)));
         words.collect::<String>().into_bytes()
+    }
+
+    #[test]
+    fn data_that_is_longer_than_the_reused_buffer_is_decoded_whole() {
+        for n_bytes in [1 << 20, (1 << 20) + 1, 7, 3 << 20, 0] {
+            let plain = Vec::from_iter((0..n_bytes).map(|n: usize| (n / 1000) as u8));
+            let frame = ::zstd::stream::encode_all(&plain[..], 1).unwrap();
+            assert!(decode_quickly(&frame, 4 << 20) == Some(plain), "{n_bytes} bytes");
+        }
     }
 
     #[test]
