@@ -9,8 +9,9 @@ import tempfile
 import time
 import uuid
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field
+from http.client import HTTPConnection
 from pathlib import Path
 from struct import pack, unpack_from
 
@@ -48,10 +49,12 @@ class Brokers:
         (name_length,) = unpack_from(">h", response, 8)
         return unpack_from(">h", response, 10 + name_length)[0]
 
-    def create_topic(self, n_partitions: int) -> str:
+    def create_topic(self, n_partitions: int, settings: dict[str, str] | None = None) -> str:
         """Creates a topic that every broker has a copy of, and waits until its partitions respond."""
         topic = f"proglog-bench-{uuid.uuid4().hex[:12]}"
-        definition = string(topic) + pack(">ih", n_partitions, len(self.pids)) + array([]) + array([])
+        n_replicas = len(self.metadata()["brokers"])
+        configs = [string(name) + string(value) for name, value in (settings or {}).items()]
+        definition = string(topic) + pack(">ih", n_partitions, n_replicas) + array([]) + array(configs)
         error = self.ask_controller(CREATE_TOPICS, 4, definition, b"\0")
         assert not error, f"{self.address} responds to CreateTopics with the error code {error}"
         self.topics.append(topic)
@@ -136,9 +139,18 @@ def kafka_at(address: str, *brokers: str) -> Brokers:
 
 
 class Proglog(Brokers):
-    def grpc_address(self) -> str:
+    def address_of(self, protocol: str) -> str:
         host, port = self.address.split(":")
-        return f"{host}:{int(port) - PROTOCOLS.index('kafka') + PROTOCOLS.index('grpc')}"
+        return f"{host}:{int(port) - PROTOCOLS.index('kafka') + PROTOCOLS.index(protocol)}"
+
+    def grpc_address(self) -> str:
+        return self.address_of("grpc")
+
+    def http_get(self, path: str) -> tuple[int, bytes]:
+        with closing(HTTPConnection(self.address_of("http"), timeout=TIMEOUT_SECONDS)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read()
 
     def folders_of(self, topic: str) -> list[Path]:
         """Each server has only one topic, so all its files count, also the WAL."""
@@ -186,8 +198,8 @@ def enter_scratch_directory(stack: ExitStack) -> None:
 
 
 @contextmanager
-def serve(binary: str, n_nodes: int) -> Iterator[Proglog]:
-    """Yields a new cluster in its default settings, or a standalone server if `n_nodes` is 0."""
+def serve(binary: str, n_nodes: int, *more_flags: str) -> Iterator[Proglog]:
+    """Yields a new cluster, or a standalone server if `n_nodes` is 0."""
     with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
         servers = Servers(Path(folder))
         names = NAMES[: n_nodes or 1]
@@ -195,6 +207,7 @@ def serve(binary: str, n_nodes: int) -> Iterator[Proglog]:
         try:
             for name in names:
                 flags = [f"--{each}-addr={servers.address(name, each)}" for each in ("http", "grpc", "kafka")]
+                flags += more_flags
                 program, node = [binary, "-q", "-d", servers.folder / name], f"--node-name={name}"
                 if n_nodes == 1:
                     for command in ["append"], ["cluster", "init", node]:
