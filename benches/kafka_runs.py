@@ -8,8 +8,9 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -91,12 +92,20 @@ def prepare(brokers: Brokers) -> None:
     brokers.wait_until_idle(0.2)
 
 
-def produce_and_consume(brokers: Brokers, topic: str, n_partitions: int, records: Records) -> Figures:
+def produce_and_consume(
+    brokers: Brokers, topic: str, n_partitions: int, records: Records, n_producers: int = 1
+) -> Figures:
     """Rates are in k/s, and CPU times (µs) and bytes are for each record. `ended` is the time of the last record."""
-    lines, n_records = records.file(), records.n_records
+    share = replace(records, n_records=records.n_records // n_producers)
+    lines, n_records = share.file(), share.n_records * n_producers
+
+    def produce() -> None:
+        with ThreadPoolExecutor(n_producers) as pool:
+            list(pool.map(lambda _: brokers.produce(topic, lines, *records.flags()), range(n_producers)))
+
     prepare(brokers)
     cpu, wire = [brokers.cpu_seconds()], [loopback_bytes()]
-    producing = seconds_of(lambda: brokers.produce(topic, lines, *records.flags()))
+    producing = seconds_of(produce)
     ended = time.monotonic()
     brokers.wait_until_idle(PACKER_PAUSE_SECONDS if records.is_compressed else 0.2)
     cpu.append(brokers.cpu_seconds())
