@@ -14,6 +14,16 @@ fn the_environment_chooses_the_forms_of_a_debug_build() {
 }
 
 #[test]
+fn linux_accepts_a_writeback_of_a_file_and_of_nothing_else() {
+    let file = tempfile::tempfile().expect("a file");
+    super::linux::start_writeback(&file, 1 << 33..1 << 34).expect("started");
+    let (_, pipe) = std::io::pipe().expect("a pipe");
+    let pipe = std::os::fd::OwnedFd::from(pipe).into();
+    let error = super::linux::start_writeback(&pipe, 0..1).expect_err("a pipe has no disk");
+    assert_eq!(error.kind(), ErrorKind::NotSeekable);
+}
+
+#[test]
 fn a_portable_sync_reports_its_failure() {
     super::portable::sync_data(&tempfile::tempfile().expect("a file")).expect("synced");
     let (_, pipe) = std::io::pipe().expect("a pipe");

@@ -150,6 +150,24 @@ fn a_commit_shows_no_record_of_an_entry_that_is_being_appended() {
 }
 
 #[test]
+fn forgotten_entries_keep_their_segments_until_those_are_removed_even_after_a_restart() {
+    let (dir, member) = with_ten();
+    member.commit(9).expect("a commit");
+    member.forget_up_to(id(5, 1)).expect("a new snapshot");
+    assert_eq!(member.entries(5..9, 1).expect_err("forgotten").code(), "no_such_entry");
+    drop(member);
+    let member = MemberLog::open(&dir.path().join("log"), small()).expect("the member");
+    assert_eq!(member.log().lowest_offset(), Offset(0));
+    let n_bytes = member.store_bytes();
+    // An append holds this lock, so the removal must not need it.
+    let _appending = member.files();
+    member.remove_purged().expect("a removal");
+    assert_eq!(member.log().lowest_offset(), Offset(6));
+    assert_eq!(*member.purged_bytes.lock() + member.store_bytes(), n_bytes);
+    assert_eq!(member.entries(6..9, u64::MAX).expect("entries").len(), 3);
+}
+
+#[test]
 fn a_snapshot_keeps_what_follows_its_entry_and_wipes_any_other_log() {
     let (dir, member) = with_ten();
     member.commit(9).expect("a commit");
