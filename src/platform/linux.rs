@@ -12,7 +12,7 @@ use rustix::thread::futex;
 
 #[cfg(feature = "program")]
 pub(super) use self::server::*;
-pub(super) use super::writeback::start_writeback;
+pub(super) use super::libc_calls::{is_only_handle, start_writeback};
 
 pub(super) fn base_dir_flags() -> OFlags {
     OFlags::PATH | OFlags::DIRECTORY

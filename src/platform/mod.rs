@@ -4,10 +4,10 @@
 //! forms if `PROGLOG_PORTABLE` is 1, so that the same build can test both.
 
 #[cfg(target_os = "linux")]
+mod libc_calls;
+#[cfg(target_os = "linux")]
 mod linux;
 mod portable;
-#[cfg(target_os = "linux")]
-mod writeback;
 
 use std::fs::File;
 use std::io;
@@ -60,6 +60,9 @@ switched! {
 
     /// Starts to write the dirty pages of a range to the disk, or fails with `Unsupported`. Makes nothing durable.
     fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()>;
+
+    /// Whether no other handle of any process refers to the file, or fails with `Unsupported`.
+    fn is_only_handle(file: &File) -> io::Result<bool>;
 
     /// Makes a file's content durable.
     fn sync_data(file: &File) -> io::Result<()>;

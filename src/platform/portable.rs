@@ -34,6 +34,11 @@ pub(super) fn start_writeback(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
+/// The caller leaves a removed file to the file system instead.
+pub(super) fn is_only_handle(_: &File) -> io::Result<bool> {
+    Err(ErrorKind::Unsupported.into())
+}
+
 pub(super) fn sync_data(file: &File) -> io::Result<()> {
     sync_all(file)
 }

@@ -136,7 +136,7 @@ fn is_in_path(source: &Source, at: usize) -> bool {
 
 pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
     const UNSAFE: [&str; 4] =
-        ["log/system/mmap.rs", "log/format/checksum/lanes.rs", "platform/writeback.rs", "main.rs"];
+        ["log/system/mmap.rs", "log/format/checksum/lanes.rs", "platform/libc_calls.rs", "main.rs"];
     if UNSAFE.contains(&source.path.as_str()) {
         return Vec::new();
     }

@@ -98,10 +98,14 @@ impl Log {
         if pack.head.base < self.view.lowest() || !inputs.iter().all(is_listed) {
             return Ok(false);
         }
+        let reclaim = self.dir.fs.prepare_removal(&self.dir.store_path(pack.head.base));
         self.commit_pack(new, &mut lock)?;
         // Retention must not remove the pack while inputs are left, so a failure stops all writing.
         let finished = self.replace_inputs(inputs, new, pack);
         finished.map_err(|failure| self.writer().latch(failure.into_unknown()))?;
+        if let Some(reclaim) = reclaim {
+            reclaim();
+        }
         Ok(true)
     }
 

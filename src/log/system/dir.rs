@@ -198,8 +198,12 @@ impl LogDir {
             self.sync()?;
         }
         if files.has_store {
+            let reclaim = self.fs.prepare_removal(&self.store_path(files.base));
             self.remove_if_there(&self.store_path(files.base))?;
             self.sync()?;
+            if let Some(reclaim) = reclaim {
+                reclaim();
+            }
         }
         Ok(())
     }

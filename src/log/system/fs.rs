@@ -4,6 +4,7 @@ mod interface;
 mod os;
 mod ownership;
 mod place;
+mod reclaim;
 mod whole;
 mod write_behind;
 

@@ -127,6 +127,12 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     /// # Errors
     /// The errors of `unlink`.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
+    /// Announces that a file which may be large is about to be removed or replaced. Once that is durable, the log calls
+    /// the result, which may then free the file's blocks gradually. By default the removal frees them.
+    fn prepare_removal(&self, path: &Path) -> Option<Box<dyn FnOnce()>> {
+        let _ = path;
+        None
+    }
     /// Removes an empty directory. Only named logs and cluster nodes need it.
     ///
     /// # Errors

@@ -12,7 +12,7 @@ use rustix::fs::{AtFlags, FlockOperation, OFlags, renameat, unlinkat};
 use super::interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 use super::ownership::Ownership;
 use super::place::Place;
-use super::write_behind;
+use super::{reclaim, write_behind};
 use crate::log::system::mmap::{MappedFile, Mapping};
 use crate::platform;
 
@@ -22,6 +22,7 @@ use crate::platform;
 /// follows another user's symbolic link only to something that this user owns.
 ///
 /// One thread of the process asks the disk to write each completed MiB of a file, so that no sync has much to write.
+/// Another frees the blocks of large removed segments gradually.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsFileSystem;
 
@@ -83,6 +84,14 @@ impl FileSystem for OsFileSystem {
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         let place = Place::of(path)?;
         Ok(unlinkat(&place.dir, place.name, AtFlags::empty())?)
+    }
+
+    fn prepare_removal(&self, path: &Path) -> Option<Box<dyn FnOnce()>> {
+        let file = File::from(Place::of(path).ok()?.open(OFlags::RDWR).ok()?);
+        if !reclaim::is_worthwhile(&file).ok()? {
+            return None;
+        }
+        Some(Box::new(|| reclaim::start(file)))
     }
 
     fn remove_dir(&self, dir: &Path) -> io::Result<()> {
