@@ -13,7 +13,6 @@ use crate::log::{
 use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
-use crate::wire::v1;
 
 #[derive(Debug)]
 pub(crate) enum Request {

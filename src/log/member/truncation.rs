@@ -3,7 +3,7 @@
 
 use super::{MemberLog, RaftFiles};
 use crate::log::raft::{Boundary, Keep, Pending};
-use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::types::{EntryId, LogError};
 
 impl MemberLog {
     /// Truncates the tail: removes the entries after `index`, or all of them if it is `None`. Returns once the removal
