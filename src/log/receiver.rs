@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::packing::new_pack::NewPack;
@@ -18,7 +19,7 @@ use crate::log::packing::options::PackOptions;
 use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::{FrameSource, ReceivedBatch};
+use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Frames {

@@ -67,11 +67,11 @@ pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
+pub(crate) use crate::log::format::frame_source::FrameSource;
 use crate::log::member::MemberLog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::ProducerBudget;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
-pub(crate) use crate::log::writing::received::FrameSource;
 use crate::log::writing::writer::WriteBuffer;
 
 /// The WAL and the logs of a running node.

@@ -8,12 +8,12 @@ use std::ops::Range;
 use super::kafka_record::{Encoder, KafkaRecord, Unstorable, digest_of};
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::LogEntry;
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::TYPE_LOST;
 use crate::log::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::reading::frames::Frames;
 use crate::log::types::{DEFAULT_MAX_RECORD_BYTES, LogConfig, LogError, Offset};
-use crate::log::writing::received::FrameSource;
 use crate::log::writing::writer::unix_micros;
 
 /// Frames are handed to the log in pieces of this size, which stay in the processor's cache.

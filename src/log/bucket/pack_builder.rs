@@ -8,12 +8,12 @@ use super::memory_file::MemoryFile;
 use super::pack_info::PackInfo;
 use crate::locks::Mutex;
 use crate::log::format::compression::CAN_COMPRESS;
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::PackHead;
 use crate::log::packing::new_pack::{copy_frames, verify};
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::PackWriter;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::FrameSource;
 
 /// What messages call the pack.
 const NAME: &str = "a pack for the bucket";

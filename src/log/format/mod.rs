@@ -7,6 +7,7 @@ pub(in crate::log) mod checksum;
 pub(in crate::log) mod compression;
 pub(in crate::log) mod frame;
 pub(in crate::log) mod frame_search;
+pub(in crate::log) mod frame_source;
 pub(in crate::log) mod headers;
 pub(in crate::log) mod item;
 pub(in crate::log) mod message;

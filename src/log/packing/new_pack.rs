@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::log::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::{PackHead, split_frame};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::reading::frames::Frames;
@@ -15,7 +16,6 @@ use crate::log::segments::pack::{Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::FrameSource;
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]

@@ -9,11 +9,12 @@ use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};
 use crate::log::catalog::{Catalog, Extent, LogSettings};
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
-use crate::log::writing::received::{FrameSource, ReceivedBatch};
+use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {

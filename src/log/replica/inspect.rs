@@ -11,6 +11,7 @@ use super::round::{Command, Round};
 use super::wal_entry::{EntryKind, WalEntry};
 use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
 use crate::log::member::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::raft::RaftDir;
@@ -19,7 +20,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{EntryId, LogError, LogId, LogName};
-use crate::log::writing::received::{FrameSource, ReceivedBatch};
+use crate::log::writing::received::ReceivedBatch;
 
 impl MemberLog {
     /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.

@@ -7,21 +7,9 @@ use std::iter;
 
 use super::batch::BatchSize;
 use crate::log::format::frame;
+use crate::log::format::frame_source::FrameSource;
 use crate::log::format::record::RecordRef;
 use crate::log::types::{EntryId, LogError, Offset};
-
-/// Where frames come from, which decides whether their checksums are verified.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FrameSource {
-    /// A peer, a server or a file. The checksums are the only protection against damage on the way.
-    Foreign,
-    /// This process has just encoded them.
-    #[cfg_attr(
-        not(feature = "program"),
-        allow(dead_code, reason = "only a node or a copy of Kafka")
-    )]
-    Own,
-}
 
 /// The frames of a batch, each of which was found intact.
 #[derive(Clone, Copy, Debug)]
