@@ -69,6 +69,8 @@ pub mod cli;
 pub mod client;
 #[cfg(feature = "program")]
 pub mod cluster;
+#[cfg(feature = "program")]
+mod decoding;
 #[cfg(feature = "text")]
 mod encoding;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]

@@ -3,22 +3,26 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 17] = [
+const LAYERS: [(&str, &[&str]); 18] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
     ("encoding", &[]),
     ("net", &[]),
     ("zstd", &[]),
-    ("text", &["log"]),
+    ("decoding", &[]),
+    ("text", &["log", "decoding"]),
     ("wire", &["text", "log", "zstd"]),
     ("security", &["encoding", "net"]),
     ("telemetry", &[]),
     ("bucket", &["log", "text"]),
-    ("service", &["bucket", "log", "text", "wire", "security", "telemetry"]),
+    ("service", &["bucket", "decoding", "log", "text", "wire", "security", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
-    ("server", &["service", "log", "text", "wire", "security", "telemetry", "zstd"]),
-    ("client", &["service", "log", "text", "wire", "security", "telemetry", "encoding", "net"]),
+    ("server", &["service", "decoding", "log", "text", "wire", "security", "telemetry", "zstd"]),
+    (
+        "client",
+        &["service", "decoding", "log", "text", "wire", "security", "telemetry", "encoding", "net"],
+    ),
     ("backup", &["server", "client", "service", "log", "text"]),
     (
         "cli",
@@ -29,6 +33,7 @@ const LAYERS: [(&str, &[&str]); 17] = [
             "cluster",
             "service",
             "bucket",
+            "decoding",
             "log",
             "text",
             "wire",
