@@ -21,7 +21,7 @@ pub(crate) fn authority(address: &str, config: &ClientConfig) -> Result<Authorit
     Ok(authority)
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(super) fn is_loopback(host: &str) -> bool {
     host == "localhost"
         || net::strip_brackets(host).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }

@@ -8,6 +8,8 @@ pub(crate) mod calendar_time;
 #[cfg(feature = "directory")]
 pub(crate) mod catalog_json;
 pub(crate) mod decode;
+#[cfg(feature = "program")]
+pub(crate) mod decoded_record;
 #[cfg(feature = "directory")]
 pub(crate) mod error_class;
 #[cfg(feature = "directory")]

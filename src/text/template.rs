@@ -111,8 +111,19 @@ impl Template {
         delimiter: u8,
         out: &mut impl Write,
     ) -> io::Result<()> {
+        self.write_shown(record, record, delimiter, out)
+    }
+
+    /// Prints a record, with the key and the value of `shown` for `%k` and `%v`.
+    pub(crate) fn write_shown(
+        &self,
+        stored: &RecordRef<'_>,
+        shown: &RecordRef<'_>,
+        delimiter: u8,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
         for part in &self.parts {
-            part.write(record, out)?;
+            part.write(if matches!(part, Part::Key | Part::Value) { shown } else { stored }, out)?;
         }
         if self.adds_delimiter { out.write_all(&[delimiter]) } else { Ok(()) }
     }

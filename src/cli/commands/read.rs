@@ -5,10 +5,14 @@ mod args;
 mod chomp;
 mod command;
 mod cursor;
+#[cfg(feature = "program")]
+mod decoding;
 mod filter_args;
 mod follow;
 mod latest;
 mod merge;
+#[cfg(not(feature = "program"))]
+mod no_decoding;
 mod printer;
 #[cfg(feature = "program")]
 mod server;
@@ -17,11 +21,14 @@ mod topic;
 pub(crate) mod watchdog;
 
 use std::io::Write;
+use std::sync::Arc;
 
 pub(crate) use self::args::ReadArgs;
 use self::chomp::ChompWriter;
 use self::latest::Latest;
-use self::setup::{advise, printer, start_time};
+#[cfg(not(feature = "program"))]
+use self::no_decoding as decoding;
+use self::setup::{advise, printer, render, start_time};
 use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -41,6 +48,19 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     args.filter.compile()?;
+    let log = args.topic.as_ref().unwrap_or(&context.log);
+    let decoder =
+        args.decoding.decoder(log, &mut args.filter, &args.server, args.skip_corrupt, context)?;
+    let decoder = decoder.map(Arc::new);
+    args.decoder.clone_from(&decoder);
+    let exit = read(args, context, out)?;
+    if let Some(decoder) = decoder {
+        decoder.finish();
+    }
+    Ok(exit)
+}
+
+fn read(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let by_output = if context.is_json() { RecordFormat::Json } else { RecordFormat::Value };
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
@@ -177,8 +197,7 @@ fn print_latest<W: Write>(
         false => target.logs(Some(&context.log))?.remove(0),
     };
     let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
-        // Writing to a `Vec` never fails.
-        let _ = format.write(record, args.delimiter.unwrap_or(b'\n'), text);
+        render(&args, &format, record, None, text)
     };
     let mut latest = Latest::new(&args, context, &render);
     let end = latest.scan(&target, &log)?;

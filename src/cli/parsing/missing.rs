@@ -6,7 +6,7 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 19] = [
+const OF_PROGRAM: [&str; 27] = [
     "top",
     "serve",
     "dev",
@@ -26,6 +26,14 @@ const OF_PROGRAM: [&str; 19] = [
     "--token-file",
     "--user",
     "--password-file",
+    "--decode",
+    "--schemas-topic",
+    "--schema-registry",
+    "--schema-registry-user",
+    "--schema-registry-password-file",
+    "--schema-registry-ca",
+    "--schema",
+    "--message",
 ];
 
 /// Whether other builds know this subcommand or flag, but not this one.

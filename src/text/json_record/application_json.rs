@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use crate::text::byte_order_mark::without_mark;
 
 /// The fields of records, and `missing`, which stands for records that a server couldn't read.
-const RECORD_FIELDS: [&str; 11] = [
+const RECORD_FIELDS: [&str; 12] = [
     "partition",
     "text",
     "value",
@@ -18,6 +18,7 @@ const RECORD_FIELDS: [&str; 11] = [
     "type",
     "offset",
     "term",
+    "decoded",
     "missing",
 ];
 

@@ -1,9 +1,11 @@
 //! The flags and help of `read`.
 
 use std::ffi::OsString;
+use std::sync::Arc;
 
 use clap::Args;
 
+use super::decoding::{DecodeArgs, Decoder};
 use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
@@ -38,6 +40,7 @@ Examples:
   proglog read --offset @-1h --format '%o %t %v'
   proglog read --key order-7 --grep refund -i
   proglog read --topic orders --key order-7 --format '%p %o %v'
+  proglog read --topic orders --decode --grep 4711
   proglog read --log prices --latest --format '%k %v'
   proglog read > lines          gives back the lines that were appended
   proglog read --chomp > lines  the same, if the last line had no end
@@ -121,9 +124,21 @@ pub(crate) struct ReadArgs {
     /// With --cursor: a command that gets the records as its input; the cursor moves only if it exits with 0
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
+
+    // The last, since its heading in the help holds for all flags after it.
+    #[command(flatten)]
+    pub(super) decoding: DecodeArgs,
+
+    #[arg(skip)]
+    pub(super) decoder: Option<Arc<Decoder>>,
 }
 
 impl ReadArgs {
+    /// Whether records are filtered after a scan has returned them, so that the scan can't count the matches.
+    pub(super) fn filters_decoded(&self) -> bool {
+        self.decoder.as_ref().is_some_and(|decoder| decoder.has_filter())
+    }
+
     /// Whether the command ends at an open transaction, instead of waiting for it.
     pub(super) const fn ends_at_stable_offset(&self) -> bool {
         !self.follow || matches!(self.offset, OffsetSpec::Times { to: Some(_), .. })

@@ -74,6 +74,13 @@ impl FilterArgs {
         Ok(())
     }
 
+    /// Removes the conditions on the key and the value, and returns them. Those on headers stay.
+    #[cfg(feature = "program")]
+    pub(super) fn take_key_and_pattern(&mut self) -> Option<RecordFilter> {
+        let key = self.filter.key.take();
+        RecordFilter { key, grep: self.filter.grep.take(), headers: Vec::new() }.if_any()
+    }
+
     /// `None` without a filter.
     pub(super) fn to_filter(&self) -> Option<RecordFilter> {
         self.filter.clone().if_any()

@@ -5,6 +5,7 @@ use std::io::Write;
 use std::ops::Range;
 
 use super::args::ReadArgs;
+use super::merge::Render;
 use super::printer::{DISCARDED, missing_note};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -23,8 +24,7 @@ const CHUNK_BYTES: u32 = 1 << 20;
 pub(super) struct Latest<'a> {
     args: &'a ReadArgs,
     context: &'a Context,
-    /// Appends a record of a partition to a buffer, as it is to be printed.
-    render: &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>),
+    render: Render<'a>,
     filter: RecordFilter,
     by_key: HashMap<Vec<u8>, Newest>,
     keyless: Newest,
@@ -49,11 +49,7 @@ struct Newest {
 }
 
 impl<'a> Latest<'a> {
-    pub(super) fn new(
-        args: &'a ReadArgs,
-        context: &'a Context,
-        render: &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>),
-    ) -> Latest<'a> {
+    pub(super) fn new(args: &'a ReadArgs, context: &'a Context, render: Render<'a>) -> Latest<'a> {
         Latest {
             args,
             context,
@@ -112,15 +108,16 @@ impl<'a> Latest<'a> {
         let partition = log.name.partition_number();
         let mut n_records = 0;
         while !request.offsets.is_empty() {
+            let mut added = Ok(());
             let scanned = target.scan(log, &request, &mut |record| {
-                self.add(record, partition);
+                added = self.add(record, partition);
                 n_records += 1;
                 if n_records % 1024 == 1 {
                     bar.set_position(record.offset.since(start));
                 }
-                true
+                added.is_ok()
             });
-            let scanned = scanned.inspect_err(|_| bar.finish_and_clear())?;
+            let scanned = added.and(scanned).inspect_err(|_| bar.finish_and_clear())?;
             bar.suspend(|| self.report(scanned.gaps));
             request.offsets.start = scanned.next;
             if scanned.stop.is_some() {
@@ -133,9 +130,9 @@ impl<'a> Latest<'a> {
         Ok(n_records)
     }
 
-    fn add(&mut self, record: &RecordRef<'_>, partition: u32) {
+    fn add(&mut self, record: &RecordRef<'_>, partition: u32) -> Result<(), Failure> {
         if self.filter.key.as_deref().is_some_and(|key| record.key != Some(key)) {
-            return;
+            return Ok(());
         }
         let newest = match record.key {
             Some(key) => match self.by_key.get_mut(key) {
@@ -152,15 +149,16 @@ impl<'a> Latest<'a> {
         }
         let order = (record.timestamp_us, partition, record.offset);
         if newest.order.1 != partition && order < newest.order {
-            return;
+            return Ok(());
         }
         newest.order = order;
         newest.is_shown = !record.is_delete_marker() && self.filter.matches(record);
         // A reused buffer would keep the memory of each key's longest value, even of a deleted key.
         newest.text = Vec::new();
         if newest.is_shown {
-            (self.render)(record, partition, &mut newest.text);
+            newest.is_shown = (self.render)(record, partition, &mut newest.text)?;
         }
+        Ok(())
     }
 
     fn report(&mut self, gaps: Vec<Gap>) {

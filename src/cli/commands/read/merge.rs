@@ -29,8 +29,8 @@ const MAX_HELD_BYTES: usize = 32 << 20;
 const FIRST_STEP: u64 = 64;
 const MAX_STEP_GROWTH: u64 = 8;
 
-/// Appends a record of a partition to a buffer, as it is to be printed.
-pub(super) type Render<'a> = &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>);
+/// Appends a record of a partition to a buffer, as it is to be printed. Returns `false` to leave it out.
+pub(super) type Render<'a> = &'a dyn Fn(&RecordRef<'_>, u32, &mut Vec<u8>) -> Result<bool, Failure>;
 
 /// One log of the topic.
 pub(super) struct Partition {
@@ -159,13 +159,17 @@ impl Merge<'_> {
             max_bytes: share as u32,
         };
         let number = log.name.partition_number();
+        let mut rendered = Ok(true);
         let scanned = self.target.scan(log, &request, &mut |record| {
             let &RecordRef { timestamp_us, offset, .. } = record;
             if timestamp_us < self.start_time_us {
                 return true;
             }
             let start = buffer.text.len();
-            (self.render)(record, number, &mut buffer.text);
+            rendered = (self.render)(record, number, &mut buffer.text);
+            if !matches!(rendered, Ok(true)) {
+                return rendered.is_ok();
+            }
             buffer.records.push_back(Buffered {
                 timestamp_us,
                 offset,
@@ -178,6 +182,7 @@ impl Merge<'_> {
             }
             fits
         })?;
+        rendered?;
         buffer.text.shrink_to_fit();
         buffer.records.shrink_to_fit();
         let n_scanned = scanned.next.since(unread.start).max(1);
@@ -256,7 +261,10 @@ mod tests {
             target: &Target::directory(dir.path()),
             context: &context,
             stop: &Stop::default(),
-            render: &|record, _, text| text.extend(record.value.repeat(TEXT_BYTES)),
+            render: &|record, _, text| {
+                text.extend(record.value.repeat(TEXT_BYTES));
+                Ok(true)
+            },
             filter: None,
             start_time_us: None,
             skips_corrupt: false,

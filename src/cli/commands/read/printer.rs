@@ -1,10 +1,12 @@
 //! The loop of `read`: prints the records that are there, and reports the ones that are missing.
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::ops::Range;
+use std::sync::Arc;
 
 use indicatif::ProgressBar;
 
+use super::decoding::Decoder;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::held_back::note_stop;
 use crate::log::{Corruption, LogError, Offset, ReadStop, RecordRef, Scan};
@@ -42,6 +44,9 @@ pub(crate) struct Printer<'a, W> {
     pub(crate) start_time_us: Option<u64>,
     /// Records of a scan that don't match it are skipped.
     pub(crate) filter: Option<RecordFilter>,
+    pub(super) decoder: Option<Arc<Decoder>>,
+    /// The decoder's output for one record.
+    pub(super) text: Vec<u8>,
     /// The number of records still to be printed, if it is limited.
     pub(crate) remaining: Option<u64>,
     pub(crate) skips_corrupt: bool,
@@ -89,9 +94,19 @@ impl<W: Write> Printer<'_, W> {
         Ok(Progress::Complete)
     }
 
-    pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> io::Result<()> {
+    pub(super) fn print_one(&mut self, record: &RecordRef<'_>) -> anyhow::Result<()> {
+        if let Some(decoder) = &self.decoder {
+            self.text.clear();
+            if !decoder.render(record, &self.format, None, self.delimiter, &mut self.text)? {
+                self.pass(record);
+                return Ok(());
+            }
+        }
         self.written.get_or_insert(record.offset..record.offset).end = record.offset.next();
-        self.format.write(record, self.delimiter, self.out)?;
+        match self.decoder {
+            Some(_) => self.out.write_all(&self.text)?,
+            None => self.format.write(record, self.delimiter, self.out)?,
+        }
         self.remaining = self.remaining.map(|remaining| remaining - 1);
         self.n_printed += 1;
         self.pass(record);

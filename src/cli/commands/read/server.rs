@@ -118,10 +118,11 @@ fn in_any_order(addresses: &str) -> String {
 /// breaks.
 fn options<W>(args: &ReadArgs, printer: &Printer<'_, W>, next: Offset) -> RecordsOptions {
     let end_now = (!args.follow).then_some(next);
+    let n_wanted = if args.filters_decoded() { None } else { printer.remaining };
     RecordsOptions {
         end: printer.range.to.into_iter().chain(end_now).min(),
         follow: args.follow,
-        max_records: printer.remaining.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
+        max_records: n_wanted.map_or(0, |n_records| u32::try_from(n_records).unwrap_or(0)),
         max_bytes: 0,
         skip_corrupt: args.skip_corrupt,
     }
@@ -136,14 +137,15 @@ impl<W: Write> Printer<'_, W> {
     }
 
     /// Prints the records of a chunk that a server sent, and reports which are missing from it.
-    fn print_chunk(&mut self, chunk: &Chunk) -> io::Result<Progress> {
+    fn print_chunk(&mut self, chunk: &Chunk) -> anyhow::Result<Progress> {
         let mut missing = chunk.missing.iter().peekable();
         for record in &chunk.records {
             while let Some(gap) = missing.next_if(|gap| gap.offsets.start < record.offset) {
                 self.report_missing(gap)?;
             }
             if self.is_complete(record.offset) {
-                return self.out.flush().map(|()| Progress::Complete);
+                self.out.flush()?;
+                return Ok(Progress::Complete);
             }
             self.print_one(&record.borrowed())?;
         }

@@ -9,7 +9,7 @@ use super::printer::Printer;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
-use crate::log::{LogError, Offset};
+use crate::log::{LogError, Offset, RecordRef};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::ReadRange;
@@ -31,9 +31,11 @@ pub(super) fn printer<'a, W: Write>(
 ) -> Printer<'a, W> {
     let filter = args.filter.to_filter();
     // The bar counts the records that are scanned.
-    let count = args.count.filter(|_| filter.is_none());
+    let count = args.count.filter(|_| filter.is_none() && !args.filters_decoded());
     Printer {
         filter,
+        decoder: args.decoder.clone(),
+        text: Vec::new(),
         context,
         out,
         format,
@@ -48,6 +50,26 @@ pub(super) fn printer<'a, W: Write>(
         position: range.from,
         skipped: false,
     }
+}
+
+/// Appends a record to `text` as it is to be printed. Returns `false` if it doesn't match once it is decoded.
+pub(super) fn render(
+    args: &ReadArgs,
+    format: &RecordFormat,
+    record: &RecordRef<'_>,
+    partition: Option<u32>,
+    text: &mut Vec<u8>,
+) -> Result<bool, Failure> {
+    let delimiter = args.delimiter.unwrap_or(b'\n');
+    if let Some(decoder) = &args.decoder {
+        return decoder.render(record, format, partition, delimiter, text);
+    }
+    // Writing to a `Vec` never fails.
+    let _ = match partition {
+        Some(partition) => format.write_of_partition(record, partition, delimiter, text),
+        None => format.write(record, delimiter, text),
+    };
+    Ok(true)
 }
 
 /// Adds a hint with values of `--offset` that work.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::args::ReadArgs;
 use super::latest::Latest;
 use super::merge::{Merge, Partition};
-use super::setup::start_time;
+use super::setup::{render, start_time};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -42,10 +42,8 @@ pub(super) fn print(
     let stop = &if args.follow { Stop::watch()? } else { Stop::default() };
     let target =
         &args.server.lasting_target(&context.root, name, args.follow, stop)?.keeping_readers();
-    let delimiter = args.delimiter.unwrap_or(b'\n');
     let render = |record: &RecordRef<'_>, partition: u32, text: &mut Vec<u8>| {
-        // Writing to a `Vec` never fails.
-        let _ = format.write_of_partition(record, partition, delimiter, text);
+        render(args, format, record, Some(partition), text)
     };
     let now_us = now_us();
     let mut merge = Merge {
@@ -158,7 +156,7 @@ fn keep_newest(
     if n_kept > n_records.into() {
         // Damage is reported only if it is among the records that are printed.
         let context = &Context { quiet: true, ..merge.context.clone() };
-        let render = &|_: &RecordRef<'_>, _: u32, _: &mut Vec<u8>| {};
+        let render = &|_: &RecordRef<'_>, _: u32, _: &mut Vec<u8>| Ok(true);
         let mut skipping = Merge { context, render, filter: None, skips_corrupt: true, ..*merge };
         skipping.run(&mut partitions, |index, offset, _| {
             n_kept -= u128::from(offset.next().since(kept[index].start));

@@ -51,6 +51,7 @@ fn live_keys(root: &Path, log: &LogName, meanwhile: &dyn Fn()) -> Result<String,
     let render = |record: &RecordRef<'_>, _: u32, text: &mut Vec<u8>| {
         first.call_once(meanwhile);
         text.extend(record.key.unwrap());
+        Ok(true)
     };
     let args = Read::parse_from(["read", "--latest"]).args;
     let target = Target::directory(root);

@@ -1,0 +1,111 @@
+//! The flags of `read --decode`. Each of the others implies `--decode`, so they have no environment variables.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::super::filter_args::FilterArgs;
+use super::notes::Notes;
+use super::source::{Schemas, Source, TopicSource};
+use super::{Decoder, schema_file};
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::client::Token;
+use crate::client::schema_registry::SchemaRegistry;
+use crate::decoding::DEFAULT_TOPIC;
+use crate::locks::Mutex;
+use crate::log::LogName;
+
+#[derive(Args, Clone, Debug)]
+#[command(next_help_heading = "Avro, Protobuf and JSON Schema")]
+pub(in crate::cli::commands::read) struct DecodeArgs {
+    /// Show and search keys and values as JSON, with the schemas in the topic _schemas
+    ///
+    /// The other flags of this section imply it. A record that can't be decoded is shown as its bytes, with a note.
+    #[arg(long)]
+    decode: bool,
+
+    /// Take the schemas from this topic [default: _schemas]
+    #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
+    schemas_topic: Option<LogName>,
+
+    /// Ask this registry for the schemas, such as https://registry:8081
+    #[arg(long, value_name = "URL", conflicts_with = "schemas_topic")]
+    schema_registry: Option<String>,
+
+    /// Log in to the registry as this user
+    #[arg(long, value_name = "NAME")]
+    #[arg(requires_all = ["schema_registry", "schema_registry_password_file"])]
+    schema_registry_user: Option<String>,
+
+    /// A file with that user's password, readable only by its owner
+    #[arg(long, value_name = "FILE", requires = "schema_registry_user")]
+    schema_registry_password_file: Option<PathBuf>,
+
+    /// The CAs of the registry's certificate (PEM) [default: those of the system]
+    #[arg(long, value_name = "FILE", requires = "schema_registry")]
+    schema_registry_ca: Option<PathBuf>,
+
+    /// The schema of values without an id: an .avsc, a .proto, or a descriptor set
+    #[arg(long, value_name = "FILE")]
+    schema: Option<PathBuf>,
+
+    /// With --schema: the Protobuf message, if the file has several
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message: Option<String>,
+}
+
+impl DecodeArgs {
+    /// A decoder for the records of `log`, if one is wanted. It takes over the conditions on keys and values.
+    pub(in crate::cli::commands::read) fn decoder(
+        &self,
+        log: &LogName,
+        filter: &mut FilterArgs,
+        server: &ServerArgs,
+        skips_corrupt: bool,
+        context: &Context,
+    ) -> Result<Option<Decoder>, Failure> {
+        let names_schemas =
+            self.schemas_topic.is_some() || self.schema_registry.is_some() || self.schema.is_some();
+        if !self.decode && !names_schemas {
+            return Ok(None);
+        }
+        let source = match &self.schema_registry {
+            Some(url) => Source::registry(self.registry(url)?)?,
+            None => Source::Topic(TopicSource {
+                name: match &self.schemas_topic {
+                    Some(name) => name.clone(),
+                    None => LogName::new(DEFAULT_TOPIC).map_err(crate::log::LogError::from)?,
+                },
+                is_required: self.schemas_topic.is_some(),
+                may_be_denied: self.schema.is_some(),
+                root: context.root.clone(),
+                server: server.clone(),
+                skips_corrupt,
+                target: None,
+                read_to: None,
+            }),
+        };
+        let file = self.schema.as_ref().map(|it| schema_file::load(it, self.message.as_deref()));
+        Ok(Some(Decoder {
+            schemas: Mutex::new(Schemas::new(source, log)),
+            file: file.transpose()?,
+            filter: filter.take_key_and_pattern(),
+            notes: Mutex::new(Notes::new(context)),
+        }))
+    }
+
+    fn registry(&self, url: &str) -> Result<SchemaRegistry, Failure> {
+        let login = match (&self.schema_registry_user, &self.schema_registry_password_file) {
+            (Some(user), Some(path)) => Some(
+                Token::password_file(user, path)
+                    .map_err(|error| Failure::new(Exit::Usage, "password", error.to_string()))?,
+            ),
+            _ => None,
+        };
+        SchemaRegistry::new(url, self.schema_registry_ca.clone(), login)
+            .map_err(|reason| Failure::usage(format!("can't use --schema-registry: {reason}")))
+    }
+}
