@@ -53,7 +53,8 @@ pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barri
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
-pub(crate) use logs::search::{SEARCH_STEP_BYTES, search};
+pub(crate) use logs::schemas::{Decoder, Schemas};
+pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
 pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;
 pub(crate) use logs::stats::export as export_logs;

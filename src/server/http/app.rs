@@ -13,13 +13,14 @@ use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
-use crate::service::{LogHandle, LogRegistry, Offset, Record, ServiceError};
+use crate::service::{LogHandle, LogRegistry, Offset, Record, Schemas, ServiceError};
 use crate::telemetry::Metrics;
 
 /// The state of the application, which axum passes to each handler.
 #[derive(Debug)]
 pub(super) struct App {
     pub(super) logs: Arc<LogRegistry>,
+    pub(super) schemas: Arc<Schemas>,
     pub(super) bodies: BodyLimits,
     pub(super) admission: Admission,
     pub(super) origins: Origins,
@@ -41,15 +42,16 @@ pub(super) struct App {
 impl App {
     /// Reads one record, and makes the body of a response of it, whose memory is reserved until it is sent. Returns the
     /// record's timestamp, too.
-    pub(super) async fn read(
+    pub(super) async fn read<F: Future<Output = Result<Bytes, ServiceError>>>(
         &self,
         log: &LogHandle,
         offset: Offset,
-        write: impl Fn(&Record) -> Result<Bytes, ServiceError>,
+        write: impl Fn(Record) -> F,
     ) -> Result<(Bytes, Option<u64>), ServiceError> {
         let read = || async {
             let record = log.read(offset).await?;
-            Ok((write(&record)?, record.timestamp_us))
+            let timestamp_us = record.timestamp_us;
+            Ok((write(record).await?, timestamp_us))
         };
         let ((body, timestamp_us), reservation) =
             self.response_budget.read(None, read, |(body, _)| body.len()).await?;

@@ -84,7 +84,11 @@ pub(super) async fn consume(context: Context, request: Request) -> Result<Respon
     let offset = Offset(offset);
     let read = context
         .app
-        .read(&context.log().await?, offset, |record| Ok(record_json(record).into()))
+        .read(
+            &context.log().await?,
+            offset,
+            |record| async move { Ok(record_json(&record).into()) },
+        )
         .await;
     let (document, _) = read.map_err(Problem::for_original_api)?;
     let mut response = json(offset, document);

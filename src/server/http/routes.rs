@@ -23,7 +23,7 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::server::rejection_log::RejectionLog;
 use crate::server::{ServerConfig, Shutdown};
-use crate::service::LogRegistry;
+use crate::service::{LogRegistry, Schemas};
 use crate::telemetry::{Metrics, Protocol};
 
 /// The parts from which a listener's routes are built.
@@ -85,6 +85,7 @@ fn app(parts: Parts<'_>) -> App {
     let Parts { logs, config, address, metrics, shutdown } = parts;
     let admission = Admission::by(config.protection.guard.clone());
     App {
+        schemas: Arc::new(Schemas::new(Arc::clone(&logs))),
         logs,
         bodies: BodyLimits::new(config),
         has_brief_health: admission.is_guarded(),

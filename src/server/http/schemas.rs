@@ -28,6 +28,34 @@ pub(super) struct JsonRecord {
     value: Option<String>,
     /// With `tags=true`: a hash of the record, for the parameter `previous`. Ignored in an append.
     tag: Option<String>,
+    decoded: Option<Decoded>,
+}
+
+/// With `decode`: a key and a value that name a schema. Ignored in an append.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes what decoding::Decoded writes")]
+pub(super) struct Decoded {
+    /// The key as JSON; with `decode=text`, as a string that holds that JSON.
+    key: Option<serde_json::Value>,
+    key_schema: Option<SchemaName>,
+    /// Why the key can't be decoded.
+    key_error: Option<String>,
+    /// The value as JSON; with `decode=text`, as a string that holds that JSON.
+    value: Option<serde_json::Value>,
+    value_schema: Option<SchemaName>,
+    /// Why the value can't be decoded.
+    value_error: Option<String>,
+}
+
+/// A schema in the topic `_schemas`.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "describes what decoding::Decoded writes")]
+pub(super) struct SchemaName {
+    id: u32,
+    /// AVRO, PROTOBUF or JSON.
+    r#type: String,
+    subject: String,
+    version: i32,
 }
 
 /// The key of a record.

@@ -14,6 +14,7 @@
 //! - `backend`, `local_copy`: what these need of a standalone server or of a node
 //! - `broker_state`: notifies when a node begins or ceases to lead
 //! - `commit_log`, `handle`, `search`: one log
+//! - `schemas`: decodes records with the schemas in `_schemas`
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
@@ -34,6 +35,7 @@ pub(crate) mod reads;
 pub(super) mod registry;
 pub(super) mod retention;
 mod rollback;
+pub(super) mod schemas;
 pub(super) mod search;
 pub(super) mod service;
 pub(super) mod starting;

@@ -1,11 +1,14 @@
 //! Searches: a scan that returns only the records which match a filter. There is no index.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::spawn_blocking;
 
+use super::schemas::{Decoder, PreparedDecoder};
 use crate::service::{Chunk, LogHandle, Offset, Record, ScanLimits, ServiceError};
+use crate::text::decoded_record::DecodedRecord;
 use crate::text::filter::RecordFilter;
 
 /// The memory of the records that one step of a search reads, unless its only record is longer.
@@ -20,6 +23,22 @@ const MAX_STEP_TIME: Duration = Duration::from_millis(250);
 /// The memory of the records that are matched between two looks at the clock.
 const CLOCK_BYTES: usize = 8 << 10;
 
+/// The field `decoded` of each record's JSON, after a comma, for the records that have one.
+pub(crate) type DecodedFields = BTreeMap<Offset, Vec<u8>>;
+
+/// Records, and what was decoded of them.
+#[derive(Debug, Default)]
+pub(crate) struct Found {
+    pub(crate) chunk: Chunk,
+    pub(crate) decoded: DecodedFields,
+}
+
+impl Found {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        memory_bytes(&self.chunk) + self.decoded.values().map(Vec::len).sum::<usize>()
+    }
+}
+
 /// Scans, or with a filter takes one step of a search: its chunk may be empty before the end of the log, and says in
 /// `next` how far it has come.
 pub(crate) async fn search(
@@ -28,36 +47,51 @@ pub(crate) async fn search(
     limits: ScanLimits,
     filter: Option<&Arc<RecordFilter>>,
 ) -> Result<Chunk, ServiceError> {
-    let Some(filter) = filter else { return log.scan(from, limits).await };
+    Ok(search_decoded(log, from, limits, filter, None).await?.chunk)
+}
+
+/// Like [`search`]. With a decoder, the filter matches decoded records, and their JSON counts towards the limits.
+pub(crate) async fn search_decoded(
+    log: &LogHandle,
+    from: Offset,
+    limits: ScanLimits,
+    filter: Option<&Arc<RecordFilter>>,
+    decoder: Option<&Decoder>,
+) -> Result<Found, ServiceError> {
+    let Some(filter) = filter else {
+        let scanned = log.scan(from, limits).await?;
+        return match prepare(decoder, &scanned).await? {
+            None => Ok(Found { chunk: scanned, ..Found::default() }),
+            decoder => {
+                select_apart(Found::default(), scanned, Arc::default(), decoder, limits).await
+            }
+        };
+    };
     // A pattern's cache grows to megabytes. A clone has its own, so a tailing reader keeps none between steps.
     let filter = Arc::new(RecordFilter::clone(filter));
     let deadline = Instant::now() + MAX_STEP_TIME;
-    let mut found = Chunk { next: from, ..Chunk::default() };
+    let mut found = Found::default();
+    found.chunk.next = from;
     let mut read_bytes = 0;
     loop {
         // Whatever follows a full chunk is read again, so scans start at the chunk's size and double.
         let max_bytes = limits.max_bytes.max(MIN_SCAN_BYTES).max(read_bytes);
         let max_bytes = max_bytes.min(SEARCH_STEP_BYTES - read_bytes);
         let scan = ScanLimits { max_records: usize::MAX, max_bytes, ..limits };
-        let scanned = match log.scan(found.next, scan).await {
+        let scanned = match log.scan(found.chunk.next, scan).await {
             // The next step meets the error again.
-            Err(_) if found.next > from => return Ok(found),
+            Err(_) if found.chunk.next > from => return Ok(found),
             scanned => scanned?,
         };
         read_bytes += max_bytes.max(memory_bytes(&scanned));
         let scanned_to = scanned.next;
-        let filter = Arc::clone(&filter);
-        // A pattern may be slow, so it holds up neither a storage thread nor the runtime.
-        let selected =
-            spawn_blocking(move || select(found, scanned, &filter, &limits, MAX_STEP_TIME));
-        found = selected
-            .await
-            .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
-        let is_full = found.next < scanned_to
-            || found.records.len() >= limits.max_records
-            || memory_bytes(&found) > limits.max_bytes / 2;
-        let is_at_end =
-            found.next >= log.info().next || limits.end.is_some_and(|end| found.next >= end);
+        let decoder = prepare(decoder, &scanned).await?;
+        found = select_apart(found, scanned, Arc::clone(&filter), decoder, limits).await?;
+        let next = found.chunk.next;
+        let is_full = next < scanned_to
+            || found.chunk.records.len() >= limits.max_records
+            || found.memory_bytes() > limits.max_bytes / 2;
+        let is_at_end = next >= log.info().next || limits.end.is_some_and(|end| next >= end);
         if is_full || is_at_end || read_bytes >= SEARCH_STEP_BYTES || Instant::now() >= deadline {
             return Ok(found);
         }
@@ -68,16 +102,55 @@ fn memory_bytes(chunk: &Chunk) -> usize {
     chunk.records.iter().map(Record::memory_bytes).sum()
 }
 
-/// Adds the matches in `scanned` to `found`, up to the limits.
+async fn prepare(
+    decoder: Option<&Decoder>,
+    scanned: &Chunk,
+) -> Result<Option<PreparedDecoder>, ServiceError> {
+    let Some(decoder) = decoder else { return Ok(None) };
+    decoder.prepare(&scanned.records).await
+}
+
+/// Patterns and decoding may be slow, so they hold up neither a storage thread nor the runtime.
+async fn select_apart(
+    found: Found,
+    scanned: Chunk,
+    filter: Arc<RecordFilter>,
+    decoder: Option<PreparedDecoder>,
+    limits: ScanLimits,
+) -> Result<Found, ServiceError> {
+    let run = move || select(found, scanned, &filter, decoder.as_ref(), &limits, MAX_STEP_TIME);
+    spawn_blocking(run).await.map_err(|error| ServiceError::Internal { message: error.to_string() })
+}
+
+/// If a record matches: its field `decoded`, which may be empty.
+fn matched(
+    record: &Record,
+    filter: &RecordFilter,
+    decoder: Option<&PreparedDecoder>,
+) -> Option<Vec<u8>> {
+    let stored = record.borrowed();
+    let Some(decoder) = decoder else { return filter.matches(&stored).then(Vec::new) };
+    let decoded = &decoder.decode(record);
+    if !(DecodedRecord { stored, decoded }).matches(filter) {
+        return None;
+    }
+    let mut field = Vec::new();
+    decoded.write_field(decoder.embedding, &mut field);
+    Some(field)
+}
+
+/// Adds the matches in `scanned` to those that were found earlier, up to the limits.
 fn select(
-    mut found: Chunk,
+    earlier: Found,
     scanned: Chunk,
     filter: &RecordFilter,
+    decoder: Option<&PreparedDecoder>,
     limits: &ScanLimits,
     max_time: Duration,
-) -> Chunk {
+) -> Found {
     let deadline = Instant::now() + max_time;
-    let mut selected_bytes = memory_bytes(&found);
+    let mut selected_bytes = earlier.memory_bytes();
+    let Found { chunk: mut found, mut decoded } = earlier;
     let mut untimed_bytes = 0;
     found.next = scanned.next;
     found.missing.extend(scanned.missing);
@@ -85,10 +158,13 @@ fn select(
         let is_late = untimed_bytes >= CLOCK_BYTES && Instant::now() >= deadline;
         let n_bytes = record.memory_bytes();
         untimed_bytes = n_bytes + if untimed_bytes >= CLOCK_BYTES { 0 } else { untimed_bytes };
-        if !is_late && !filter.matches(&record.borrowed()) {
-            continue;
+        // Even a short record can be slow to decode.
+        if decoder.is_some() {
+            untimed_bytes = CLOCK_BYTES;
         }
-        selected_bytes += n_bytes;
+        let field = if is_late { Some(Vec::new()) } else { matched(&record, filter, decoder) };
+        let Some(field) = field else { continue };
+        selected_bytes += n_bytes + field.len();
         let is_full =
             found.records.len() >= limits.max_records || selected_bytes > limits.max_bytes;
         if is_late || (is_full && !found.records.is_empty()) {
@@ -96,9 +172,12 @@ fn select(
             found.missing.retain(|missing| missing.offsets.start < record.offset);
             break;
         }
+        if !field.is_empty() {
+            decoded.insert(record.offset, field);
+        }
         found.records.push(record);
     }
-    found
+    Found { chunk: found, decoded }
 }
 
 #[cfg(test)]
@@ -122,7 +201,7 @@ mod tests {
         for (max_time, n_records) in [(Duration::ZERO, 1), (Duration::from_secs(3600), 5)] {
             let records = (0..5).map(record).collect();
             let chunk = Chunk { records, missing: Vec::new(), next: Offset(5) };
-            let chunk = select(Chunk::default(), chunk, &filter, &limits, max_time);
+            let chunk = select(Found::default(), chunk, &filter, None, &limits, max_time).chunk;
             assert_eq!((chunk.records.len() as u64, chunk.next.0), (n_records, n_records));
         }
     }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::tag::Tag;
-use crate::service::{Chunk, Missing, Record, ServiceError};
+use crate::service::{Chunk, DecodedFields, Missing, Record, ServiceError};
 use crate::text::json_record;
 
 /// A record, or a range of missing ones.
@@ -33,16 +33,27 @@ pub(super) fn text_bytes(chunk: &Chunk) -> usize {
 pub(super) fn write_record(
     record: &Record,
     has_tags: bool,
+    decoded: &DecodedFields,
     out: &mut Vec<u8>,
 ) -> Result<(), ServiceError> {
     json_record::write_object(&record.borrowed(), out)
         .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+    add_decoded(record, decoded, b"}", out);
     if has_tags {
         // The tag replaces the closing brace.
         out.pop();
         out.extend_from_slice(format!(r#","tag":"{}"}}"#, Tag::of(record)).as_bytes());
     }
     Ok(())
+}
+
+/// Adds the field `decoded`, if a record has one, to its JSON. That stands last in `out`, and closes with `end`.
+pub(super) fn add_decoded(record: &Record, decoded: &DecodedFields, end: &[u8], out: &mut Vec<u8>) {
+    if let Some(field) = decoded.get(&record.offset) {
+        out.truncate(out.len() - end.len());
+        out.extend_from_slice(field);
+        out.extend_from_slice(end);
+    }
 }
 
 /// Writes a range of missing records as a JSON object, with other fields than a record, so that nobody mistakes it for

@@ -27,7 +27,7 @@ use crate::log::LogError;
 use crate::server::Shutdown;
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, Offset, ServiceError};
+use crate::service::{Found, Offset, ServiceError};
 
 /// After this time without a record, a comment is sent as a keepalive. It keeps proxies from closing the connection,
 /// and lets the server detect a client that is gone.
@@ -215,14 +215,14 @@ async fn next_of_log(
     }
 }
 
-fn events(chunk: &Chunk, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
+fn events(Found { chunk, decoded }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
     let mut events = Vec::with_capacity(text_bytes(chunk) + 32 * chunk.records.len());
     for item in in_order(chunk) {
         match item {
             ChunkItem::Record(record) => {
                 let id = event_id(record.offset, has_tags.then(|| Tag::of(record)));
                 events.extend_from_slice(format!("id: {id}\ndata: ").as_bytes());
-                write_record(record, has_tags, &mut events)?;
+                write_record(record, has_tags, decoded, &mut events)?;
             }
             ChunkItem::Missing(missing) => {
                 let last = missing.offsets.end.0.saturating_sub(1);
@@ -252,6 +252,7 @@ mod tests {
         let log = LocalLog::start(log, &LocalLogConfig::default()).expect("a storage thread");
         let limits = ReadLimits {
             filter: None,
+            decoder: None,
             max_steps: usize::MAX,
             client: None,
             from: Offset(0),

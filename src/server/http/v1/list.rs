@@ -39,6 +39,7 @@ use crate::service::{LogHandle, ServiceError};
         ("key" = Option<String>, Query, description = "Only records with exactly this key; a binary key is percent-encoded, such as %00%2A"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
+        ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
         ("wait" = Option<String>, Query, description = "How long to wait if there is no record yet, such as 30s; at most 5m"),
         ("skip_corrupt" = Option<bool>, Query, description = "Skip damaged records, and report which are missing"),
         ("tags" = Option<bool>, Query, description = "Give each record its `tag`; the ids of events are then OFFSET.TAG"),
@@ -62,7 +63,7 @@ use crate::service::{LogHandle, ServiceError};
     ),
 )]
 pub(super) async fn list(context: Context, request: Request) -> Result<Response, Problem> {
-    let query = ListQuery::of(&request)?;
+    let query = ListQuery::of(&context, &request)?;
     let filter_memory = context.app.filter_budget.reserve(query.filter.as_deref())?;
     let response = respond(context, request, query).await?;
     if filter_memory.n_bytes() == 0 {

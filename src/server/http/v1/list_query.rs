@@ -7,12 +7,14 @@ use axum::extract::Request;
 use hyper::HeaderMap;
 
 use super::super::accept::{self, EVENTS, LISTS};
+use super::super::context::Context;
 use super::super::query::{Query, number, positive, truth};
 use super::super::request_error::RequestError;
+use super::decode::decoder;
 use super::offset_lookup;
 use super::range_reader::ReadLimits;
 use super::tag::Tag;
-use crate::service::{LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
+use crate::service::{Decoder, LogHandle, Offset, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::filter::{RecordFilter, parse_header, parse_pattern};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
@@ -29,6 +31,7 @@ const KNOWN: &[&str] = &[
     "key",
     "header",
     "grep",
+    "decode",
 ];
 
 /// The longest time for which a request may wait for a record.
@@ -60,10 +63,11 @@ pub(super) struct ListQuery {
     /// The last record that the client has, and its tag.
     previous: Option<(Offset, Tag)>,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    decoder: Option<Decoder>,
 }
 
 impl ListQuery {
-    pub(super) fn of(request: &Request) -> Result<ListQuery, RequestError> {
+    pub(super) fn of(context: &Context, request: &Request) -> Result<ListQuery, RequestError> {
         let query = Query::of(request, KNOWN)?;
         let media_type = accept::choose(request.headers(), LISTS)?;
         let offset = query.get("offset", OffsetSpec::parse)?.unwrap_or(OffsetSpec::Start);
@@ -87,6 +91,7 @@ impl ListQuery {
         }
         Ok(ListQuery {
             filter,
+            decoder: decoder(context, &query)?,
             media_type,
             offset,
             resume_at: resumed.map(|(at, _)| at),
@@ -129,6 +134,7 @@ impl ListQuery {
             skips_corrupt: self.skips_corrupt,
             has_tags: self.has_tags,
             filter: self.filter.clone(),
+            decoder: self.decoder.clone(),
             client: None,
             max_steps: if self.media_type == EVENTS {
                 usize::MAX

@@ -25,6 +25,7 @@ mod bucket;
 mod charset;
 mod chunk;
 mod cursors;
+mod decode;
 mod entity;
 mod events;
 mod groups;

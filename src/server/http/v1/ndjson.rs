@@ -12,7 +12,7 @@ use super::chunk::{ChunkItem, in_order, text_bytes, write_missing, write_record}
 use super::list_response::{Listed, log_abort, response};
 use super::range_reader::{RangeReader, ReadLimits};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, LogHandle, ServiceError};
+use crate::service::{Found, LogHandle, ServiceError};
 
 /// Streams records. An error in the first chunk becomes a problem document; a later one aborts the response.
 pub(super) async fn respond(
@@ -56,11 +56,11 @@ async fn next_lines(
     }
 }
 
-fn lines(chunk: &Chunk, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
+fn lines(Found { chunk, decoded }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
     let mut lines = Vec::with_capacity(text_bytes(chunk));
     for item in in_order(chunk) {
         match item {
-            ChunkItem::Record(record) => write_record(record, has_tags, &mut lines)?,
+            ChunkItem::Record(record) => write_record(record, has_tags, decoded, &mut lines)?,
             ChunkItem::Missing(missing) => {
                 lines.extend_from_slice(b"{\"missing\":");
                 write_missing(missing, &mut lines)?;

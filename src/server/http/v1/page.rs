@@ -10,7 +10,7 @@ use super::super::problem::Problem;
 use super::chunk::{text_bytes, write_missing, write_record};
 use super::list_response::{Listed, response};
 use super::range_reader::{RangeReader, ReadLimits};
-use crate::service::{Chunk, LogHandle, Missing, Offset, ServiceError};
+use crate::service::{Found, LogHandle, Missing, Offset, ServiceError};
 
 const START: &[u8] = b"{\"records\":[";
 
@@ -52,17 +52,18 @@ async fn read(
     limits: ReadLimits,
     room: usize,
 ) -> Result<(Vec<u8>, Option<Offset>), ServiceError> {
-    let deadline = limits.filter.as_ref().map(|_| Instant::now() + MAX_SEARCH_TIME);
+    let may_be_slow = limits.filter.is_some() || limits.decoder.is_some();
+    let deadline = may_be_slow.then(|| Instant::now() + MAX_SEARCH_TIME);
     let has_tags = limits.has_tags;
     let mut reader = RangeReader::new(log, limits);
     let mut page = START.to_vec();
     let mut missing: Vec<Missing> = Vec::new();
     let next = loop {
         let from = reader.at();
-        let chunk = reader.next(room).await?.filter(|chunk| chunk.next > from);
-        let Some(chunk) = chunk else { break reader.at() };
-        let left_out = write_records(&chunk, has_tags, room.min(MAX_JSON_BYTES), &mut page)?;
-        missing.extend(chunk.missing);
+        let found = reader.next(room).await?.filter(|found| found.chunk.next > from);
+        let Some(found) = found else { break reader.at() };
+        let left_out = write_records(&found, has_tags, room.min(MAX_JSON_BYTES), &mut page)?;
+        missing.extend(found.chunk.missing);
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
             break next;
@@ -82,7 +83,7 @@ async fn read(
 
 /// Adds records to a page. If one doesn't fit, stops and returns its offset.
 fn write_records(
-    chunk: &Chunk,
+    Found { chunk, decoded }: &Found,
     has_tags: bool,
     max_bytes: usize,
     page: &mut Vec<u8>,
@@ -94,7 +95,7 @@ fn write_records(
         if !is_first {
             page.push(b',');
         }
-        write_record(record, has_tags, page)?;
+        write_record(record, has_tags, decoded, page)?;
         if !is_first && page.len() > max_bytes {
             page.truncate(before);
             return Ok(Some(record.offset));

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use super::tag::Tag;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
+use crate::service::{
+    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, search_decoded,
+};
 use crate::text::filter::RecordFilter;
 use crate::text::time::now_us;
 
@@ -35,6 +37,7 @@ pub(super) struct ReadLimits {
     /// Whether records are written with their tags.
     pub(super) has_tags: bool,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    pub(super) decoder: Option<Decoder>,
     /// The most steps of a search with that filter.
     pub(super) max_steps: usize,
     /// The client whose disconnect ends that search.
@@ -131,7 +134,7 @@ impl RangeReader {
 
     /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
     /// the log, and after a step of a search without a match. `room` is what the budget has for its text.
-    pub(super) async fn next(&mut self, room: usize) -> Result<Option<Chunk>, ServiceError> {
+    pub(super) async fn next(&mut self, room: usize) -> Result<Option<Found>, ServiceError> {
         let is_at_start = self.left.seek_start(&self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
@@ -142,7 +145,8 @@ impl RangeReader {
             return Ok(None);
         }
         if !is_at_start {
-            return Ok(Some(Chunk { next: self.left.from, ..Chunk::default() }));
+            let chunk = Chunk { next: self.left.from, ..Chunk::default() };
+            return Ok(Some(Found { chunk, ..Found::default() }));
         }
         let scan_limits = ScanLimits {
             end: self.left.end,
@@ -151,14 +155,16 @@ impl RangeReader {
             max_bytes: (self.left.max_bytes.min(CHUNK_BYTES) as usize).min(room / 2),
             skips_corrupt: self.left.skips_corrupt,
         };
-        let mut chunk =
-            search(&self.log, self.left.from, scan_limits, self.left.filter.as_ref()).await?;
+        let ReadLimits { from, filter, decoder, .. } = &self.left;
+        let mut found =
+            search_decoded(&self.log, *from, scan_limits, filter.as_ref(), decoder.as_ref())
+                .await?;
         self.left.max_steps -= usize::from(self.left.filter.is_some());
         if self.left.client.as_ref().is_some_and(SearchClient::has_gone) {
             self.left.max_steps = 0;
         }
-        self.subtract(&mut chunk);
-        Ok(Some(chunk))
+        self.subtract(&mut found.chunk);
+        Ok(Some(found))
     }
 
     /// Reads like [`RangeReader::next`], and returns what `write` makes of the chunk. Its memory is reserved until it is
@@ -166,13 +172,13 @@ impl RangeReader {
     pub(super) async fn next_text(
         &mut self,
         budget: &ResponseBudget,
-        write: fn(&Chunk, bool) -> Result<Vec<u8>, ServiceError>,
+        write: fn(&Found, bool) -> Result<Vec<u8>, ServiceError>,
     ) -> Result<Option<Bytes>, ServiceError> {
         // If there is no memory, the chunk is dropped and read again.
         let read = || async {
             let mut ahead = self.clone();
-            let chunk = ahead.next(budget.room()).await?;
-            let text = chunk.map(|chunk| write(&chunk, self.left.has_tags)).transpose()?;
+            let found = ahead.next(budget.room()).await?;
+            let text = found.map(|found| write(&found, self.left.has_tags)).transpose()?;
             Ok((ahead, text))
         };
         let ((ahead, text), reservation) =
@@ -224,6 +230,7 @@ mod tests {
     use super::*;
     use crate::server::connection::peer::PeerStream;
     use crate::server::limits::large_logs::LargeLogs;
+    use crate::service::search;
 
     /// Searches without a match, and returns whether that has reached the end of the log.
     async fn completes(log: &LogHandle, peer: &Peer, since: Instant) -> bool {
@@ -237,6 +244,7 @@ mod tests {
             skips_corrupt: false,
             has_tags: false,
             filter: Some(Arc::new(RecordFilter::default().key("none"))),
+            decoder: None,
             max_steps: usize::MAX,
             client: Some(SearchClient { peer: peer.clone(), since }),
         };

@@ -12,8 +12,9 @@ use super::super::query::{Query, number, truth};
 use super::super::request_error::RequestError;
 use super::super::response_memory::mark_reserved;
 use super::chunk::write_record;
+use super::decode::decoder;
 use super::entity::Entity;
-use crate::service::{Offset, Record, ServiceError};
+use crate::service::{DecodedFields, Decoder, Offset, Record, ServiceError};
 
 const OFFERED: &[&str] = &[JSON, BYTES];
 
@@ -27,6 +28,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
     params(
         ("offset" = u64, Path, description = "The record's offset"),
         ("tags" = Option<bool>, Query, description = "Give the record its `tag`"),
+        ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema; text does the same, with the JSON as a string"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag of the record that the client has"),
         ("Range" = Option<String>, Header, description = "A range of the raw value, such as bytes=0-99"),
         ("If-Range" = Option<String>, Header, description = "The entity tag of the value that the client has a part of"),
@@ -46,12 +48,16 @@ const OFFERED: &[&str] = &[JSON, BYTES];
     ),
 )]
 pub(super) async fn single(context: Context, request: Request) -> Result<Response, Problem> {
-    let has_tags = Query::of(&request, &["tags"])?.get("tags", truth)? == Some(true);
+    let query = Query::of(&request, &["tags", "decode"])?;
+    let has_tags = query.get("tags", truth)? == Some(true);
+    let decoder = &decoder(&context, &query)?;
     let offset = offset(request.uri().path())?;
     let media_type = accept::choose(request.headers(), OFFERED)?;
-    let write = |record: &Record| match media_type {
-        BYTES => Ok(record.value.clone()),
-        _ => object(record, has_tags),
+    let write = |record: Record| async move {
+        match media_type {
+            BYTES => Ok(record.value),
+            _ => object(&record, has_tags, decoder.as_ref()).await,
+        }
     };
     let (bytes, timestamp_us) = context.app.read(&context.log().await?, offset, write).await?;
     let entity = Entity { media_type, bytes, timestamp_us: timestamp_us.unwrap_or_default() };
@@ -61,9 +67,17 @@ pub(super) async fn single(context: Context, request: Request) -> Result<Respons
     Ok(response)
 }
 
-fn object(record: &Record, has_tags: bool) -> Result<Bytes, ServiceError> {
+async fn object(
+    record: &Record,
+    has_tags: bool,
+    decoder: Option<&Decoder>,
+) -> Result<Bytes, ServiceError> {
+    let mut decoded = DecodedFields::new();
+    if let Some(decoder) = decoder {
+        decoded.insert(record.offset, decoder.field_of(record).await?);
+    }
     let mut object = Vec::with_capacity(record.value.len() + 128);
-    write_record(record, has_tags, &mut object)?;
+    write_record(record, has_tags, &decoded, &mut object)?;
     object.push(b'\n');
     Ok(object.into())
 }

@@ -13,6 +13,7 @@ use super::super::context::Context;
 use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
 use super::chunk::write_missing;
+use super::decode::decoder;
 use super::list_query::{MAX_SEARCH_BYTES, filter};
 use super::list_response::{lines_type, log_abort, response};
 use super::page;
@@ -23,7 +24,7 @@ use crate::service::{Missing, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 
 const KNOWN: &[&str] =
-    &["offset", "resume", "limit", "max_bytes", "skip_corrupt", "key", "header", "grep"];
+    &["offset", "resume", "limit", "max_bytes", "skip_corrupt", "key", "header", "grep", "decode"];
 
 /// The most text in one chunk of NDJSON. Each chunk reads from every partition, so it shouldn't be small.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -49,6 +50,7 @@ const CHUNK_BYTES: usize = 1 << 20;
         ("key" = Option<String>, Query, description = "Only records with exactly this key, in any partition"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression"),
+        ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
     ),
     responses(
         (status = 200, description = "Records, if there are any", content(
@@ -74,6 +76,7 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
     let (max_records, max_bytes) = if is_page { page::size(limit, max_bytes) } else { unlimited };
     let skips_corrupt = query.get("skip_corrupt", truth)?.unwrap_or(false);
     let filter = filter(&query)?;
+    let decoder = decoder(&context, &query)?;
     let filter_memory = context.app.filter_budget.reserve(filter.as_ref())?;
     let budget = context.app.response_budget.clone();
     // Finding the range may read records, so it waits for its turn like any other read.
@@ -85,6 +88,7 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
         max_empty_steps: MAX_SEARCH_BYTES / SEARCH_STEP_BYTES + partitions.len(),
         partitions,
         filter: filter.map(Into::into),
+        decoder,
         skips_corrupt,
         max_records,
         max_bytes,

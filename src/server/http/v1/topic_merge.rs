@@ -14,7 +14,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::service::{LogHandle, Missing, Offset, Record, ScanLimits, ServiceError, search};
+use super::chunk::add_decoded;
+use crate::service::{
+    DecodedFields, Decoder, Found, LogHandle, Missing, Offset, Record, ScanLimits, ServiceError,
+    search_decoded,
+};
 use crate::text::filter::RecordFilter;
 use crate::text::json_record;
 
@@ -48,6 +52,7 @@ pub(super) struct Partition {
 pub(super) struct TopicReader {
     pub(super) partitions: Vec<Partition>,
     pub(super) filter: Option<Arc<RecordFilter>>,
+    pub(super) decoder: Option<Decoder>,
     pub(super) skips_corrupt: bool,
     pub(super) max_records: u64,
     /// The most bytes of values, keys and headers together. A first record that is larger is still returned.
@@ -69,6 +74,7 @@ pub(super) struct Page {
 #[derive(Default)]
 struct Buffer {
     records: VecDeque<Record>,
+    decoded: DecodedFields,
     missing: Vec<Missing>,
     n_bytes: usize,
     /// The number of records that the last scan has asked for.
@@ -160,7 +166,7 @@ impl Merge {
     /// Scans until the buffer has a record or the partition has no more. Returns `false` if the page has to end first.
     async fn fill(&mut self, index: usize) -> Result<bool, ServiceError> {
         let share = (SHARED_BYTES / self.buffers.len()).clamp(MIN_SHARE_BYTES, MAX_SHARE_BYTES);
-        let TopicReader { partitions, filter, skips_corrupt, max_empty_steps, .. } =
+        let TopicReader { partitions, filter, decoder, skips_corrupt, max_empty_steps, .. } =
             &mut self.reader;
         let Partition { log, unread, next_time_us, .. } = &mut partitions[index];
         *next_time_us = None;
@@ -173,16 +179,21 @@ impl Merge {
                 max_bytes: share,
                 skips_corrupt: *skips_corrupt,
             };
-            let chunk = search(log, unread.start, limits, filter.as_ref()).await?;
+            let found =
+                search_decoded(log, unread.start, limits, filter.as_ref(), decoder.as_ref())
+                    .await?;
+            let n_bytes = found.memory_bytes();
+            let Found { chunk, decoded } = found;
             if chunk.next <= unread.start {
                 let message = format!("a scan at offset {} doesn't move on", unread.start);
                 return Err(ServiceError::Internal { message });
             }
             unread.start = chunk.next.min(unread.end);
             self.held_bytes -= buffer.n_bytes;
-            buffer.n_bytes = chunk.records.iter().map(Record::memory_bytes).sum();
+            buffer.n_bytes = n_bytes;
             self.held_bytes += buffer.n_bytes;
             buffer.records = chunk.records.into();
+            buffer.decoded = decoded;
             buffer.missing.extend(chunk.missing);
             if buffer.records.is_empty() && filter.is_some() {
                 *max_empty_steps = max_empty_steps.saturating_sub(1);
@@ -211,6 +222,7 @@ impl Merge {
         let before = lines.len();
         json_record::write_of_partition(&record.borrowed(), reader.partitions[index].number, lines)
             .map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+        add_decoded(record, &self.buffers[index].decoded, b"}\n", lines);
         if before > 0 && lines.len() > room {
             lines.truncate(before);
             return Ok(false);
@@ -219,7 +231,8 @@ impl Merge {
         reader.max_records -= 1;
         reader.max_bytes = reader.max_bytes.saturating_sub(record.content_bytes());
         self.buffers[index].records.pop_front();
-        let is_late = reader.filter.is_some() && Instant::now() >= self.deadline;
+        let may_be_slow = reader.filter.is_some() || reader.decoder.is_some();
+        let is_late = may_be_slow && Instant::now() >= self.deadline;
         Ok(reader.max_records > 0 && reader.max_bytes > 0 && !is_late)
     }
 
@@ -233,6 +246,7 @@ impl Merge {
             buffer.missing.retain(|missing| missing.offsets.start < first.offset);
         }
         buffer.records = VecDeque::new();
+        buffer.decoded.clear();
         self.held_bytes -= std::mem::take(&mut buffer.n_bytes);
     }
 }
