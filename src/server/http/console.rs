@@ -29,6 +29,7 @@ pub(super) fn resources() -> Vec<Resource> {
         "bytes.js",
         "charts.js",
         "console.css",
+        "decoded.js",
         "details.js",
         "dialogs.js",
         "dom.js",

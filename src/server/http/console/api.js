@@ -27,9 +27,14 @@ import { hex } from "./format.js";
  *   refusal: {detail: string, hint: string} | null}} Log
  */
 /** @typedef {{text?: string, value?: string | null}} Bytes */
+/** @typedef {{id: number, type: string, subject: string, version: number}} Schema */
+/**
+ * @typedef {{key?: string, key_schema?: Schema, key_error?: string, value?: string, value_schema?: Schema,
+ *   value_error?: string}} Decoded
+ */
 /**
  * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, type?: number, tag: string,
- *   key?: string | Bytes, headers?: (Bytes & {name: string})[]}} LogRecord
+ *   key?: string | Bytes, headers?: (Bytes & {name: string})[], decoded?: Decoded}} LogRecord
  */
 /** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**

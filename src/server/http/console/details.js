@@ -3,10 +3,11 @@
 import { ApiError, errorView, logPath, request } from "./api.js";
 import { deleteKey, sendAgain, writableTopics } from "./append.js";
 import { keyBytes, writtenName } from "./bytes.js";
+import { DECODE, hiddenKey, schemaText, shownRecord } from "./decoded.js";
 import { button, element, muted, row } from "./dom.js";
-import { count, time } from "./format.js";
+import { count, time, visible } from "./format.js";
 import { chip } from "./parts.js";
-import { valueButtons, valueView } from "./value.js";
+import { copyJsonButton, valueButtons, valueView } from "./value.js";
 
 /** @typedef {import("./api.js").LogRecord} LogRecord */
 /** @typedef {{log: import("./api.js").Partition, offset: bigint, tag: string}} Address */
@@ -20,14 +21,15 @@ const NO_TIMESTAMP = -1;
 export async function detailsView({ log, offset, tag }) {
   /** @type {LogRecord} */
   const record = await request(`v1/${logPath(log.name)}/records/${offset}`, {
-    query: { log_id: log.log_id, tags: true },
+    query: { log_id: log.log_id, tags: true, decode: DECODE },
   });
   if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
-  const { key } = record;
+  const { key, decoded } = record;
   const mayProduce = log.permissions.includes("produce");
   const outcome = element("div", { class: "stack" });
   const send = button("Send again", () => sendAgain(log, record, outcome));
   const buttons = row(
+    decoded?.value !== undefined && copyJsonButton(decoded.value, outcome),
     ...valueButtons(record, `${log.name}-${offset}`, outcome),
     mayProduce && send,
     mayProduce && key !== undefined && button("Delete key", () => deleteKey(log, key, outcome), "danger"),
@@ -38,9 +40,21 @@ export async function detailsView({ log, offset, tag }) {
   return [fieldsOf(record), buttons, outcome];
 }
 
+/**
+ * A button that makes way for the stored bytes of a decoded value.
+ * @param {LogRecord} record
+ */
+function bytesButton(record) {
+  const control = button("Show bytes", () => control.replaceWith(...valueView(record)));
+  return control;
+}
+
 /** @param {LogRecord} record */
 function fieldsOf(record) {
-  const { timestamp, created_ms = NO_TIMESTAMP, key, headers = [] } = record;
+  const { timestamp, created_ms = NO_TIMESTAMP, key, headers = [], decoded = {} } = shownRecord(record);
+  const storedKey = hiddenKey(record);
+  const keySchema = schemaText(decoded.key_schema, decoded.key_error);
+  const valueSchema = schemaText(decoded.value_schema, decoded.value_error);
   const chips = headers.slice(0, MAX_HEADERS).map((header) => chip(header, `${writtenName(header.name)}=`));
   const more = headers.length > MAX_HEADERS && muted(`and ${count(headers.length - MAX_HEADERS)} more`);
   /** @type {[title: string, content: import("./dom.js").Child[], style?: string][]} */
@@ -48,8 +62,12 @@ function fieldsOf(record) {
     ["Time", [timestamp && time(timestamp)], "stored"],
     ["Producer's timestamp", [created_ms !== NO_TIMESTAMP && time(created_ms)], "created"],
     ["Key", [key !== undefined && chip(keyBytes(key))]],
+    ["Key's schema", [keySchema && visible(keySchema)], "schema"],
+    ["Key's bytes", [storedKey && chip(storedKey)]],
     ["Headers", [chips.length > 0 && row(...chips, more)]],
-    ["Value", valueView(record)],
+    ["Value", valueView(shownRecord(record))],
+    ["Value's schema", [valueSchema && visible(valueSchema)], "schema"],
+    ["Value's bytes", [decoded.value !== undefined && bytesButton(record)]],
   ];
   const present = fields.filter(([, [first]]) => first);
   return element(

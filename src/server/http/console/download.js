@@ -38,7 +38,7 @@ export class Download {
    */
   constructor(filter, signal, report) {
     // Only the response to a filter says where to continue.
-    this.#filter = filter ?? { grep: "^" };
+    this.#filter = { ...(filter ?? { grep: "^" }), decode: true };
     this.#signal = signal;
     this.#report = report;
   }

@@ -3,6 +3,7 @@
 
 import { errorView } from "./api.js";
 import { keyBytes } from "./bytes.js";
+import { shownRecord } from "./decoded.js";
 import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
 import { counted, time } from "./format.js";
@@ -48,7 +49,8 @@ export function heldBackView(partitions) {
  * @param {import("./api.js").LogRecord} record
  */
 export function recordItem(log, record) {
-  const { offset, tag, timestamp, key } = record;
+  const shown = shownRecord(record);
+  const { offset, tag, timestamp, key } = shown;
   const opener = element("button", { class: "opener", "aria-label": `Record ${offset}`, "aria-expanded": "false" });
   const item = element(
     "li",
@@ -58,7 +60,7 @@ export function recordItem(log, record) {
     element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
     element("time", { datetime: timestamp }, timestamp && time(timestamp)),
     element("span", { class: "key" }, key !== undefined && chip(keyBytes(key))),
-    element("span", { class: "value" }, valueLine(record)),
+    element("span", { class: "value" }, valueLine(shown)),
   );
   item.addEventListener("click", toggler(item, opener, { log, offset, tag }));
   return item;

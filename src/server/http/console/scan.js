@@ -2,6 +2,7 @@
 // records first reads one window of offsets after the other, from the end.
 
 import { ApiError, logPath, request, sleep, statusOf } from "./api.js";
+import { DECODE } from "./decoded.js";
 import { gapItem, recordItem } from "./record.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
@@ -207,7 +208,7 @@ export class Scan {
     let next = from;
     while (next < end && entries.length < limit) {
       const previous = next === this.previous?.offset && this.previous.tag;
-      const query = { ...filter, offset: `${next}:${end}`, limit: limit - entries.length, previous };
+      const query = { ...filter, decode: DECODE, offset: `${next}:${end}`, limit: limit - entries.length, previous };
       const page = await readPage(this.partition, query, signal);
       if (page.next_offset <= next) throw new ApiError(409, { detail: "the log has become shorter", hint: "reload" });
       entries.push(...this.#entriesOf(page, { from: next, end }));

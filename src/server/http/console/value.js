@@ -69,6 +69,17 @@ export function valueButtons(bytes, fileName, outcome) {
 }
 
 /**
+ * @param {string} json
+ * @param {HTMLElement} outcome shows an error
+ */
+export function copyJsonButton(json, outcome) {
+  const copier = button("Copy JSON", () =>
+    copy(json, copier).catch((error) => outcome.replaceChildren(errorView(error))),
+  );
+  return copier;
+}
+
+/**
  * Adds a few blocks at a time, so that the tab keeps responding. The style sheet lays out only those in sight.
  * @param {Bytes} bytes
  * @param {HTMLElement} whole
