@@ -2,10 +2,13 @@
 //!
 //! Most of it calls what is private to the library, so the library compiles these files as its module `fuzzing`, and
 //! `frame.rs`, `catalog.rs`, `outcomes.rs` and `pack.rs` as modules of its log.
-//! It does so for tests and with the feature `fuzzing` only.
+//! It does so for tests and with the feature `fuzzing` only. The target `decoding` compiles its layer and its property
+//! itself, so that this feature needs no crates for Protobuf.
 //!
 //! `cargo test` plays back all seeds and all cases that were ever found.
 
+#[cfg(all(test, feature = "program"))]
+mod decoding;
 mod directory;
 mod http_body;
 mod json_lines;

@@ -54,6 +54,12 @@ fn objects_of_a_bucket() {
     play_back("bucket", super::bucket);
 }
 
+#[cfg(feature = "program")]
+#[test]
+fn schemas_and_their_records() {
+    play_back("decoding", super::decoding::decoding);
+}
+
 #[test]
 fn files_of_outcomes() {
     play_back("outcomes", super::outcomes);
