@@ -20,6 +20,7 @@
 //! - `catalog`: commits that a server appends, through kills and beside other commands
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
+//! - `decoding` and `decoding_routes`: `read --decode` and HTTP's `decode`, with schemas from a topic, a registry or a file
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
 //! - `backup`: copies of a directory and of a server
 //! - `kafka`: requests that stock clients don't send on demand
@@ -40,6 +41,8 @@ mod cluster;
 mod compaction;
 mod cursors;
 mod damage;
+pub(crate) mod decoding;
+mod decoding_routes;
 mod deploy;
 mod dev;
 mod directories;

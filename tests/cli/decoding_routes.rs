@@ -1,0 +1,103 @@
+//! The parameter `decode` gives the records of `read --decode`, on every route and within a search's budgets.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use serde_json::{Value, json};
+
+use crate::cli::decoding::{append, fill, framed, order_line, schema_line};
+use crate::cli::http::call;
+use crate::cli::support::Place;
+use crate::serving::Serving;
+
+fn get(server: &Serving, path: &str) -> Value {
+    call(server.http, &format!("GET /v1/{path}"), &[], "", 200)
+}
+
+/// The records of a response in NDJSON or server-sent events.
+fn streamed(server: &Serving, path: &str, media_type: &str) -> Value {
+    let mut stream = TcpStream::connect(server.http).unwrap();
+    write!(stream, "GET /v1/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: {media_type}\r\n\r\n")
+        .unwrap();
+    let mut text = String::new();
+    stream.read_to_string(&mut text).unwrap();
+    parsed(&text)
+}
+
+fn parsed(text: &str) -> Value {
+    let lines = text.lines().map(|line| line.trim_start_matches("data: "));
+    let objects = lines.filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    objects.filter(|object| object.get("offset").is_some()).collect()
+}
+
+#[test]
+fn each_route_decodes_and_searches_like_the_command() {
+    let place = Place::new();
+    fill(&place, "");
+    let server = place.serve();
+    let read =
+        |flags: &str| parsed(&place.run(&format!("read --decode --format json {flags}")).success());
+    for (query, flags, n_records) in
+        [("", "", 8), ("&grep=4711", " --grep 4711", 1), ("&key=a", " -k a", 2)]
+    {
+        let of_log = read(&format!("--log orders{flags}"));
+        assert_eq!(of_log.as_array().unwrap().len(), n_records);
+        let path = format!("logs/orders/records?offset=0:8&decode=true{query}");
+        assert_eq!(get(&server, &path)["records"], of_log);
+        assert_eq!(streamed(&server, &path, "application/x-ndjson"), of_log);
+        assert_eq!(streamed(&server, &path, "text/event-stream"), of_log);
+        let of_topic = read(&format!("--topic orders{flags}"));
+        let path = format!("topics/orders/records?decode=true{query}");
+        assert_eq!(get(&server, &path)["records"], of_topic);
+        assert_eq!(streamed(&server, &path, "application/x-ndjson"), of_topic);
+    }
+    assert_eq!(get(&server, "logs/orders/records/1?decode=true"), read("--log orders")[1]);
+    assert_eq!(
+        get(&server, "logs/orders/records/1?decode=text")["decoded"]["value"],
+        r#"{"id":4711}"#
+    );
+    assert_eq!(get(&server, "logs/orders/records/1").get("decoded"), None);
+    assert_eq!(get(&server, "logs/orders/records?grep=4711")["records"], json!([]));
+    call(server.http, "GET /v1/logs/orders/records?decode=yes", &[], "", 400);
+}
+
+#[test]
+fn the_server_follows_its_topic_of_schemas() {
+    let place = Place::new();
+    let server = place.serve();
+    let to = &format!(" --server {}", server.grpc);
+    append(&place, "@default", &order_line(b'a', 1, &[1]), to);
+    let value = || get(&server, "records/0?decode=true")["decoded"]["value"].clone();
+    for (schema, expected) in [("\"boolean\"", json!(true)), ("\"int\"", json!(-1))] {
+        assert_eq!(value(), Value::Null);
+        place.run(&format!("topics create _schemas{to}")).success();
+        append(&place, "_schemas", &schema_line("other", 5, "\"null\""), to);
+        assert_eq!(value(), Value::Null);
+        append(&place, "_schemas", &schema_line("any", 1, schema), to);
+        assert_eq!(value(), expected);
+        place.run(&format!("topics delete _schemas --yes{to}")).success();
+    }
+}
+
+#[test]
+fn decoded_json_counts_towards_the_size_of_a_page() {
+    let place = Place::new();
+    place.run("topics create _schemas").success();
+    let symbol = "x".repeat(500_000);
+    let schema = json!({"type": "enum", "name": "E", "symbols": [symbol]});
+    append(&place, "_schemas", &schema_line("any", 1, &schema.to_string()), "");
+    append(
+        &place,
+        "@default",
+        &format!("{}\n", json!({"value": framed(1, &[0])})).repeat(2000),
+        "",
+    );
+    let server = place.serve();
+    for query in ["", "&grep=x"] {
+        let page = get(&server, &format!("records?decode=true{query}"));
+        let n_records = page["records"].as_array().unwrap().len();
+        assert!((1..=16).contains(&n_records) && page["next_offset"] == n_records, "{n_records}");
+    }
+    // All records together have a gigabyte of JSON.
+    assert!(server.peak_bytes() < 300 << 20, "{}", server.peak_bytes());
+}
