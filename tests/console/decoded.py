@@ -1,0 +1,78 @@
+"""Avro records in the console: shown and searched as JSON, and sent and saved as their bytes."""
+
+import json
+from pathlib import Path
+
+from browser import CONSOLE, PHONE, binary, create_topic, exported, look, opened, press, produce, search, values, visit
+from playwright.sync_api import expect
+from programs import server
+
+MARKUP = "<img src=x onerror=alert(1)>"
+SUBJECT = "<script>alert(2)</script>"
+FIELDS = {"id": "long", "<b>note</b>": "string", "utc_offset": "float"}
+ORDER = {"type": "record", "name": "Order", "fields": [{"name": name, "type": kind} for name, kind in FIELDS.items()]}
+LARGEST = f'{{"id":{2**63 - 1},"<b>note</b>":"{MARKUP}","utc_offset":1.5}}'
+ORDER_4711 = '{"id":4711,"<b>note</b>":"plain","utc_offset":1.5}'
+
+
+def register(subject: str, schema_id: int, schema: object) -> None:
+    key = {"keytype": "SCHEMA", "subject": subject, "version": 3, "magic": 1}
+    value = {"subject": subject, "version": 3, "id": schema_id, "schema": json.dumps(schema)}
+    produce("_schemas", 0, [{"key": json.dumps(key), "text": json.dumps(value)}])
+
+
+def string(text: str) -> bytes:
+    return bytes([2 * len(text)]) + text.encode()
+
+
+def fill() -> None:
+    for topic in "_schemas", "orders", "copy":
+        create_topic(topic, 1)
+    register("orders-value", 1, ORDER)
+    register(SUBJECT, 2, "string")
+    records = [{"text": "no id"}, binary(b"\0\0\0\0\x09?")]
+    for key, number, note in ("order-7", b"\xce\x49", "plain"), ("<i>k</i>", b"\xfe" + b"\xff" * 8 + b"\1", MARKUP):
+        value = b"\0\0\0\0\1" + number + string(note) + b"\0\0\xc0\x3f"
+        records.append({"key": binary(b"\0\0\0\0\2" + string(key)), **binary(value)})
+    produce("orders", 0, records)
+
+
+def check_records_with_a_schema_are_shown_and_searched_as_json() -> None:
+    with server():
+        fill()
+        with visit(f"{CONSOLE}#/topics/orders", viewport={"width": 1200, "height": 900}) as page:
+            expect(values(page)).to_have_text([LARGEST, ORDER_4711, "hex:00 00 00 00 09 3f", "no id"])
+            details = opened(page, 0)
+            expect(details.locator("pre")).to_contain_text(f'"id": {2**63 - 1},')
+            expect(details).to_contain_text("orders-value, version 3 (Avro, id 1)")
+            expect(details).to_contain_text(f"{SUBJECT}, version 3")
+            press(page, "Show bytes")
+            expect(details.locator("pre.hex")).to_contain_text("00 00 00 00 01 fe ff")
+            expect(opened(page, 2)).to_contain_text("Not decoded: schema 9 isn't in the topic _schemas")
+            expect(page.locator(".record :is(img, b, i, script)")).to_have_count(0)
+            look(page, "decoded")
+            search(page, key='"<i>k</i>"')
+            expect(values(page)).to_have_text([LARGEST])
+            search(page, value='"id": 4711')
+            expect(values(page)).to_have_text([ORDER_4711])
+            with page.expect_download() as saved:
+                press(page, "Download as JSON lines")
+            assert [json.loads(Path(saved.value.path()).read_text())] == exported(
+                "orders", "--decode --grep '\"id\":4711'"
+            )
+        with visit(f"{CONSOLE}#/topics/orders", **PHONE) as page:
+            opened(page, 0)
+            look(page, "decoded-phone")
+
+
+def check_a_decoded_record_is_sent_again_as_its_bytes() -> None:
+    with server():
+        fill()
+        with visit(f"{CONSOLE}#/topics/orders") as page:
+            details = opened(page, 0)
+            press(page, "Send again")
+            page.locator("dialog [name=topic]").select_option("copy")
+            press(page, "Send")
+            expect(details.locator(".good")).to_be_visible()
+        original, (copy,) = exported("orders")[-1], exported("copy")
+        assert (copy["key"], copy["value"]) == (original["key"], original["value"])
