@@ -4,6 +4,7 @@
 //! - `passwords`: a user's streams end with the user, and browsers aren't asked for a password
 //! - `policies`: patterns, mistakes in a model, the files of spreadsheets, and the policy of `deploy/acl`
 //! - `teams`: a team can't move another's groups, and is told what it lacks
+//! - `schemas`: a record's id reveals no schema of another topic
 //! - `reloads`: certificates and policies replaced while requests are in flight
 //! - `streams`: a stream ends when its caller may have no more of it
 //!
@@ -13,6 +14,7 @@ mod matrix;
 mod passwords;
 mod policies;
 mod reloads;
+mod schemas;
 mod server;
 mod streams;
 mod teams;
