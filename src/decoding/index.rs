@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
+use super::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
 use super::record::{Found, Registered, Side};
-use super::schema::{Definition, MAX_REFERENCES, MAX_SCHEMA_BYTES, Schema};
+use super::schema::{Definition, Schema};
 
 /// The topic in which registries keep their schemas by default.
 pub(crate) const DEFAULT_TOPIC: &str = "_schemas";

@@ -10,6 +10,7 @@
 mod avro;
 mod index;
 mod json;
+mod limits;
 mod protobuf;
 mod record;
 mod schema;
@@ -17,5 +18,6 @@ mod schema;
 mod tests;
 
 pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex, Subjects};
+pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
 pub(crate) use record::{Decoded, Embedding, Part, Side, schema_id};
-pub(crate) use schema::{Definition, FileSchema, MAX_REFERENCES, MAX_SCHEMA_BYTES};
+pub(crate) use schema::{Definition, FileSchema};

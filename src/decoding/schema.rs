@@ -6,13 +6,6 @@ use serde::Deserialize;
 use super::avro::{self, AvroSchema};
 use super::{json, protobuf};
 
-/// The most text of a schema together with all that it references, and the most of those.
-pub(crate) const MAX_SCHEMA_BYTES: usize = 4 << 20;
-pub(crate) const MAX_REFERENCES: usize = 500;
-
-/// Each type keeps a copy of its namespace, so a long one could take gigabytes.
-const MAX_NAME_BYTES: usize = 1024;
-
 /// The name of a registered `.proto`, which has none of its own. No import can have it.
 const ROOT_FILE: &str = "<schema>";
 
@@ -148,11 +141,4 @@ fn choose(
     }
     let names = Vec::from_iter(usual.iter().map(MessageDescriptor::full_name));
     Err(format!("--message has to name one of its messages: {}", names.join(", ")))
-}
-
-pub(super) fn check_name(n_bytes: usize) -> Result<(), String> {
-    if n_bytes > MAX_NAME_BYTES {
-        return Err(format!("the full name of a type is longer than {MAX_NAME_BYTES} bytes"));
-    }
-    Ok(())
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Map, Value};
 
 use super::logical::{BytesAs, NumberAs};
-use crate::decoding::schema::check_name;
+use crate::decoding::limits::check_name;
 
 /// A parsed schema.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use prost_reflect::prost_types::{
 use prost_reflect::{Cardinality, DescriptorPool, FileDescriptor, Kind, MessageDescriptor};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
-use crate::decoding::schema::{MAX_REFERENCES, check_name};
+use crate::decoding::limits::{MAX_REFERENCES, check_name};
 
 /// Registries know these files themselves, so a schema imports them without a reference. Each is given by its name and
 /// its messages. `confluent/meta.proto` has only options.

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::super::filter_args::FilterArgs;
+use super::decoder::Decoder;
 use super::notes::Notes;
+use super::schema_file;
 use super::source::{Schemas, Source, TopicSource};
-use super::{Decoder, schema_file};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;

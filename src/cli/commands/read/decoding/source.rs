@@ -37,7 +37,7 @@ pub(super) struct Schemas {
     if_unknown: String,
 }
 
-#[expect(clippy::large_enum_variant, reason = "a command has one")]
+#[allow(clippy::large_enum_variant, reason = "a command has one")]
 pub(super) enum Source {
     Topic(TopicSource),
     Registry(RegistrySource),
