@@ -93,7 +93,7 @@ pub(crate) struct GlobalArgs {
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
     Append(AppendArgs),
-    Read(ReadArgs),
+    Read(Box<ReadArgs>),
     DumpIndex(DumpIndexArgs),
     Info(InfoArgs),
     #[command(flatten)]

@@ -386,7 +386,7 @@ fn dispatch(subcommand: Command, context: &Context) -> anyhow::Result<Exit> {
     let mut out = Escaping(stdout()?);
     match subcommand {
         Command::Append(args) => append::run(args, context, &mut out),
-        Command::Read(args) => read::run(args, context, &mut out.0),
+        Command::Read(args) => read::run(*args, context, &mut out.0),
         Command::DumpIndex(args) => dump_index::run(args, context, &mut out),
         Command::Info(args) => info::run(args, context, &mut out),
         Command::Watch(command) => command.run(context, &mut out),

@@ -109,7 +109,9 @@ fn a_decoded_export_imports_the_stored_bytes() {
     let place = Place::new();
     fill(&place, "");
     let export = place.run("--log orders read --decode --format json").success();
-    let lines = Vec::from_iter(export.lines().map(|it| serde_json::from_str::<Value>(it).unwrap()));
+    let lines = Vec::from_iter(
+        export.lines().map(|it| serde_json::from_str::<Value>(it).expect("a valid result")),
+    );
     let schema = json!({"id": 1, "type": "AVRO", "subject": "orders-value", "version": 1});
     assert_eq!(lines[1]["decoded"]["value"], json!({"id": 4711}));
     assert_eq!(lines[1]["decoded"]["value_schema"], schema);
@@ -127,11 +129,11 @@ fn a_tailing_reader_learns_new_schemas() {
     in_both_modes(|place, to| {
         fill(place, to);
         let mut reader = place.start(&format!("--log orders read --decode -o 7 -f -n 2{to}"));
-        let mut lines = BufReader::new(reader.stdout.take().unwrap()).lines();
-        assert_eq!(lines.next().unwrap().unwrap(), "{\"id\":3}");
+        let mut lines = BufReader::new(reader.stdout.take().expect("a valid result")).lines();
+        assert_eq!(lines.next().expect("a valid result").expect("a valid result"), "{\"id\":3}");
         append(place, "_schemas", &schema_line("other", 3, "\"boolean\""), to);
         append(place, "orders", &order_line(b'f', 3, &[1]), to);
-        assert_eq!(lines.next().unwrap().unwrap(), "true");
+        assert_eq!(lines.next().expect("a valid result").expect("a valid result"), "true");
         assert!(wait(&mut reader).success());
     });
 }
@@ -179,8 +181,8 @@ fn a_file_has_the_schema_of_values_without_an_id() {
 
 /// Starts a registry below the path `/api`, for the user `ann`. Also returns the paths that it is asked for.
 fn registry() -> (SocketAddr, Receiver<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a valid result");
+    let address = listener.local_addr().expect("a valid result");
     let (paths, asked) = channel();
     let login = format!("authorization: Basic {}", STANDARD.encode("ann:open-sesame"));
     let reference = json!({"name": "Order", "subject": "a/b", "version": 3});
@@ -188,7 +190,7 @@ fn registry() -> (SocketAddr, Receiver<String>) {
         for mut stream in listener.incoming().map(Result::unwrap) {
             let lines = BufReader::new(&stream).lines().map(Result::unwrap);
             let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
-            let path = head[0].split(' ').nth(1).unwrap();
+            let path = head[0].split(' ').nth(1).expect("a valid result");
             let (status, body) = match path {
                 _ if !head.contains(&login) => (401, json!({"error_code": 401})),
                 "/api/schemas/ids/1" => {
@@ -198,8 +200,8 @@ fn registry() -> (SocketAddr, Receiver<String>) {
                 _ if path.starts_with("/api/") => (404, json!({"error_code": 40403})),
                 _ => (404, json!("no such page")),
             };
-            paths.send(path.to_owned()).unwrap();
-            write!(stream, "HTTP/1.0 {status} -\r\n\r\n{body}").unwrap();
+            paths.send(path.to_owned()).expect("a valid result");
+            write!(stream, "HTTP/1.0 {status} -\r\n\r\n{body}").expect("a valid result");
         }
     });
     (address, asked)
@@ -228,8 +230,9 @@ fn a_registry_is_asked_once_for_each_id() {
 
 #[test]
 fn a_registry_that_hangs_up_is_an_error_and_moves_no_cursor() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let flag = format!("--schema-registry http://{}", listener.local_addr().unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a valid result");
+    let flag =
+        format!("--schema-registry http://{}", listener.local_addr().expect("a valid result"));
     thread::spawn(move || listener.incoming().for_each(drop));
     let place = Place::new();
     fill(&place, "");

@@ -16,11 +16,11 @@ fn get(server: &Serving, path: &str) -> Value {
 
 /// The records of a response in NDJSON or server-sent events.
 fn streamed(server: &Serving, path: &str, media_type: &str) -> Value {
-    let mut stream = TcpStream::connect(server.http).unwrap();
+    let mut stream = TcpStream::connect(server.http).expect("a valid result");
     write!(stream, "GET /v1/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: {media_type}\r\n\r\n")
-        .unwrap();
+        .expect("a valid result");
     let mut text = String::new();
-    stream.read_to_string(&mut text).unwrap();
+    stream.read_to_string(&mut text).expect("a valid result");
     parsed(&text)
 }
 
@@ -41,7 +41,7 @@ fn each_route_decodes_and_searches_like_the_command() {
         [("", "", 8), ("&grep=4711", " --grep 4711", 1), ("&key=a", " -k a", 2)]
     {
         let of_log = read(&format!("--log orders{flags}"));
-        assert_eq!(of_log.as_array().unwrap().len(), n_records);
+        assert_eq!(of_log.as_array().expect("a valid result").len(), n_records);
         let path = format!("logs/orders/records?offset=0:8&decode=true{query}");
         assert_eq!(get(&server, &path)["records"], of_log);
         assert_eq!(streamed(&server, &path, "application/x-ndjson"), of_log);
@@ -95,7 +95,7 @@ fn decoded_json_counts_towards_the_size_of_a_page() {
     let server = place.serve();
     for query in ["", "&grep=x"] {
         let page = get(&server, &format!("records?decode=true{query}"));
-        let n_records = page["records"].as_array().unwrap().len();
+        let n_records = page["records"].as_array().expect("a valid result").len();
         assert!((1..=16).contains(&n_records) && page["next_offset"] == n_records, "{n_records}");
     }
     // All records together have a gigabyte of JSON.

@@ -16,7 +16,7 @@ fn http(server: &Guarded, node: usize, who: &str, line: &str, body: &str) -> Val
     );
     until(line, || {
         let (status, text) = block_on(server.servers.call(node, line, &headers, body))?;
-        (status < 300).then(|| serde_json::from_str(&text).unwrap())
+        (status < 300).then(|| serde_json::from_str(&text).expect("a valid result"))
     })
 }
 

@@ -79,7 +79,8 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
     let served = serve(&args, &supervisor, &context, out);
     let code = supervisor.finish();
     if let Some(temporary) = temporary {
-        fs::remove_dir_all(&temporary).map_err(|error| Failure::io("remove", &temporary, &error))?;
+        fs::remove_dir_all(&temporary)
+            .map_err(|error| Failure::io("remove", &temporary, &error))?;
     }
     served?;
     match code? {

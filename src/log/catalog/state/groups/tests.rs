@@ -103,7 +103,7 @@ fn a_foreign_update_that_a_commit_has_overtaken_is_rejected() {
     let mut catalog = catalog();
     catalog.put_group(GROUP, None);
     let update = CursorUpdate { is_foreign: true, ..CursorUpdate::new(GROUP, Offset(3)) };
-    let set =
-        catalog.set_cursors(&[(LogName::new("orders").expect("a name"), LogId(0xa1), update)]);
+    let orders = LogName::new("orders").expect("a name");
+    let set = catalog.apply(&Change::SetCursors(vec![(orders, LogId(0xa1), update)]));
     assert!(matches!(set, Err(CatalogError::BadCursor { .. })), "{set:?}");
 }
