@@ -99,6 +99,10 @@ pub(crate) enum BackupError {
     )]
     LeftUnfinished { log: LogName, backup: PathBuf },
 
+    /// The backup has the log, and the source neither lists it nor says that it is deleted.
+    #[error("{log} wasn't copied, because the source doesn't list it")]
+    Unlisted { log: LogName },
+
     /// A server has sent records of transactions, but not its catalog.
     #[error(
         "{log} has transactions, but the call GetCatalog has failed: a proxy doesn't pass it, or the server was \
@@ -157,7 +161,9 @@ impl BackupError {
             BackupError::Destination { error, .. } => (ErrorClass::of(error), error.code()),
             #[cfg(feature = "program")]
             BackupError::Kafka(error) => error.class_and_code(),
-            BackupError::NothingPermitted => (ErrorClass::Failed, "permission_denied"),
+            BackupError::NothingPermitted | BackupError::Unlisted { .. } => {
+                (ErrorClass::Failed, "permission_denied")
+            }
             BackupError::AllExcluded => (ErrorClass::Usage, "usage"),
             BackupError::BackupOfKafka { .. }
             | BackupError::DirectoryOfServer { .. }
@@ -195,6 +201,7 @@ impl BackupError {
             | BackupError::Gap { log, .. }
             | BackupError::MissedDeletes { log, .. }
             | BackupError::LostEnd { log, .. }
+            | BackupError::Unlisted { log }
             | BackupError::Overtaken { log }
             | BackupError::PassedCursor { log }
             | BackupError::MissingKeys { log, .. }

@@ -17,7 +17,7 @@ pub(crate) struct Outcome {
     pub(crate) failures: Vec<BackupError>,
     /// Whether a later pass may copy something, even if every log has failed in this one.
     pub(super) may_recover: bool,
-    /// The logs of the backup that the source neither lists nor has deleted, because its ACL hides them.
+    /// The logs of the backup that the source's ACL hides, if `--accept-loss` accepts that.
     pub(crate) hidden: Vec<LogName>,
     /// Why the source hasn't sent all its transactional ids, if a copied log has transactions.
     pub(crate) cause_of_missing_ids: Option<&'static str>,

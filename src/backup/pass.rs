@@ -302,7 +302,12 @@ impl<'a> BackupPass<'a> {
             if source::has_deleted(self.source, own) {
                 lacking.push(own.name.clone());
             } else if !own.name.is_default() || self.backup.has_default_records() {
-                outcome.hidden.push(own.name.clone());
+                if self.options.accepts_loss {
+                    outcome.hidden.push(own.name.clone());
+                } else {
+                    outcome.failures.push(BackupError::Unlisted { log: own.name.clone() });
+                    outcome.may_recover = true;
+                }
             }
         }
         let mismatch = outcome.find_mismatch();

@@ -239,6 +239,25 @@ fn a_backup_gets_the_ids_that_the_acl_allows_and_says_if_there_are_more() {
 }
 
 #[test]
+fn a_backup_fails_if_the_acl_hides_a_log_that_it_has_copied_before() {
+    let server = Guarded::start("p, root, *, admin\np, all, *, consume\np, ann, mine, consume\n");
+    let mut kafka = server.login("root");
+    for topic in ["mine", "theirs"] {
+        kafka.create_topic(topic, 1, &[]).expect("created");
+    }
+    let copy = tempfile::tempdir().expect("a place");
+    let back_up = |who, flags| {
+        run(&format!("backup {} {} {flags}", copy.path().display(), server.flags(who)))
+    };
+    back_up("all", "--quiet").success();
+    let ran = back_up("ann", "--quiet --output json");
+    assert_eq!(ran.exit, Some(1), "{}", ran.stderr);
+    assert!(ran.stderr.contains("theirs wasn't copied"), "{}", ran.stderr);
+    back_up("ann", "--exclude theirs").success();
+    back_up("ann", "--accept-loss").success();
+}
+
+#[test]
 fn a_backup_says_which_logs_are_not_part_of_its_cut() {
     let source = Source::start();
     for (flags, words) in [
