@@ -101,6 +101,10 @@ fn info(args: &InfoArgs, context: &Context) -> anyhow::Result<Info> {
 }
 
 fn rollback(context: &Context) -> Option<RollbackStatus> {
+    // The folder of a named log lacks the catalog, which says what prevents a rollback.
+    if context.root.join("../catalog").is_file() {
+        return None;
+    }
     let reader = CatalogReader::open(&context.root).ok()?;
     let catalog = reader.load().ok()?;
     let unconfirmed = reader.check_standalone().is_err();
