@@ -17,11 +17,16 @@ pub(crate) async fn truncate_as_leader(
     log: LogRef,
     offset: Offset,
 ) -> Result<Offset, ServiceError> {
+    let note_truncation = || {
+        if let Some(served) = state.bucket.get() {
+            served.note_truncation();
+        }
+    };
+    // A cycle may see the new start before the truncation returns, or only later.
+    note_truncation();
     let truncated = member.truncate_before(log, offset).await;
     // A truncation that has timed out may have taken effect, too.
-    if let Some(served) = state.bucket.get() {
-        served.note_truncation();
-    }
+    note_truncation();
     truncated
 }
 

@@ -52,10 +52,15 @@ impl Slot {
         self: &Arc<Self>,
         offset: Offset,
     ) -> Result<Offset, LogError> {
+        let note_truncation = || {
+            if let Some(served) = self.owner.as_ref().and_then(|owner| owner.bucket()) {
+                served.note_truncation();
+            }
+        };
+        // A cycle may see the new start before the truncation returns, or only later.
+        note_truncation();
         let trimmed = self.trim(offset);
-        if let Some(served) = self.owner.as_ref().and_then(|owner| owner.bucket()) {
-            served.note_truncation();
-        }
+        note_truncation();
         trimmed
     }
 
