@@ -44,6 +44,10 @@ impl Walk {
                 break;
             }
             let (kind, is_repeated) = field(message, number)?;
+            // For each value in a `oneof`, the crate clears all its other fields.
+            if let Some(oneof) = message.get_field(number).and_then(|it| it.containing_oneof()) {
+                self.spend(oneof.fields().len())?;
+            }
             // Two such fields are merged, which could pair the type of one `Any` with the unchecked bytes of another.
             if kind.as_message().is_some() && !is_repeated && !singular_messages.insert(number) {
                 return Err(format!("it has field {number} of {} twice", message.full_name()));

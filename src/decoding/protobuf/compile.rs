@@ -3,6 +3,8 @@
 //! Custom options are dropped in between. They don't change how a record is read, their definitions are often missing,
 //! and the parser of their values has no limit on nesting.
 
+use std::collections::{BTreeSet, HashMap};
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message;
@@ -113,14 +115,51 @@ fn link(mut files: Vec<FileDescriptorProto>, import: Import<'_>) -> Result<Descr
     }
     // Each file is added after its imports, so those that are left over import each other.
     let mut pool = DescriptorPool::new();
+    let mut exports = HashMap::new();
     while !files.is_empty() {
         let is_added = |name: &String| pool.get_file_by_name(name).is_some();
         let next = files.iter().position(|file| file.dependency.iter().all(is_added));
-        let next = files.swap_remove(next.ok_or("its files import each other")?);
+        let mut next = files.swap_remove(next.ok_or("its files import each other")?);
+        flatten_imports(&mut next, &mut exports);
         pool.add_file_descriptor_proto(next).map_err(|error| error.to_string())?;
     }
     pool.all_messages().try_for_each(|message| check_map_entry(&message))?;
+    check_any(&pool)?;
     Ok(pool)
+}
+
+/// Makes a file import directly what its imports pass on with `import public`. The crate misses such chains, and takes
+/// exponential time for some. `exports` has the files that each earlier file passes on.
+fn flatten_imports(
+    file: &mut FileDescriptorProto,
+    exports: &mut HashMap<String, BTreeSet<String>>,
+) {
+    let mut all = BTreeSet::new();
+    let mut public = BTreeSet::new();
+    let public_indexes = BTreeSet::from_iter(std::mem::take(&mut file.public_dependency));
+    for (index, name) in (0..).zip(std::mem::take(&mut file.dependency)) {
+        let mut visible = exports.get(&name).cloned().unwrap_or_default();
+        visible.insert(name);
+        if public_indexes.contains(&index) {
+            public.extend(visible.iter().cloned());
+        }
+        all.extend(visible);
+    }
+    file.dependency = Vec::from_iter(all);
+    file.weak_dependency.clear();
+    exports.insert(file.name().to_owned(), public);
+}
+
+/// The check of a record's depth and size relies on the usual fields of `Any`.
+fn check_any(pool: &DescriptorPool) -> Result<(), String> {
+    let Some(any) = pool.get_message_by_name("google.protobuf.Any") else { return Ok(()) };
+    let has_field =
+        |number, kind| any.get_field(number).is_some_and(|it| it.kind() == kind && !it.is_list());
+    if has_field(1, Kind::String) && has_field(2, Kind::Bytes) {
+        Ok(())
+    } else {
+        Err("it redefines google.protobuf.Any".to_owned())
+    }
 }
 
 fn imported(name: &str, import: Import<'_>) -> Result<FileDescriptorProto, String> {
@@ -149,6 +188,11 @@ fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
 
 /// Drops all that reading a record doesn't need.
 fn simplify(file: &mut FileDescriptorProto) -> Result<(), String> {
+    // The crate panics on any other syntax, such as that of editions.
+    if !matches!(file.syntax.as_deref(), None | Some("" | "proto2" | "proto3")) {
+        return Err("its syntax is neither proto2 nor proto3".to_owned());
+    }
+    file.syntax = file.syntax.take().filter(|syntax| !syntax.is_empty());
     file.options = None;
     file.source_code_info = None;
     file.service.clear();
@@ -217,4 +261,42 @@ fn check_map_entry(message: &MessageDescriptor) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("{} can't be the entry of a map", message.full_name()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_editions_is_rejected() {
+        let syntax = Some("editions".to_owned());
+        let file = FileDescriptorProto { name: Some("a".to_owned()), syntax, ..Default::default() };
+        let set = FileDescriptorSet { file: vec![file] }.encode_to_vec();
+        assert!(read_descriptor_set(&set).unwrap_err().contains("neither proto2 nor proto3"));
+    }
+
+    #[test]
+    fn public_imports_reach_through_chains_and_take_little_time() {
+        // Each file passes on the two files before it, and the first has the message.
+        let import = |name: &str| {
+            Ok(Some(match name.parse::<u32>().unwrap() {
+                0 => "syntax = 'proto3'; message Deep {}".to_owned(),
+                1 => "syntax = 'proto3'; import public '0';".to_owned(),
+                n => format!(
+                    "syntax = 'proto3'; import public '{}'; import public '{}';",
+                    n - 1,
+                    n - 2
+                ),
+            }))
+        };
+        let text = "syntax = 'proto3'; import '60'; message Top { Deep deep = 1; }";
+        assert_eq!(compile("top", text, &import).unwrap().messages().len(), 1);
+    }
+
+    #[test]
+    fn another_any_is_rejected() {
+        let text = "syntax = 'proto3'; package google.protobuf;
+            message Any { string type_url = 1; repeated fixed32 value = 2; }";
+        assert!(compile("any", text, &|_| Ok(None)).unwrap_err().contains("redefines"));
+    }
 }
