@@ -177,7 +177,10 @@ impl SchemaIndex {
             Side::Value => known.get(of_values).or_else(|| known.get(of_keys)),
         };
         if own.is_some() || !subjects.includes_others {
-            return own?.last().cloned();
+            let own = own?;
+            let of_default_context =
+                own.iter().rfind(|it| split_context(it.subject()).0.is_empty());
+            return of_default_context.or(own.last()).cloned();
         }
         known.values().flatten().find(|it| split_context(it.subject()).0.is_empty()).cloned()
     }
