@@ -43,6 +43,8 @@ pub(crate) struct Decoder {
 pub(crate) struct PreparedDecoder {
     schemas: Arc<Schemas>,
     subjects: Subjects,
+    /// Whether the newest schemas couldn't be read.
+    is_behind: bool,
     pub(crate) embedding: Embedding,
 }
 
@@ -62,11 +64,12 @@ impl Decoder {
             return Ok(None);
         }
         let topic = LogName::new(DEFAULT_TOPIC).map_err(LogError::from)?;
-        self.schemas.catch_up(&topic).await?;
+        // Trouble in the topic of schemas must not make other topics unreadable.
+        let is_behind = self.schemas.catch_up(&topic).await.is_err();
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
         let subjects = Subjects::of_topic(self.log.topic(), (self.may_consume)(&topic));
         let schemas = Arc::clone(&self.schemas);
-        Ok(Some(PreparedDecoder { schemas, subjects, embedding: self.embedding }))
+        Ok(Some(PreparedDecoder { schemas, subjects, is_behind, embedding: self.embedding }))
     }
 
     /// The field `decoded` of one record's JSON, after a comma. It is empty if the record names no schema.
@@ -95,8 +98,10 @@ impl PreparedDecoder {
     fn part(&self, bytes: &[u8], side: Side) -> Part {
         let Some(id) = schema_id(bytes) else { return Part::Plain };
         let found = self.schemas.index.lock().find(id, &self.subjects, side);
-        // The second text doesn't tell whether the schema exists.
-        let if_unknown = if self.subjects.includes_others {
+        // The last text doesn't tell whether the schema exists.
+        let if_unknown = if self.is_behind {
+            "is unknown, since the topic _schemas can't be read now"
+        } else if self.subjects.includes_others {
             "isn't in the topic _schemas"
         } else {
             "belongs to no subject of this topic, and others need permission to consume _schemas"
