@@ -78,9 +78,12 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
     let context = Context { dir: dir.to_owned(), root: dir.to_owned(), ..context.clone() };
     let served = serve(&args, &supervisor, &context, out);
     let code = supervisor.finish();
-    if let Some(temporary) = temporary {
-        fs::remove_dir_all(&temporary)
-            .map_err(|error| Failure::io("remove", &temporary, &error))?;
+    // A failed removal must not replace the command's exit code.
+    if let Some(temporary) = temporary
+        && let Err(error) = fs::remove_dir_all(&temporary)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        context.note(&format!("can't remove {}: {error}", temporary.display()));
     }
     served?;
     match code? {

@@ -11,7 +11,7 @@ use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, getpgid, getpgrp, kill_process};
 use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
@@ -132,8 +132,13 @@ fn wait_for(mut child: Child, inbox: &Receiver<Event>) -> Result<i32, Failure> {
             return Ok(status.code().unwrap_or(KILLED + status.signal().unwrap_or_default()));
         }
         let signal = match inbox.recv() {
-            // A second Ctrl-C would make many test runners skip their cleanup.
-            Ok(Event::Stop { is_from_terminal: true, .. }) => None,
+            // A second Ctrl-C would make many test runners skip their cleanup. A command such as `timeout` leaves the
+            // process group, and so hasn't got the first one.
+            Ok(Event::Stop { is_from_terminal: true, .. })
+                if getpgid(Some(Pid::from_child(&child))) == Ok(getpgrp()) =>
+            {
+                None
+            }
             Ok(Event::Stop { signal, .. }) => Signal::from_named_raw(signal),
             Ok(Event::ServerEnded) | Err(_) => Some(Signal::TERM),
             Ok(Event::Ready(_) | Event::ChildChanged) => None,
