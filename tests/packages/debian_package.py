@@ -51,14 +51,14 @@ def check_debian() -> None:
     run(f"dpkg-deb --raw-extract {package} old && sed -i '/^Version:/s/-1$/-0/' old/DEBIAN/control")
     run("dpkg-deb --build -Znone old root/old.deb")
 
-    inside("apt-get install --yes ./old.deb")
+    inside("apt-get install --yes --no-install-recommends ./old.deb")
     assert not [name for name in FILES if not Path("root", name).is_file()]
     assert inside("systemctl is-enabled proglog proglog-backup.timer") == "enabled\ndisabled\n"
     assert inside("systemd-analyze verify --man=no proglog.service proglog-backup.timer 2>&1") == ""
     inside("echo tea | sh with-service proglog append")
     inside("echo '# edited' >>/etc/proglog/proglog.toml")
 
-    inside("apt-get install --yes ./new.deb")
+    inside("apt-get install --yes --no-install-recommends ./new.deb")
     assert inside("dpkg-query --show proglog").endswith("-1\n")
     assert Path("root/etc/proglog/proglog.toml").read_text().endswith("# edited\n")
     assert inside("sh with-service proglog read") == "tea\n"
@@ -70,5 +70,5 @@ def check_debian() -> None:
     assert records() == before
     assert not [name for name in FILES if Path("root", name).exists()]
 
-    inside("apt-get install --yes ./new.deb")
+    inside("apt-get install --yes --no-install-recommends ./new.deb")
     assert inside("sh with-service proglog read") == "tea\n"
