@@ -44,7 +44,7 @@ def records() -> dict[Path, bytes]:
 def check_debian() -> None:
     package = os.environ["PROGLOG_DEB"]
     run(f"lintian --fail-on error {package}")
-    run("debootstrap --variant=minbase --include=systemd bookworm root")
+    run("debootstrap --variant=minbase --include=systemd,procps bookworm root")
     Path("root/with-service").write_text(WITH_SERVICE)
     run(f"cp {package} root/new.deb")
     # No earlier release has a package, so the one to upgrade from is this one with a lower revision.
