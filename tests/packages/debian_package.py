@@ -13,7 +13,7 @@ install -d -m 700 -o proglog -g proglog /var/lib/proglog
 serve=$(sed -n 's/^ExecStart=//p' /lib/systemd/system/proglog.service)
 setpriv --reuid proglog --regid proglog --clear-groups $serve >&2 &
 trap "kill $!; wait $!" EXIT
-"$@" --server localhost --retry-for 1m
+"$@" --server 127.0.0.1 --retry-for 1m
 """
 
 FILES = [
