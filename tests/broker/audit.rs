@@ -81,6 +81,7 @@ fn batch() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn changes_over_grpc_and_http_name_their_subject_and_address() {
     for protocol in ["grpc", "http"] {
         let server = Guarded::start(POLICY);
@@ -152,6 +153,7 @@ fn retention_and_an_abort_are_logged() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_follower_logs_the_change_that_it_forwards_even_if_its_outcome_is_unknown() {
     let servers = Servers::start().await;
     let leader = servers.leader().await;

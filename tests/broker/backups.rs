@@ -209,6 +209,7 @@ fn a_restored_server_confirms_no_transaction_that_may_be_lost() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_gets_the_ids_that_the_acl_allows_and_says_if_there_are_more() {
     let server = Guarded::start(
         "p, root, *, admin\np, root, *, produce\np, all, *, consume\n\

@@ -188,6 +188,7 @@ fn only_an_exact_start_ends_a_rollback_and_that_outlasts_its_topic() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn deleted_records_are_no_gap_for_a_backup_and_stay_deleted_in_a_restore() {
     let (broker, mut kafka) = filled(&[]);
     let place = tempfile::tempdir().expect("a place");
@@ -250,6 +251,7 @@ fn deletions_during_a_backup_do_not_fail_it() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_purged_marker_is_a_gap_for_a_backup_only_while_it_has_records_that_are_not_deleted() {
     for (before, exit) in [(5, 4), (10, 0), (11, 0)] {
         let mut broker = Broker(block_on(Servers::standalone(&[])));
@@ -277,6 +279,7 @@ fn a_purged_marker_is_a_gap_for_a_backup_only_while_it_has_records_that_are_not_
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn all_nodes_keep_the_start_through_a_kill_and_a_snapshot() {
     let (mut servers, leader) = start_cluster(&[STEADY, "--wal-bytes=32KiB"]);
     let [late, killed] = others(leader);

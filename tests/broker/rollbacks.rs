@@ -65,6 +65,7 @@ fn an_end_just_before_a_stop_is_announced_and_so_is_a_flag_that_comes_too_late()
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn one_node_with_the_flag_keeps_its_cluster_compatible() {
     let mut servers = Servers::stopped_with_kafka(3, &[]);
     servers.flags[2].push(FLAG.to_owned());

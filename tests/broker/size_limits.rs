@@ -45,6 +45,7 @@ fn a_server_keeps_the_floor_of_each_kind_of_limit() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_cluster_keeps_the_floor_of_each_kind_of_limit() {
     let (servers, leader) = start_cluster(&["--retain-bytes", LIMIT]);
     check_limits(&servers, leader);

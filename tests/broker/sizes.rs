@@ -107,6 +107,7 @@ fn check_limit_of_topic(servers: &Servers, leader: usize, reader: usize) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_record_may_exceed_the_limit_of_its_topic_if_its_compressed_batch_does_not() {
     check_limit_of_topic(&Broker::start_with(&SMALL_LIMITS).0, 0, 0);
     let (servers, leader) = start_cluster(&[SMALL_LIMITS[0], "--election-timeout=4s"]);

@@ -60,6 +60,7 @@ fn pruning_removes_truncated_records_but_not_evicted_ones() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn deleted_records_return_neither_with_an_eviction_nor_with_a_restore() {
     let mut server = Server::with_evicted();
     assert_eq!(server.kafka().delete_records(TOPIC, 12), Ok(12));

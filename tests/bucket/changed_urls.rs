@@ -35,6 +35,7 @@ fn has_evicted(server: &Server) -> bool {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn another_prefix_is_a_problem_across_restarts_until_it_is_confirmed() {
     let mut server = with_records();
     let other = server.s3.url("other");
@@ -63,6 +64,7 @@ fn a_confirmation_reports_that_the_bucket_lacks_packs() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_corrected_prefix_continues_the_real_backup() {
     let mut server = with_records();
     let real = server.url.clone();

@@ -536,6 +536,7 @@ fn a_first_copy_fails_while_it_leaves_out_a_log_that_it_has_begun() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_copy_that_cannot_be_compared_with_its_source_gets_a_warning() {
     from_both(|source| {
         source.append("@default", 0..2);

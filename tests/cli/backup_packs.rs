@@ -273,6 +273,7 @@ fn an_unfinished_copy_that_was_accepted_is_not_continued() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn what_the_source_has_compressed_is_compressed_in_a_backup_and_a_restore() {
     let size = |dir: &Path| -> u64 {
         stores(dir).iter().map(|store| fs::metadata(store).expect("a store").len()).sum()

@@ -80,6 +80,7 @@ fn health_and_metrics_may_be_seen_by_others_with_a_warning() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_kafka_listener_needs_its_own_protection_or_consent() {
     let place = Place::new();
     for words in ["certs init", "certs server --name localhost"] {

@@ -202,6 +202,7 @@ fn a_server_compresses_sealed_segments() {
 
 /// The leader's segments are smaller, so the follower's first pack begins before the log start offset.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_follower_does_not_count_truncated_records_as_compacted() {
     let mut servers = Servers::stopped(&["--compact-delay", "0s"]);
     servers.flags[0].extend(["--segment-bytes", "1KiB"].map(str::to_owned));

@@ -87,6 +87,7 @@ fn keys_of_the_other_partitioner_stop_an_append_until_one_is_named() {
 
 /// FNV-1a gives 0xe40c292c for `a` and 0xbf9cf968 for `foobar`. sarama takes both as negative numbers.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn keys_that_sarama_has_placed_stop_an_append_and_most_such_keys_get_a_note() {
     with_topic("--partitions 7", |topic| {
         let places = topic.append(" -K : --partitioner fnv1a --print-offsets", "a:1\nfoobar:1\n");

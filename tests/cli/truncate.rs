@@ -98,6 +98,7 @@ fn a_topic_is_not_truncated_in_the_default_directory_while_a_server_is_set() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn each_removal_says_where_it_has_acted() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

@@ -19,6 +19,7 @@ async fn a_server_logs_its_version_and_the_signal_that_stops_it() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn all_nodes_log_why_the_leader_has_changed_and_warn_only_of_a_crash() {
     let mut servers = Servers::start_with(&["--election-timeout=3s"]).await;
     let first = servers.leader().await;

@@ -122,6 +122,7 @@ fn a_backup_is_durable_when_it_ends_and_continues_after_a_crash_at_any_call() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_of_compressed_packs_continues_after_a_crash_at_any_call() {
     back_up_with_crashes(|dir| {
         grow(dir);

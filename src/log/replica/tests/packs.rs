@@ -272,6 +272,7 @@ fn a_snapshot_leaves_no_record_of_a_compressed_log_unpacked() {
 
 #[cfg(feature = "zstd")]
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn compressed_packs_continue_a_log_that_has_grown_during_the_copy() {
     let updates = Updates::random(11, N_ROUNDS);
     install_with_crashes(&compressed_node(&updates), &updates, N_ROUNDS - 5, N_ROUNDS - 3);

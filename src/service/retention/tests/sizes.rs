@@ -238,6 +238,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
+    #[ignore = "slow; .ci/run runs it"]
     fn no_removal_leaves_less_than_the_floor(case in cases(), steps in steps()) {
         case.run(&steps);
     }

@@ -154,6 +154,7 @@ async fn run_seed(seed: u64, counts: &mut Counts) {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn each_state_equals_the_model_as_of_its_time_or_names_what_it_lacks() {
     let first = std::env::var("PROGLOG_SEED").map_or(0, |seed| seed.parse::<u64>().unwrap());
     let mut counts = Counts::default();
