@@ -8,8 +8,8 @@
 //! - `runner`: runs the cases
 //!
 //! `PROGLOG_RULE=words` runs only the cases whose names have these words; name a test that has some. `--nocapture`
-//! shows which rules an interface can't express. `--ignored` runs a cluster's rules through all its routes, and all
-//! rules on servers that evict each record before it is read.
+//! shows which rules an interface can't express. Most tests here are slow, and need `--include-ignored`. Those in
+//! `every_route` run a cluster's rules through all its routes, and all rules on servers that evict each record.
 
 mod case;
 mod deployments;

@@ -72,7 +72,8 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     compress: bool,
 
-    /// If the source has removed records before they were copied, mark them as lost and continue
+    /// If the source has removed records before they were copied, mark them as lost and continue. Also continue if its
+    /// ACL hides a log that DEST has
     #[arg(long)]
     accept_loss: bool,
 

@@ -102,7 +102,7 @@ fn info(args: &InfoArgs, context: &Context) -> anyhow::Result<Info> {
 
 fn rollback(context: &Context) -> Option<RollbackStatus> {
     // The folder of a named log lacks the catalog, which says what prevents a rollback.
-    if context.root.join("../catalog").is_file() {
+    if context.root.join("../catalog").is_file() || context.root.join("../../raft/id").is_file() {
         return None;
     }
     let reader = CatalogReader::open(&context.root).ok()?;

@@ -20,7 +20,6 @@ pub(crate) enum Request {
         log: LogRef,
         batch: Batch,
         producer: Option<Producer>,
-        /// Replaces the log's `max_record_bytes`. The leader's limit applies in any case.
         options: AppendOptions,
     },
     Change(Change),

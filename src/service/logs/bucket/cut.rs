@@ -34,7 +34,7 @@ const N_SYNCS: usize = 16;
 pub(super) struct Cut {
     pub(super) catalog: Catalog,
     pub(super) time_us: u64,
-    /// How many truncations had ended when the cut began.
+    /// How many starts and ends of truncations were noted when the cut began.
     pub(super) n_truncations: u64,
     pub(super) logs: BTreeMap<LogId, CutLog>,
     /// The logs that may have more to upload, in the order of their next turns.
