@@ -24,6 +24,7 @@ mod increments;
 mod lost_root;
 mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]
+#[cfg_attr(not(feature = "simulation"), allow(unreachable_pub, reason = "a simulation exports it"))]
 pub(crate) mod memory;
 mod piece_cache;
 mod piece_file;

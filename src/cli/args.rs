@@ -253,6 +253,8 @@ mod tests {
                 // its batches mustn't split the input of a command.
                 let has_none = command.get_name() == "read"
                     && ["key", "key-hex", "header", "grep", "batch-records"].contains(&long);
+                // The sources of schemas imply `--decode`, so a variable would change what every `read` prints.
+                let is_for_decoding = long.starts_with("schema") || long == "message";
                 // The offsets that are overwritten or deleted are always named on the command line.
                 let is_reset = ["reset", "delete"].contains(&command.get_name())
                     && ["topic", "partition", "to"].contains(&long);
@@ -271,6 +273,7 @@ mod tests {
                 // `dev` reads no variable at all.
                 // A variable mustn't make a restore go back to an earlier time unnoticed.
                 if has_none
+                    || is_for_decoding
                     || command.get_name() == "dev"
                     || long == "at"
                     || long == "kafka"

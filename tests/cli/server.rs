@@ -150,7 +150,7 @@ fn who_does_not_speak_grpc_is_told_at_once() {
         // With retries it would take nearly `total` to time out.
         assert!(begun.elapsed() < RetryConfig::default().total / 2, "it was retried");
         assert_eq!(rejected.exit, Some(1), "{words}");
-        assert!(rejected.stderr.starts_with("error: can't reach"), "{words}: {}", rejected.stderr);
+        assert!(rejected.stderr.contains("is a port for HTTP"), "{words}: {}", rejected.stderr);
     }
 }
 

@@ -92,7 +92,7 @@ pub(in crate::decoding) fn compile(
     pool.get_file_by_name(name).ok_or_else(|| format!("{name} is missing"))
 }
 
-/// Reads what `protoc --descriptor_set_out` writes.
+/// Reads a descriptor set, as `protoc` writes it.
 pub(in crate::decoding) fn read_descriptor_set(bytes: &[u8]) -> Result<DescriptorPool, String> {
     let set = FileDescriptorSet::decode(bytes).map_err(|_| "it is no descriptor set")?;
     link(set.file, &|_| Ok(None))

@@ -8,8 +8,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::decoding::{FileSchema, MAX_SCHEMA_BYTES};
 use crate::encoding;
 
-const TYPES: &str = "--schema takes an .avsc, a .proto, or what `protoc --include_imports \
-                     --descriptor_set_out` writes";
+const TYPES: &str = "--schema takes an .avsc, a .proto, or a descriptor set with its imports";
 
 pub(super) fn load(path: &Path, message: Option<&str>) -> Result<FileSchema, Failure> {
     let bytes = read(path).map_err(|error| Failure::io("read", path, &error))?;
