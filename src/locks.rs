@@ -110,7 +110,6 @@ impl<T> RwLock<T> {
     }
 
     /// For optional work, which is skipped if a writer is in the way or the lock is poisoned.
-    #[cfg(feature = "program")]
     pub(crate) fn try_read(&self) -> Option<RwLockReadGuard<'_, T>> {
         self.0.try_read().ok()
     }
