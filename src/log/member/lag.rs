@@ -37,7 +37,7 @@ impl MemberLog {
                 // A cursor reads the whole record, and an idle node asks for its lag each second.
                 start = match segment.frame_range(&files, from) {
                     Some(frame) => frame.start,
-                    None => segment.cursor_at(&files, from)?.position(),
+                    None => segment.end_before(&files, from)?,
                 };
             }
             lag.store_bytes += segment.extent().end.saturating_sub(start);

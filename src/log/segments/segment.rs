@@ -268,7 +268,7 @@ impl Segment {
             let share = u128::from(self.frame_bytes()) * u128::from(n_before);
             return Ok((share / u128::from(n_offsets)) as u64);
         }
-        Ok(self.cursor_at(&files, offset)?.position())
+        self.end_before(&files, offset)
     }
 
     /// Where the frame of a record starts and ends, as far as the index can tell.

@@ -7,6 +7,7 @@ mod exhaustive;
 mod index;
 mod lengths;
 pub(crate) mod original;
+mod ranges;
 mod tail;
 mod zeros;
 

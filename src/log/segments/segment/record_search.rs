@@ -10,6 +10,13 @@ use crate::log::segments::index::Index;
 use crate::log::segments::open_files::OpenFiles;
 use crate::log::types::{LogError, Offset, Position};
 
+/// The result of a search for a record.
+struct Located {
+    cursor: FrameCursor,
+    /// Where the bytes of the earlier records end. Inside a damaged range, that is at the next intact frame.
+    end_of_earlier: u64,
+}
+
 impl Segment {
     /// A cursor at the record `offset`. If that record is damaged, the cursor's next read says so.
     pub(in crate::log) fn cursor_at(
@@ -17,6 +24,19 @@ impl Segment {
         files: &OpenFiles,
         offset: Offset,
     ) -> Result<FrameCursor, LogError> {
+        Ok(self.locate(files, offset)?.cursor)
+    }
+
+    /// Where to cut the store so that it keeps the bytes of all records before `offset`.
+    pub(in crate::log) fn end_before(
+        &self,
+        files: &OpenFiles,
+        offset: Offset,
+    ) -> Result<u64, LogError> {
+        Ok(self.locate(files, offset)?.end_of_earlier)
+    }
+
+    fn locate(&self, files: &OpenFiles, offset: Offset) -> Result<Located, LogError> {
         let extent = self.extent();
         let mut cursor = self.cursor_before(files, offset, extent)?;
         while cursor.expected() < offset {
@@ -24,17 +44,19 @@ impl Segment {
                 Ok(_) => {}
                 Err(FrameError::Io(error)) => return Err(self.io(error)),
                 Err(FrameError::Corrupt(_)) => {
+                    let damaged = RecordPosition { offset, position: Position(cursor.position()) };
                     let limit = self.base.plus(extent.n_records);
                     let resynced = cursor.resync(&files.index, limit, extent.end);
                     if !resynced.map_err(|error| self.io(error))? || cursor.expected() > offset {
-                        // The damage reaches over the record.
-                        let position = Position(cursor.position());
-                        return Ok(self.cursor(files, RecordPosition { offset, position }));
+                        // The damage reaches over the record. The cursor has to stay at the damaged frame, because a
+                        // scan that skips the damage would otherwise skip the intact frame after it.
+                        let end_of_earlier = cursor.position();
+                        return Ok(Located { cursor: self.cursor(files, damaged), end_of_earlier });
                     }
                 }
             }
         }
-        Ok(cursor)
+        Ok(Located { end_of_earlier: cursor.position(), cursor })
     }
 
     /// A cursor at the nearest record, at or before `offset`, whose position is known and holds.

@@ -125,7 +125,7 @@ impl Writer {
     fn truncate_active(&mut self, offset: Offset) -> Result<(), LogError> {
         let extent = self.active.extent();
         let n_kept = offset.since(self.active.base);
-        let position = self.active.cursor_at(&self.files, offset)?.position();
+        let position = self.active.end_before(&self.files, offset)?;
         self.active.publish(SegmentExtent { n_records: n_kept, end: position });
         let files = Arc::clone(&self.files);
         let Index::Mapped(index) = &files.index else { return Err(self.not_mapped()) };
