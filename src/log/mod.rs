@@ -80,17 +80,18 @@ pub(crate) mod fuzzing_pack;
 
 pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
 pub(crate) use catalog::{
-    BatchCodec, BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS,
-    Definition, DefinitionChange, Destination, Edit, Eviction, GroupChange, GroupReader,
-    MAX_PARTITIONS, ObjectId, OffsetUpdate, PREVIOUS_RELEASE, PendingCursor, ProducerEpoch,
-    ResetPlan, SettingKey, SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression,
-    TransactionChange, TransactionState, count_partitions, describe_hole, held_before,
-    max_segment_bytes,
+    BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition,
+    DefinitionChange, Destination, Edit, Eviction, GroupChange, GroupReader, MAX_PARTITIONS,
+    ObjectId, OffsetUpdate, PREVIOUS_RELEASE, PendingCursor, ProducerEpoch, ResetPlan, SettingKey,
+    SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression, TransactionChange,
+    TransactionState, count_partitions, describe_hole, held_before, max_segment_bytes,
 };
+pub(crate) use format::batch_codec::BatchCodec;
 pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::pack::ONLY_GAPS;
 pub(crate) use format::producer::ProducerStamp;
 pub(crate) use format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
+pub(crate) use format::{batch_decoders, kafka_fields};
 pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
 pub(crate) use writing::batch::{Origin, check_batch};
 pub(crate) use writing::writer::WriteBuffer;

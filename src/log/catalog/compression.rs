@@ -7,12 +7,12 @@
 //! The id of a log shows that it isn't such an old one. A field in the catalog would make version 0.1.2 reject the
 //! catalog as soon as any log is created, whereas every version keeps an id, also in backups and snapshots.
 
-use super::batch_codec::BatchCodec;
 use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingKey};
 use super::state::Catalog;
 use super::status::LogSummary;
+use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::checksum;
 use crate::log::types::{LogId, LogName};
 

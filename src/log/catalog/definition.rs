@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use rpds::RedBlackTreeMapSync;
 
-use super::batch_codec::BatchCodec;
 use super::settings::{LogSettings, SettingKey, SettingsChange};
+use crate::log::format::batch_codec::BatchCodec;
 
 /// An upper bound on the encoding of a definition without its texts, and of each text without its name and value.
 const OVERHEAD_BYTES: u64 = 12;

@@ -4,7 +4,7 @@
 //! - `definition`: what Kafka's clients have said about a topic
 //! - `retention`: what a definition means for the retention of a topic's logs
 //! - `change`, `state`: all of it in memory, and the rules that turn a change into its results; pure
-//! - `batch_codec`, `compression`: Kafka's codecs, and whether a log is compressed
+//! - `compression`: whether a log is compressed, and with which of Kafka's codecs
 //! - `topic`, `topic_summary`: the logs `NAME` and `NAME~N` as a whole
 //! - `members`, `group_status`, `group_lag`, `group_reset`: consumer groups, their lag, and their resets
 //! - `transaction`: transactional ids and their open transactions
@@ -19,7 +19,6 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
-mod batch_codec;
 mod bucket;
 mod change;
 mod checkpoint;
@@ -47,7 +46,6 @@ mod topic_summary;
 mod transaction;
 mod version;
 
-pub(crate) use batch_codec::BatchCodec;
 pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};

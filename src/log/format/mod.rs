@@ -3,6 +3,8 @@
 //! This folder turns records into bytes, and bytes into records or the reason why they aren't one.
 //! It uses no files.
 
+pub(in crate::log) mod batch_codec;
+pub(crate) mod batch_decoders;
 pub(in crate::log) mod checksum;
 pub(in crate::log) mod compression;
 pub(in crate::log) mod frame;
@@ -10,6 +12,7 @@ pub(in crate::log) mod frame_search;
 pub(in crate::log) mod frame_source;
 pub(in crate::log) mod headers;
 pub(in crate::log) mod item;
+pub(crate) mod kafka_fields;
 pub(in crate::log) mod message;
 pub(in crate::log) mod pack;
 pub(in crate::log) mod producer;

@@ -76,13 +76,13 @@ impl Content {
 
 /// A producer's batch in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct StoredBatch {
+pub(super) struct ProducerBatch {
     pub(super) stamp: ProducerStamp,
     pub(super) content: Content,
     pub(super) first_offset: Offset,
 }
 
-impl StoredBatch {
+impl ProducerBatch {
     pub(super) fn next_sequence(&self, epoch: u16) -> u32 {
         let after = u64::from(self.stamp.sequence) + u64::from(self.content.n_records);
         if epoch == self.stamp.epoch { (after % SEQUENCE_MODULUS) as u32 } else { 0 }
@@ -96,15 +96,15 @@ impl StoredBatch {
 /// Finds the batches of producers among consecutive records.
 #[derive(Debug, Default)]
 pub(super) struct BatchFinder {
-    unfinished: Option<StoredBatch>,
+    unfinished: Option<ProducerBatch>,
 }
 
 impl BatchFinder {
     /// Returns the producer's batch that ends with this record, if one does.
-    pub(super) fn push(&mut self, record: &RecordRef<'_>) -> Option<StoredBatch> {
+    pub(super) fn push(&mut self, record: &RecordRef<'_>) -> Option<ProducerBatch> {
         if let Some(stamp) = record.producer() {
             let content = Content::default();
-            self.unfinished = Some(StoredBatch { stamp, content, first_offset: record.offset });
+            self.unfinished = Some(ProducerBatch { stamp, content, first_offset: record.offset });
         }
         let content = &mut self.unfinished.as_mut()?.content;
         content.add(record.value, record.key, record.record_type, record.headers.iter());

@@ -3,7 +3,7 @@
 //! The file is synced only for a compacted log, whose frames can't replace it. One that a power cut has torn fails its
 //! checksum, and counts as missing.
 
-use super::batch::{Content, StoredBatch};
+use super::batch::{Content, ProducerBatch};
 use super::table::ProducerTable;
 use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
@@ -25,7 +25,7 @@ pub(in crate::log) struct SavedTable {
     pub(super) tag: Option<u64>,
     pub(super) horizon: Offset,
     /// In ascending order.
-    pub(super) batches: Vec<StoredBatch>,
+    pub(super) batches: Vec<ProducerBatch>,
 }
 
 impl SavedTable {
@@ -108,13 +108,13 @@ impl SavedTable {
     }
 }
 
-fn read_batch(message: &mut MessageReader<'_>) -> Result<StoredBatch, DecodeError> {
+fn read_batch(message: &mut MessageReader<'_>) -> Result<ProducerBatch, DecodeError> {
     let id = message.bytes(1)?.ok_or(MALFORMED)?;
     let stamp = ProducerStamp::from_fields(id, message.number(2)?).ok_or(MALFORMED)?;
     let first_offset = Offset(message.number(3)?);
     let n_records = u32::try_from(message.number(4)?).map_err(|_| MALFORMED)?;
     let checksum = u32::try_from(message.number(5)?).map_err(|_| MALFORMED)?;
-    Ok(StoredBatch { stamp, content: Content { n_records, checksum }, first_offset })
+    Ok(ProducerBatch { stamp, content: Content { n_records, checksum }, first_offset })
 }
 
 /// Removes a file that doesn't count, so that later records can't make it look valid.

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use super::batch::{Claim, Content, KEY_EPOCH, StoredBatch};
+use super::batch::{Claim, Content, KEY_EPOCH, ProducerBatch};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::types::{Offset, ProducerError};
 
@@ -24,7 +24,7 @@ type ProducerId = [u8; 16];
 /// The newest batches of the producers of one log.
 #[derive(Clone, Debug)]
 pub(crate) struct ProducerTable {
-    producers: HashMap<ProducerId, VecDeque<StoredBatch>>,
+    producers: HashMap<ProducerId, VecDeque<ProducerBatch>>,
     /// Producers, and keys, by the offset of their newest batch.
     by_age: [BTreeMap<Offset, ProducerId>; 2],
     capacities: [usize; 2],
@@ -57,7 +57,7 @@ impl ProducerTable {
     }
 
     /// A complete table with these batches, in ascending order.
-    pub(super) fn of(horizon: Offset, batches: &[StoredBatch]) -> ProducerTable {
+    pub(super) fn of(horizon: Offset, batches: &[ProducerBatch]) -> ProducerTable {
         let mut table = ProducerTable { is_rebuilt: true, ..ProducerTable::new(horizon) };
         batches.iter().for_each(|batch| table.note_stored(*batch));
         table
@@ -86,7 +86,7 @@ impl ProducerTable {
     }
 
     /// All batches, in any order.
-    pub(super) fn batches(&self) -> Vec<StoredBatch> {
+    pub(super) fn batches(&self) -> Vec<ProducerBatch> {
         self.producers.values().flatten().copied().collect()
     }
 
@@ -156,7 +156,7 @@ impl ProducerTable {
         if batches.len() == BATCHES_PER_PRODUCER {
             batches.pop_front();
         }
-        batches.push_back(StoredBatch { stamp, content, first_offset });
+        batches.push_back(ProducerBatch { stamp, content, first_offset });
         self.by_age[kind].insert(first_offset, stamp.id);
         if self.by_age[kind].len() > self.capacities[kind]
             && let Some((offset, oldest)) = self.by_age[kind].pop_first()
@@ -166,7 +166,7 @@ impl ProducerTable {
         }
     }
 
-    pub(super) fn note_stored(&mut self, batch: StoredBatch) {
+    pub(super) fn note_stored(&mut self, batch: ProducerBatch) {
         self.note(batch.stamp, batch.content, batch.first_offset);
     }
 

@@ -9,6 +9,7 @@ use super::error_code::{
 };
 use super::oversized::is_stub;
 use super::resendable::Resendable;
+use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
 use crate::log::{BatchCodec, Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
 
@@ -216,38 +217,5 @@ impl RecordBatch {
             timestamp_us: u64::try_from(created_ms).ok().map(|ms| ms.saturating_mul(1000)),
             ..NewRecord::default()
         })
-    }
-}
-
-/// The error says what is wrong with a record.
-type Parsed<T> = Result<T, &'static str>;
-
-const MALFORMED: &str = "is malformed";
-
-/// The unread bytes of a batch or of a record.
-pub(super) struct Fields<'a>(pub(super) &'a [u8]);
-
-impl<'a> Fields<'a> {
-    /// A signed number in zigzag encoding.
-    pub(super) fn varint(&mut self) -> Parsed<i64> {
-        let mut number = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let (byte, rest) = self.0.split_first().ok_or(MALFORMED)?;
-            self.0 = rest;
-            number |= u64::from(byte & 0x7F) << shift;
-            if byte & 0x80 == 0 {
-                return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());
-            }
-        }
-        Err(MALFORMED)
-    }
-
-    /// Reads length-prefixed bytes. Returns `None` for null.
-    pub(super) fn bytes(&mut self) -> Parsed<Option<&'a [u8]>> {
-        let length = match self.varint()? {
-            -1 => return Ok(None),
-            length => usize::try_from(length).map_err(|_| MALFORMED)?,
-        };
-        self.0.split_off(..length).map(Some).ok_or(MALFORMED)
     }
 }

@@ -10,10 +10,10 @@ use std::ops::Range;
 
 use bytes::{Buf, Bytes};
 
-use super::batch::Fields;
 use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, MAGIC_AT};
 use super::compression::decompress;
 use super::error_code::MESSAGE_TOO_LARGE;
+use crate::log::kafka_fields::Fields;
 use crate::log::{BatchCodec, extend_checksum};
 
 /// A batch begins with its base offset and its length, which doesn't count these two fields.

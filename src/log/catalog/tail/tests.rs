@@ -1,9 +1,9 @@
 //! The bytes of a catalog with a tail, compared with a golden file, and what is left of them after a crash or damage.
 
 use super::*;
-use crate::log::catalog::batch_codec::BatchCodec;
 use crate::log::catalog::definition::DefinitionChange;
 use crate::log::catalog::{Change, Cursor, Definition, LogSettings, SettingsChange};
+use crate::log::format::batch_codec::BatchCodec;
 use crate::log::types::{LogId, Offset};
 
 const OF_CURSORS: &str = "catalog-with-tail";
