@@ -55,6 +55,11 @@ impl MessageWriter {
         MessageWriter { bytes: Vec::with_capacity(n_bytes) }
     }
 
+    /// Writes the message after these bytes.
+    pub(in crate::log) const fn after(bytes: Vec<u8>) -> MessageWriter {
+        MessageWriter { bytes }
+    }
+
     pub(in crate::log) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }

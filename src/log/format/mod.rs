@@ -19,5 +19,6 @@ pub(in crate::log) mod producer;
 pub(in crate::log) mod protobuf;
 pub(in crate::log) mod record;
 pub(in crate::log) mod reserved_headers;
+pub(in crate::log) mod stored_batch;
 mod tag;
 pub(in crate::log) mod torn_tail;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::checksum;
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
 use super::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use super::protobuf::{Fields, put_varint};
+use super::protobuf::Fields;
 use crate::log::types::{CorruptReason, Offset};
 
 /// The first byte of the payload of each of a pack's frames.
@@ -251,17 +251,9 @@ impl Table {
 
 fn to_frame(message: MessageWriter) -> Vec<u8> {
     let message = message.into_bytes();
-    let mut frame = Vec::with_capacity(message.len() + 24);
-    frame.extend_from_slice(&[0; PREFIX_BYTES as usize]);
-    frame.push(TAG_PACK);
-    put_varint(&mut frame, message.len() as u64);
-    frame.extend_from_slice(&message);
-    frame.push(TAG_CRC);
-    let payload_bytes = frame.len() as u64 + 4 - PREFIX_BYTES;
-    frame[..PREFIX_BYTES as usize].copy_from_slice(&payload_bytes.to_be_bytes());
-    let checksum = checksum::of(&frame);
-    frame.extend_from_slice(&checksum.to_le_bytes());
-    frame
+    let mut frame = frame::begin_message(message.len() + 24);
+    frame.bytes(TAG_PACK >> 3, &message);
+    frame::end_message(frame)
 }
 
 fn decode<'a, T>(

@@ -1,0 +1,281 @@
+//! A stored batch: one frame with the records of a Kafka producer, compressed as they came.
+//! `docs/reference/format-batches.md` specifies it.
+//!
+//! The frame *expands* to exactly the frames that its records would have had one by one. Readers and copies get those.
+//!
+//! Invariants
+//! - Nothing is decompressed before the checksum of the frame was verified.
+//! - [`frame::decode`] rejects the frame as that of a newer version. So code that doesn't know stored batches fails,
+//!   and never takes one for a record or for damage.
+
+mod expansion;
+#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
+pub(crate) mod samples;
+#[cfg(all(test, feature = "text", feature = "zstd"))]
+mod tests;
+
+use std::ops::Range;
+
+pub(in crate::log) use self::expansion::Expansion;
+use super::batch_codec::BatchCodec;
+use super::frame::{self, PREFIX_BYTES, TAG_CRC};
+use super::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use super::producer::ProducerStamp;
+use crate::log::types::{CorruptReason, Offset};
+
+/// The record type in the frame, "BTCH", by which other readers of protobuf can tell it from a record.
+const TYPE_BATCH: u64 = 0x4254_4348;
+
+/// The frame's last field has all bits set, and is followed by the tag of the checksum. A scan can't tell the frame's
+/// transaction from such an end, so it leaves its fast path without a test of its own.
+const MARK: [u8; 10] = [0x49, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, TAG_CRC];
+
+/// The bytes of the checksum with its tag.
+const CHECKSUM_FIELD_BYTES: usize = 5;
+
+/// More than a frame takes in addition to the compressed records.
+const MAX_OVERHEAD_BYTES: usize = 192;
+
+/// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
+const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
+
+/// The greatest ratio of compression. It bounds how much a segment grows in a copy.
+const MAX_RATIO: usize = 32;
+
+/// Compression makes a few short records longer, but not by more than this.
+const MAX_GROWTH_BYTES: usize = 128;
+
+/// After damage, recovery ignores a frame whose offset is too high for the bytes before it. A denser batch could
+/// therefore make damage pass for a torn tail.
+const MIN_BYTES_PER_RECORD: u64 = PREFIX_BYTES;
+
+/// The most bytes of the frames to which a batch expands.
+pub(crate) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
+
+/// What a producer's compressed records hold. It is known without decompressing them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BatchSummary {
+    pub(crate) codec: BatchCodec,
+    pub(crate) n_records: u64,
+    /// The Unix time in milliseconds to which those of the records are relative.
+    pub(crate) base_timestamp_ms: u64,
+    pub(crate) max_timestamp_ms: u64,
+    /// The length of the records in Kafka's encoding, without compression.
+    pub(crate) plain_bytes: usize,
+    /// The bytes of keys, values and headers.
+    pub(crate) content_bytes: u64,
+}
+
+impl BatchSummary {
+    /// Whether these records may be a stored batch if they are compressed to this length.
+    const fn is_within_limits(&self, compressed_bytes: usize) -> bool {
+        PLAIN_BYTES.start <= self.plain_bytes
+            && self.plain_bytes < PLAIN_BYTES.end
+            && self.plain_bytes.div_ceil(MAX_RATIO) <= compressed_bytes
+            && compressed_bytes <= self.plain_bytes + MAX_GROWTH_BYTES
+            && 1 <= self.n_records
+            && self.n_records <= compressed_bytes as u64 / MIN_BYTES_PER_RECORD
+            && self.content_bytes <= self.plain_bytes as u64
+            && self.max_timestamp_ms <= u64::MAX / 1000
+            && self.base_timestamp_ms <= u64::MAX / 1000
+    }
+}
+
+/// The compressed form of a batch that is to be appended. It travels beside the checked records, and may always be
+/// dropped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CompressedRecords {
+    summary: BatchSummary,
+    first_timestamp_ms: u64,
+    bytes: Vec<u8>,
+}
+
+impl CompressedRecords {
+    /// Copies the bytes. Returns `None` if they exceed a limit of stored batches.
+    pub(crate) fn new(
+        summary: BatchSummary,
+        first_timestamp_ms: u64,
+        bytes: &[u8],
+    ) -> Option<CompressedRecords> {
+        let is_storable =
+            summary.is_within_limits(bytes.len()) && first_timestamp_ms <= summary.max_timestamp_ms;
+        is_storable.then(|| CompressedRecords {
+            summary,
+            first_timestamp_ms,
+            bytes: bytes.to_vec(),
+        })
+    }
+
+    pub(crate) const fn summary(&self) -> &BatchSummary {
+        &self.summary
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// The batch at `offset` of a log whose newest record has the time `log_time_us`. It has no producer yet.
+    pub(in crate::log) fn at(&self, offset: Offset, log_time_us: u64) -> StoredBatch {
+        StoredBatch {
+            offset,
+            term: 0,
+            timestamp_us: log_time_us.max(self.first_timestamp_ms * 1000),
+            unsynced: 0,
+            raft_index: 0,
+            producer: None,
+            producer_checksum: 0,
+            transaction: 0,
+            summary: self.summary,
+        }
+    }
+}
+
+/// The fields of a stored batch without its records. Those that a record's frame has, too, are the first record's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StoredBatch {
+    pub(crate) offset: Offset,
+    pub(in crate::log) term: u64,
+    pub(in crate::log) timestamp_us: u64,
+    pub(in crate::log) unsynced: u32,
+    pub(in crate::log) raft_index: u64,
+    pub(in crate::log) producer: Option<ProducerStamp>,
+    /// The checksum by which a producer table recognizes a retry; 0 without a producer.
+    pub(in crate::log) producer_checksum: u32,
+    pub(in crate::log) transaction: u64,
+    pub(crate) summary: BatchSummary,
+}
+
+impl StoredBatch {
+    /// The offset after the last record.
+    pub(crate) fn end(&self) -> Offset {
+        self.offset.plus(self.summary.n_records)
+    }
+
+    /// The time of the last record in the log, from which the log's time continues.
+    pub(in crate::log) fn last_timestamp_us(&self) -> u64 {
+        self.timestamp_us.max(self.summary.max_timestamp_ms * 1000)
+    }
+
+    pub(in crate::log) fn encode(&self, compressed: &[u8]) -> Vec<u8> {
+        let summary = &self.summary;
+        let mut message = frame::begin_message(compressed.len() + MAX_OVERHEAD_BYTES);
+        message.bytes(1, compressed);
+        message.number(2, self.offset.0);
+        message.number(3, self.term);
+        message.number(4, TYPE_BATCH);
+        message.fixed_64(5, self.timestamp_us);
+        message.number(6, self.unsynced.into());
+        message.number(10, self.raft_index);
+        if let Some(producer) = self.producer {
+            message.bytes(11, &producer.to_field());
+            message.number(12, producer.sequence.into());
+        }
+        message.message(13, |message: &mut MessageWriter| {
+            message.number(1, summary.codec as u64);
+            message.number(2, summary.n_records);
+            message.fixed_64(3, summary.base_timestamp_ms);
+            message.fixed_64(4, summary.max_timestamp_ms);
+            message.number(5, summary.plain_bytes as u64);
+            message.number(6, summary.content_bytes);
+            message.number(7, self.producer_checksum.into());
+            message.number(8, self.transaction);
+            message.fixed_64(9, u64::MAX);
+        });
+        frame::end_message(message)
+    }
+}
+
+/// The frame of a stored batch, whose checksum holds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StoredFrame<'a> {
+    pub(crate) batch: StoredBatch,
+    /// The producer's records, without Kafka's header.
+    pub(crate) compressed: &'a [u8],
+    /// The whole frame.
+    pub(in crate::log) bytes: &'a [u8],
+}
+
+impl<'a> StoredFrame<'a> {
+    /// Returns `None` unless the frame is an intact stored batch. [`frame::decode`] then says what it is.
+    #[inline(always)]
+    pub(in crate::log) fn decode(frame: &'a [u8]) -> Option<StoredFrame<'a>> {
+        if has_mark(frame) && frame::has_right_checksum(frame) { parse(frame).ok() } else { None }
+    }
+
+    /// Like [`StoredFrame::decode`], for a frame whose checksum was verified before.
+    #[inline(always)]
+    pub(in crate::log) fn decode_verified(frame: &'a [u8]) -> Option<StoredFrame<'a>> {
+        if has_mark(frame) { parse(frame).ok() } else { None }
+    }
+
+    pub(in crate::log) fn checksum(&self) -> u32 {
+        self.bytes.last_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes))
+    }
+
+    /// Decompresses the records, and encodes a frame for each.
+    pub(in crate::log) fn expand(&self) -> Result<Expansion, CorruptReason> {
+        Expansion::of(self)
+    }
+}
+
+#[inline(always)]
+fn has_mark(frame: &[u8]) -> bool {
+    frame.last_chunk::<{ MARK.len() + 4 }>().is_some_and(|tail| tail[..MARK.len()] == MARK)
+}
+
+#[inline(never)]
+fn parse(frame: &[u8]) -> Result<StoredFrame<'_>, DecodeError> {
+    let fields = frame.get(PREFIX_BYTES as usize..frame.len() - CHECKSUM_FIELD_BYTES);
+    let (batch, compressed) = MessageReader::new(fields.ok_or(MALFORMED)?).read_all(read_fields)?;
+    let is_valid = frame::has_length(frame, frame.len() as u64)
+        && batch.summary.is_within_limits(compressed.len())
+        && batch.offset.0.checked_add(batch.summary.n_records).is_some();
+    if is_valid { Ok(StoredFrame { batch, compressed, bytes: frame }) } else { Err(MALFORMED) }
+}
+
+fn read_fields<'a>(
+    message: &mut MessageReader<'a>,
+) -> Result<(StoredBatch, &'a [u8]), DecodeError> {
+    let compressed = message.bytes(1)?.ok_or(MALFORMED)?;
+    let offset = Offset(message.number(2)?);
+    let term = message.number(3)?;
+    if message.number(4)? != TYPE_BATCH {
+        return Err(MALFORMED);
+    }
+    let timestamp_us = message.fixed_64(5)?;
+    let unsynced = narrow(message.number(6)?)?;
+    let raft_index = message.number(10)?;
+    let producer = match message.bytes(11)? {
+        Some(id) => Some(ProducerStamp::from_fields(id, message.number(12)?).ok_or(MALFORMED)?),
+        None => None,
+    };
+    let batch = message.message(13, |message| {
+        let summary = BatchSummary {
+            codec: BatchCodec::with_number(message.number(1)?).ok_or(MALFORMED)?,
+            n_records: message.number(2)?,
+            base_timestamp_ms: message.fixed_64(3)?,
+            max_timestamp_ms: message.fixed_64(4)?,
+            plain_bytes: narrow(message.number(5)?)?,
+            content_bytes: message.number(6)?,
+        };
+        let producer_checksum = narrow(message.number(7)?)?;
+        let transaction = message.number(8)?;
+        message.fixed_64(9)?;
+        Ok(StoredBatch {
+            offset,
+            term,
+            timestamp_us,
+            unsynced,
+            raft_index,
+            producer,
+            producer_checksum,
+            transaction,
+            summary,
+        })
+    })?;
+    Ok((batch.ok_or(MALFORMED)?, compressed))
+}
+
+fn narrow<T: TryFrom<u64>>(number: u64) -> Result<T, DecodeError> {
+    T::try_from(number).map_err(|_| MALFORMED)
+}

@@ -1,0 +1,176 @@
+//! Expands a stored batch to the frames of its records.
+//!
+//! 1. The records are decompressed, to exactly the length that the frame names.
+//! 2. Each record gets the next offset. The first has the frame's timestamp, and each later one the greater of its
+//!    predecessor's and its own. A record whose own time is thereby lost keeps it in a reserved header.
+//! 3. All records but the last say that more follow, and only the first names the producer.
+//!
+//! Invariant: these rules never change, because the tags that clients keep depend on them.
+
+use std::ops::Range;
+
+use super::{MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
+use crate::log::format::batch_codec::BatchCodec;
+use crate::log::format::frame::{self, BatchFields, Stamp};
+use crate::log::format::headers::Header;
+use crate::log::format::kafka_fields::{Fields, MALFORMED, Parsed};
+use crate::log::format::record::NewRecord;
+use crate::log::format::reserved_headers::Reserved;
+use crate::log::format::{batch_decoders, compression};
+use crate::log::types::{CorruptReason, Offset};
+
+const UNDECODABLE: CorruptReason = CorruptReason::Malformed("a batch that can't be decompressed");
+const MISMATCH: CorruptReason =
+    CorruptReason::Malformed("a batch whose records aren't those that its frame describes");
+
+/// About how much longer a record's frame is than its encoding in Kafka's batch.
+const EXPECTED_GROWTH_BYTES: usize = 40;
+
+/// The frames of the records of a stored batch.
+#[derive(Debug)]
+pub(in crate::log) struct Expansion {
+    first: Offset,
+    frames: Vec<u8>,
+    /// Where each frame begins, and where the last one ends.
+    bounds: Vec<u32>,
+}
+
+impl Expansion {
+    pub(super) fn of(stored: &StoredFrame<'_>) -> Result<Expansion, CorruptReason> {
+        let plain = decompress(stored)?;
+        Expansion::of_plain(&stored.batch, &plain).map_err(|_| MISMATCH)
+    }
+
+    fn of_plain(batch: &StoredBatch, plain: &[u8]) -> Parsed<Expansion> {
+        let summary = &batch.summary;
+        let n_records = summary.n_records as usize;
+        let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);
+        let mut bounds = Vec::with_capacity(n_records + 1);
+        bounds.push(0);
+        let mut records =
+            KafkaRecords { rest: Fields(plain), content_bytes: 0, max_timestamp_ms: 0 };
+        let mut headers = Vec::new();
+        let mut timestamp_us = batch.timestamp_us;
+        for number in 0..summary.n_records {
+            let record = records.next(summary.base_timestamp_ms, &mut headers)?;
+            let own_us = record.timestamp_us.unwrap_or(0);
+            if number == 0 && own_us > timestamp_us {
+                return Err(MALFORMED);
+            }
+            timestamp_us = timestamp_us.max(own_us);
+            let has_more = number + 1 < summary.n_records;
+            let stamp = Stamp {
+                offset: batch.offset.plus(number),
+                term: batch.term,
+                timestamp_us: Some(timestamp_us),
+                unsynced: batch.unsynced.saturating_add(number as u32),
+                batch: BatchFields { has_more, raft_index: batch.raft_index },
+                producer: if number == 0 { batch.producer } else { None },
+                transaction: batch.transaction,
+                created_ms: record.displaced_ms(timestamp_us),
+            };
+            frame::encode(&mut frames, &record, &stamp);
+            if frames.len() as u64 > MAX_EXPANDED_BYTES {
+                return Err(MALFORMED);
+            }
+            bounds.push(frames.len() as u32);
+        }
+        let is_as_described = records.rest.0.is_empty()
+            && records.content_bytes == summary.content_bytes
+            && records.max_timestamp_ms == summary.max_timestamp_ms;
+        if is_as_described {
+            Ok(Expansion { first: batch.offset, frames, bounds })
+        } else {
+            Err(MALFORMED)
+        }
+    }
+
+    pub(in crate::log) fn offsets(&self) -> Range<Offset> {
+        self.first..self.first.plus(self.bounds.len() as u64 - 1)
+    }
+
+    /// The frame of a record among [`Expansion::offsets`].
+    pub(in crate::log) fn frame(&self, offset: Offset) -> &[u8] {
+        let number = offset.since(self.first) as usize;
+        &self.frames[self.bounds[number] as usize..self.bounds[number + 1] as usize]
+    }
+
+    /// All frames, back to back.
+    pub(in crate::log) fn frames(&self) -> &[u8] {
+        &self.frames
+    }
+
+    pub(in crate::log) fn memory_bytes(&self) -> usize {
+        self.frames.capacity() + self.bounds.capacity() * size_of::<u32>()
+    }
+}
+
+fn decompress(stored: &StoredFrame<'_>) -> Result<Vec<u8>, CorruptReason> {
+    let n_bytes = stored.batch.summary.plain_bytes;
+    let plain = match stored.batch.summary.codec {
+        BatchCodec::Gzip => batch_decoders::gzip(stored.compressed, n_bytes).ok(),
+        BatchCodec::Snappy => batch_decoders::snappy(stored.compressed, n_bytes).ok(),
+        BatchCodec::Lz4 => batch_decoders::lz4(stored.compressed, n_bytes).ok(),
+        BatchCodec::Zstd => match compression::decompress(stored.compressed, n_bytes) {
+            // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch
+            // must not look like damage, which a repair would discard.
+            Err(_) if !compression::CAN_COMPRESS => return Err(CorruptReason::Newer),
+            plain => plain.ok(),
+        },
+    };
+    plain.filter(|plain| plain.len() == n_bytes).ok_or(UNDECODABLE)
+}
+
+/// The unread records of a batch in Kafka's encoding, and totals of those that were read.
+struct KafkaRecords<'a> {
+    rest: Fields<'a>,
+    content_bytes: u64,
+    max_timestamp_ms: u64,
+}
+
+impl<'a> KafkaRecords<'a> {
+    /// Reads a record. `headers` is the buffer for its headers, which include the reserved ones for nulls.
+    fn next<'h>(
+        &mut self,
+        base_timestamp_ms: u64,
+        headers: &'h mut Vec<Header>,
+    ) -> Parsed<NewRecord<'h>>
+    where
+        'a: 'h,
+    {
+        let [_attributes, fields @ ..] = self.rest.bytes()?.unwrap_or_default() else {
+            return Err(MALFORMED);
+        };
+        let mut fields = Fields(fields);
+        let timestamp_ms =
+            base_timestamp_ms.checked_add_signed(fields.varint()?).ok_or(MALFORMED)?;
+        self.max_timestamp_ms = self.max_timestamp_ms.max(timestamp_ms);
+        let _offset_delta = fields.varint()?;
+        let key = self.content(&mut fields)?;
+        let value = self.content(&mut fields)?;
+        let mut reserved = Reserved { is_value_null: value.is_none(), ..Reserved::default() };
+        headers.clear();
+        for _ in 0..fields.varint()? {
+            let name = str::from_utf8(self.content(&mut fields)?.ok_or(MALFORMED)?);
+            let name = name.map_err(|_| MALFORMED)?.to_owned();
+            let value = self.content(&mut fields)?;
+            if value.is_none() {
+                reserved.null_headers.push(headers.len());
+            }
+            headers.push(Header { name, value: value.unwrap_or_default().to_vec() });
+        }
+        if !fields.0.is_empty() {
+            return Err(MALFORMED);
+        }
+        reserved.append_to(headers);
+        let timestamp_us = Some(timestamp_ms.checked_mul(1000).ok_or(MALFORMED)?);
+        Ok(NewRecord { key, headers, timestamp_us, ..NewRecord::new(value.unwrap_or_default()) })
+    }
+
+    /// Reads a key, a value or a part of a header, and counts its bytes.
+    fn content(&mut self, fields: &mut Fields<'a>) -> Parsed<Option<&'a [u8]>> {
+        let bytes = fields.bytes()?;
+        self.content_bytes += bytes.map_or(0, <[u8]>::len) as u64;
+        Ok(bytes)
+    }
+}
