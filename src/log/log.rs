@@ -366,6 +366,12 @@ impl Log {
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }
+        if let Some(batch) =
+            self.view.stored_batch_at(offset)?.filter(|batch| batch.offset < offset)
+        {
+            // A server has acknowledged the batch, and its frame can't be cut.
+            return Err(LogError::Committed { offset, committed: batch.end() });
+        }
         self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::frame_reader::FrameReader;
+use crate::log::segments::frame_summary::FrameSummary;
 use crate::log::segments::index::{Entry, EntryReader};
 use crate::log::segments::pack::Pack;
 use crate::log::segments::window::SCAN_BLOCK_BYTES;
@@ -27,7 +28,7 @@ pub struct DumpedEntry {
     pub relative: RelativeOffset,
     /// The position in the entry.
     pub position: Position,
-    /// Length of the frame at that position, if it is intact.
+    /// Length of the frame at that position, if it is intact. The records of a stored batch share one frame.
     pub frame_bytes: Option<u64>,
     /// The frame's checksum, if it has one.
     pub checksum: Option<u32>,
@@ -115,7 +116,7 @@ fn dump_segment(
                 return Ok(ControlFlow::Continue(()));
             }
             let len = store.len().map_err(|error| LogError::io("stat", &store_path, error))?;
-            Some(Frames { reader: FrameReader::new(store, SCAN_BLOCK_BYTES), len })
+            Some(Frames { reader: FrameReader::new(store, SCAN_BLOCK_BYTES), len, last: None })
         }
         None => None,
     };
@@ -137,7 +138,7 @@ fn dump_segment(
 struct Dump<'a> {
     base: Offset,
     frames: Option<Frames>,
-    /// The end of the last intact frame that an entry led to.
+    /// Where the record after the last one that an entry led to has its frame.
     end: Position,
     on_entry: &'a mut OnEntry<'a>,
 }
@@ -183,14 +184,14 @@ impl Dump<'_> {
         };
         let Some(frames) = &mut self.frames else { return Ok((dumped, 0)) };
         match frames.read(entry.position, offset)? {
-            Ok(Frame { frame_bytes, checksum, transaction }) => {
-                dumped.frame_bytes = Some(frame_bytes);
-                dumped.checksum = checksum;
-                self.end = Position(entry.position.0 + frame_bytes);
+            Ok(frame) => {
+                dumped.frame_bytes = Some(frame.n_bytes);
+                dumped.checksum = frame.checksum;
+                self.end = position_after(offset, entry.position, &frame);
                 let is_own = u64::from(entry.relative.0) == number;
                 let reason = CorruptReason::Malformed("the entry says another relative offset");
                 dumped.state = if is_own { EntryState::Ok } else { EntryState::Bad(reason) };
-                Ok((dumped, transaction))
+                Ok((dumped, frame.transaction))
             }
             Err(reason) => Ok((DumpedEntry { state: EntryState::Bad(reason), ..dumped }, 0)),
         }
@@ -202,37 +203,36 @@ impl Dump<'_> {
         let Some(frames) = &mut self.frames else { return Ok(ControlFlow::Continue(())) };
         let mut position = self.end;
         while let Ok(frame) = frames.read(position, self.base.plus(number))? {
-            let Frame { frame_bytes, checksum, transaction } = frame;
             let dumped = DumpedEntry {
                 segment: self.base,
                 offset: self.base.plus(number),
                 relative: RelativeOffset(number as u32),
                 position,
-                frame_bytes: Some(frame_bytes),
-                checksum,
+                frame_bytes: Some(frame.n_bytes),
+                checksum: frame.checksum,
                 state: EntryState::Missing,
             };
-            if (self.on_entry)(dumped, transaction).is_break() {
+            if (self.on_entry)(dumped, frame.transaction).is_break() {
                 return Ok(ControlFlow::Break(()));
             }
+            position = position_after(self.base.plus(number), position, &frame);
             number += 1;
-            position = Position(position.0 + frame_bytes);
         }
         Ok(ControlFlow::Continue(()))
     }
+}
+
+/// Where the record after `offset` has its frame, if that of `offset` is at `position`.
+fn position_after(offset: Offset, position: Position, frame: &FrameSummary) -> Position {
+    if offset.next() < frame.offsets.end { position } else { Position(position.0 + frame.n_bytes) }
 }
 
 /// The store that the entries lead into.
 struct Frames {
     reader: FrameReader,
     len: u64,
-}
-
-/// What a dump shows of an intact frame.
-struct Frame {
-    frame_bytes: u64,
-    checksum: Option<u32>,
-    transaction: u64,
+    /// The last frame that was read. All entries of a stored batch lead to one frame, which is checked only once.
+    last: Option<(Position, Result<FrameSummary, CorruptReason>)>,
 }
 
 impl Frames {
@@ -241,15 +241,22 @@ impl Frames {
         &mut self,
         position: Position,
         offset: Offset,
-    ) -> io::Result<Result<Frame, CorruptReason>> {
-        match self.reader.record(position.0, self.len, offset) {
-            Ok(record) => Ok(Ok(Frame {
-                frame_bytes: record.frame_bytes,
-                checksum: record.checksum,
-                transaction: record.transaction(),
-            })),
-            Err(FrameError::Corrupt(reason)) => Ok(Err(reason)),
-            Err(FrameError::Io(error)) => Err(error),
+    ) -> io::Result<Result<FrameSummary, CorruptReason>> {
+        if let Some((at, last)) = &self.last
+            && *at == position
+            && match last {
+                Ok(frame) => frame.offsets.contains(&offset),
+                Err(reason) => matches!(reason, CorruptReason::Checksum { .. }),
+            }
+        {
+            return Ok(last.clone());
         }
+        let frame = match self.reader.frame_holding(position.0, self.len, offset) {
+            Ok(frame) => Ok(frame),
+            Err(FrameError::Corrupt(reason)) => Err(reason),
+            Err(FrameError::Io(error)) => return Err(error),
+        };
+        self.last = Some((position, frame.clone()));
+        Ok(frame)
     }
 }

@@ -167,7 +167,7 @@ fn ends_with_cluster_record(dir: &LogDir) -> Result<bool, LogError> {
         let first = RecordPosition { offset: files.base, position: Position(0) };
         let is_standalone = match Pack::open(&store, files.base).map_err(failed)? {
             Some(_) => Ok(false),
-            None => read_frame_at(&store, first, end, |record| record.batch().raft_index == 0),
+            None => read_frame_at(&store, first, end).map(|frame| frame.batch.raft_index == 0),
         };
         match is_standalone {
             Err(FrameError::Corrupt(_)) => {}

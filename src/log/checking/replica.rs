@@ -13,6 +13,7 @@ use crate::log::reading::view::SegmentInfo;
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::{self, ENTRY_BYTES};
+use crate::log::segments::segment::read_frame_at;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{Access, StorageFile};
 use crate::log::types::{LogError, Offset, Position};
@@ -123,10 +124,17 @@ fn reads_to_the_end(
     if store.len()? < log.position || start.position.0 >= log.position {
         return Ok(false);
     }
-    let mut cursor = FrameCursor::new(Arc::clone(store), log.segment, start);
+    // An index entry may lead into the middle of a stored batch.
+    let offset = match read_frame_at(store, start, log.position) {
+        Ok(frame) => frame.offsets.start,
+        Err(FrameError::Corrupt(_)) => return Ok(false),
+        Err(FrameError::Io(error)) => return Err(error),
+    };
+    let mut cursor =
+        FrameCursor::new(Arc::clone(store), log.segment, RecordPosition { offset, ..start });
     while cursor.expected() < log.extent.next {
-        match cursor.next(log.position) {
-            Ok(_) => {}
+        match cursor.advance_towards(log.extent.next, log.position) {
+            Ok(()) => {}
             Err(FrameError::Corrupt(_)) => return Ok(false),
             Err(FrameError::Io(error)) => return Err(error),
         }

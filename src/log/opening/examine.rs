@@ -12,6 +12,7 @@ use super::segment_state::{Files, LastRecord, SegmentReport, State};
 use crate::log::format::record::RecordRef;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::frame_error::FrameError;
+use crate::log::segments::frame_summary::FrameSummary;
 use crate::log::segments::index::{self, ENTRY_BYTES, SparseIndex};
 use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::{SegmentExtent, corruption, read_frame_at};
@@ -170,11 +171,13 @@ fn examine_clean(report: &mut SegmentReport, files: &Files) -> std::io::Result<b
     let at = RecordPosition { offset: report.base().plus(last), position: entry.position };
     let starts_elsewhere = last == 0 && entry.position.0 != 0;
     let Some(frame) = credible_frame(report, &files.store, at)? else { return Ok(false) };
-    if starts_elsewhere || frame.end != report.store_len {
+    // An index that was cut inside a stored batch must not pass, or acknowledged offsets would be used again.
+    let is_last_record = frame.offsets.end == at.offset.next();
+    if starts_elsewhere || !is_last_record || at.position.0 + frame.n_bytes != report.store_len {
         return Ok(false);
     }
-    report.extent = SegmentExtent { n_records, end: frame.end };
-    report.last = frame.last;
+    report.extent = SegmentExtent { n_records, end: report.store_len };
+    report.last = LastRecord::of_frame(&frame);
     Ok(true)
 }
 
@@ -205,7 +208,9 @@ pub(in crate::log) fn live_extent(
         // entry is missing, so the batch isn't committed.
         let first = RecordPosition { offset: base, position: Position(0) };
         let frame = intact_frame(store, first, store_len)?;
-        n_records = u64::from(frame.is_some_and(|frame| !frame.last.has_more));
+        let is_alone =
+            |frame: FrameSummary| !frame.batch.has_more && frame.offsets.end == base.next();
+        n_records = u64::from(frame.is_some_and(is_alone));
     }
     if n_records == known.n_records {
         return Ok(Some(known));
@@ -214,27 +219,16 @@ pub(in crate::log) fn live_extent(
     let Some(entry) = index::read_entry(&**index, last)? else { return Ok(None) };
     let at = RecordPosition { offset: base.plus(last), position: entry.position };
     let frame = intact_frame(store, at, store_len)?;
-    Ok(frame.map(|frame| SegmentExtent { n_records, end: frame.end }))
-}
-
-/// Where an intact frame ends, and what is needed of its record.
-struct IntactFrame {
-    end: u64,
-    unsynced: u32,
-    last: LastRecord,
+    let frame = frame.filter(|frame| frame.offsets.end == at.offset.next());
+    Ok(frame.map(|frame| SegmentExtent { n_records, end: at.position.0 + frame.n_bytes }))
 }
 
 fn intact_frame(
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
     end: u64,
-) -> std::io::Result<Option<IntactFrame>> {
-    let frame = read_frame_at(store, at, end, |record| IntactFrame {
-        end: at.position.0 + record.frame_bytes,
-        unsynced: record.unsynced,
-        last: LastRecord::of(record),
-    });
-    match frame {
+) -> std::io::Result<Option<FrameSummary>> {
+    match read_frame_at(store, at, end) {
         Ok(frame) => Ok(Some(frame)),
         Err(FrameError::Corrupt(_)) => Ok(None),
         Err(FrameError::Io(error)) => Err(error),
@@ -247,14 +241,14 @@ fn credible_frame(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
-) -> std::io::Result<Option<IntactFrame>> {
+) -> std::io::Result<Option<FrameSummary>> {
     let frame = intact_frame(store, at, report.store_len)?;
-    if frame.as_ref().is_none_or(|frame| frame.last.checksummed) {
+    if frame.as_ref().is_none_or(|frame| frame.checksum.is_some()) {
         return Ok(frame);
     }
     let start = RecordPosition { offset: report.base(), position: Position(0) };
     let first = intact_frame(store, start, report.store_len)?;
-    Ok(frame.filter(|_| first.is_none_or(|first| !first.last.checksummed)))
+    Ok(if first.is_some_and(|first| first.checksum.is_some()) { None } else { frame })
 }
 
 /// Examines an index without a store. If it's empty, a crash left it there; otherwise the store is
@@ -294,14 +288,14 @@ fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPo
     Ok(synced.map_or(start, |(found, _)| found))
 }
 
-/// The last of the first `n_entries` index entries that leads to an intact frame. The search goes back in exponential
-/// steps.
+/// The start of the last intact frame that one of the first `n_entries` index entries leads to. The search goes back in
+/// exponential steps.
 fn last_intact_entry(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     index: &Arc<dyn StorageFile>,
     n_entries: u64,
-) -> std::io::Result<Option<(RecordPosition, IntactFrame)>> {
+) -> std::io::Result<Option<(RecordPosition, FrameSummary)>> {
     let mut n_entries = n_entries;
     let mut step = 1;
     while n_entries > 1 {
@@ -309,7 +303,7 @@ fn last_intact_entry(
             let offset = report.base().plus(n_entries - 1);
             let at = RecordPosition { offset, position: entry.position };
             if let Some(frame) = credible_frame(report, store, at)? {
-                return Ok(Some((at, frame)));
+                return Ok(Some((RecordPosition { offset: frame.offsets.start, ..at }, frame)));
             }
         }
         n_entries = n_entries.saturating_sub(step);

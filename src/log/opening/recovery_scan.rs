@@ -104,7 +104,6 @@ impl RecoveryScan {
             match self.cursor.next(self.end) {
                 Ok(record) => {
                     on_record(&record);
-                    self.run.note(record.frame_bytes);
                     if let Some(relative) = record.offset.relative_to(self.base) {
                         self.sparse.note(Entry { relative, position: record.position });
                     }
@@ -114,6 +113,7 @@ impl RecoveryScan {
                     }
                     self.last = last;
                     self.unsynced = record.unsynced;
+                    self.run.note(self.cursor.position() - here.position.0);
                 }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(reason)) => {

@@ -6,9 +6,12 @@ use std::sync::Arc;
 use super::damage::Damage;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
+use crate::log::segments::frame_cursor::RecordPosition;
+use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::frame_run::FrameRun;
+use crate::log::segments::frame_summary::FrameSummary;
 use crate::log::segments::index::{self, ENTRY_BYTES, SparseIndex};
-use crate::log::segments::segment::{Lookup, Segment, SegmentExtent};
+use crate::log::segments::segment::{Lookup, Segment, SegmentExtent, read_frame_at};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{Access, FileId, StorageFile};
 use crate::log::types::{LogError, Offset, Position, TornTail};
@@ -117,6 +120,14 @@ impl LastRecord {
             has_more: record.batch().has_more,
         }
     }
+
+    pub(in crate::log) fn of_frame(frame: &FrameSummary) -> Self {
+        LastRecord {
+            timestamp_us: frame.last_timestamp_us.unwrap_or(0),
+            checksummed: frame.checksum.is_some(),
+            has_more: frame.batch.has_more,
+        }
+    }
 }
 
 /// The state of a segment.
@@ -168,7 +179,7 @@ impl SegmentReport {
     pub(in crate::log) fn n_claimed(&self, files: &Files) -> io::Result<u64> {
         match &files.index {
             Some(index) if index::says_synced(self.index_len) => {
-                self.n_synced(&*files.store, &**index)
+                self.n_synced(&files.store, &**index)
             }
             Some(_) if !self.was_closed() => Ok(0),
             // Entry 0 is all zeros, but the file's length says that it exists.
@@ -178,17 +189,39 @@ impl SegmentReport {
         }
     }
 
-    fn n_synced(&self, store: &dyn StorageFile, index: &dyn StorageFile) -> io::Result<u64> {
+    fn n_synced(&self, store: &Arc<dyn StorageFile>, index: &dyn StorageFile) -> io::Result<u64> {
         let n_entries = index::count_entries(index, 0)?;
         let Some(last) = n_entries.checked_sub(1) else { return Ok(0) };
-        // An entry without a position is unused space in which a bit has flipped.
-        let last = index::read_entry(index, last)?;
-        let is_flipped = last.is_none_or(|last| last.position.0 == 0);
+        let is_flipped = self.is_unused_space(store, index, last)?;
         // Another process is writing the segment, so its records are still appearing.
         let grows = store.len().ok() > Some(self.store_len);
         let n_synced = n_entries - u64::from(is_flipped);
         // Entry 0 looks like unused space, so only entry 1 proves that it exists.
         Ok(if grows || n_synced < 2 { 0 } else { n_synced })
+    }
+
+    /// Whether the index entry with this number, which isn't the first, is unused space in which a bit has flipped. Such
+    /// an entry has no position. Nor have the entries of a stored batch at the start of the segment.
+    fn is_unused_space(
+        &self,
+        store: &Arc<dyn StorageFile>,
+        index: &dyn StorageFile,
+        number: u64,
+    ) -> io::Result<bool> {
+        let position_of =
+            |number| index::read_entry(index, number).map(|it| it.map(|it| it.position.0));
+        if position_of(number)?.is_some_and(|position| position > 0) {
+            return Ok(false);
+        }
+        if position_of(number - 1)? != Some(0) {
+            return Ok(true);
+        }
+        let first = RecordPosition { offset: self.base(), position: Position(0) };
+        match read_frame_at(store, first, self.store_len) {
+            Ok(frame) => Ok(frame.offsets.end <= self.base().plus(number)),
+            Err(FrameError::Corrupt(_)) => Ok(self.store_len == 0),
+            Err(FrameError::Io(error)) => Err(error),
+        }
     }
 
     /// The damaged ranges of the segment, if there are any.

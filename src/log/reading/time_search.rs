@@ -16,7 +16,7 @@ fn offset_at_time(view: &Arc<View>, timestamp_us: u64) -> Result<Offset, LogErro
     let Offset(mut high) = view.next();
     while low < high {
         let middle = low + (high - low) / 2;
-        match readable_time(view, Offset(middle), Offset(high)) {
+        match comparable_time(view, Offset(middle), Offset(high), timestamp_us) {
             Ok(Some((Offset(read), time))) if time.is_none_or(|time| time < timestamp_us) => {
                 low = read + 1;
             }
@@ -70,6 +70,22 @@ fn skip_removed(view: &Arc<View>, offset: Offset) -> Result<Offset, LogError> {
     let mut scan = Scan::with_tombstones(view, offset)?;
     let found = scan.next_record().and_then(Result::ok).map(|record| record.offset);
     Ok(found.unwrap_or_else(|| scan.position()))
+}
+
+/// Like [`readable_time`]. For a record in a stored batch, it may return another time that lies on the same side of
+/// `wanted_us`, so that only the batch with the result is expanded.
+fn comparable_time(
+    view: &Arc<View>,
+    from: Offset,
+    to: Offset,
+    wanted_us: u64,
+) -> Result<Option<(Offset, Option<u64>)>, LogError> {
+    match view.stored_batch_at(from)? {
+        Some(batch) if batch.last_timestamp_us() < wanted_us || wanted_us <= batch.timestamp_us => {
+            Ok(Some((from, Some(batch.timestamp_us))))
+        }
+        _ => readable_time(view, from, to),
+    }
 }
 
 /// The first readable record in `from..to`, and its timestamp.

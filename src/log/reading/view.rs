@@ -22,6 +22,7 @@ use arc_swap::ArcSwap;
 use super::revision::CurrentRevision;
 use super::visibility::Visibility;
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::segments::record_summary::RecordSummary;
 use crate::log::segments::segment::Segment;
 use crate::log::segments::segment_list::SegmentList;
@@ -300,6 +301,20 @@ impl View {
         let segments = self.shared.segments.load();
         let Some(segment) = segments.holding(offset) else { return Ok(None) };
         segment.summary(offset).map_err(|error| self.unless_removed(offset, error))
+    }
+
+    /// The stored batch that holds the record at `offset`, if one does.
+    pub(in crate::log) fn stored_batch_at(
+        &self,
+        offset: Offset,
+    ) -> Result<Option<StoredBatch>, LogError> {
+        let segments = self.segments();
+        match segments.holding(offset) {
+            Some(segment) if self.offsets().contains(&offset) => {
+                segment.stored_batch_at(offset).map_err(|error| self.unless_removed(offset, error))
+            }
+            _ => Ok(None),
+        }
     }
 
     /// The newest timestamp of the pack at `base`.

@@ -1,21 +1,28 @@
-//! Reads a store frame by frame, and finds the next intact frame after damage.
+//! Reads a store record by record.
+//!
+//! A stored batch is expanded when the first of its records is asked for. The cursor's position stays at the batch's
+//! frame until its last record has been read.
+//!
+//! Invariant: a stored batch has to begin at the expected offset. Only [`FrameCursor::advance_towards`] leads into the
+//! middle of one.
 
-use std::io;
+mod resync;
+
 use std::sync::Arc;
 
+use super::expansion_cache;
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
-use super::index::Index;
 use super::window::SCAN_BLOCK_BYTES;
-use crate::log::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES, VALUE_HEAD_BYTES};
-use crate::log::format::frame_search::find_head;
+use crate::log::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::{Expansion, StoredBatch, StoredFrame};
 use crate::log::system::fs::StorageFile;
 use crate::log::types::{CorruptReason, Offset, Position};
 
-/// How many bytes a search for frames looks at together. Few, since reading a frame that is found
-/// may move the buffer.
-const SEARCH_BLOCK_BYTES: u64 = 4 << 10;
+/// The error if a stored batch has left the buffer while the cursor was in it, which would be a bug.
+const NOT_IN_MEMORY: CorruptReason =
+    CorruptReason::Malformed("a batch that is no longer in memory");
 
 /// A position in a store, and the offset of the record that should start there.
 #[derive(Debug)]
@@ -28,6 +35,26 @@ pub(in crate::log) struct FrameCursor {
     checksummed: bool,
     /// Timestamp of the last record that had one. No later record is older.
     timestamp_us: u64,
+    /// The last stored batch that the cursor has entered.
+    batch: Option<Box<EnteredBatch>>,
+}
+
+/// A stored batch whose frame was found intact.
+#[derive(Debug)]
+struct EnteredBatch {
+    batch: StoredBatch,
+    position: u64,
+    n_bytes: u64,
+    expansion: Option<Arc<Expansion>>,
+}
+
+/// What the cursor has found at its position.
+#[derive(Clone, Copy)]
+enum NextFrame {
+    /// A frame of this length, which is in the buffer and should be a record.
+    Record(u64),
+    /// The cursor has entered a stored batch.
+    Batch,
 }
 
 /// A record's offset, and the position of its frame in the store.
@@ -36,19 +63,6 @@ pub(in crate::log) struct RecordPosition {
     pub(in crate::log) offset: Offset,
     pub(in crate::log) position: Position,
 }
-
-/// The outcome of a search for a frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SearchOutcome {
-    Frame(RecordPosition),
-    NoFrame,
-    /// So many bytes looked like frames that checking all of them would have taken too long.
-    Aborted,
-}
-
-/// A search may compute checksums of 64 MiB, and of 16 bytes more for each byte that it searches.
-const MIN_HASHED_BYTES: u64 = 64 << 20;
-const HASHED_BYTES_PER_BYTE: u64 = 16;
 
 impl FrameCursor {
     pub(in crate::log) fn new(
@@ -63,6 +77,7 @@ impl FrameCursor {
             expected: at.offset,
             checksummed: false,
             timestamp_us: 0,
+            batch: None,
         }
     }
 
@@ -80,6 +95,7 @@ impl FrameCursor {
         self.position = 0;
         self.expected = first;
         self.checksummed = true;
+        self.batch = None;
     }
 
     /// The bytes from the next frame on that are in memory.
@@ -95,8 +111,18 @@ impl FrameCursor {
 
     /// Reads the next record, and stays before it.
     pub(in crate::log) fn peek(&mut self, end: u64) -> Result<RecordRef<'_>, FrameError> {
-        let record = self.reader.record(self.position, end, self.expected)?;
-        Ok(RecordRef { segment: self.base, position: Position(self.position), ..record })
+        let segment = self.base;
+        let position = Position(self.position);
+        let record = match self.read_frame(end)? {
+            NextFrame::Record(n_bytes) => {
+                self.reader.record(position.0, n_bytes, end, self.expected)?
+            }
+            NextFrame::Batch => {
+                self.expand()?;
+                self.expanded_record(self.expected)?
+            }
+        };
+        Ok(RecordRef { segment, position, ..record })
     }
 
     /// Moves on by `n_bytes`, to the record `expected`.
@@ -120,15 +146,22 @@ impl FrameCursor {
         (n_bytes > MAX_TOMBSTONE_BYTES || frame::has_value(held)).then_some(held)
     }
 
-    /// [`FrameCursor::next`] for a caller that may know the length of the frame, which the buffer holds then.
+    /// [`FrameCursor::next`] for a caller that may know the length of the frame. The buffer holds the frame then, and it
+    /// isn't a stored batch.
     #[inline(always)]
     pub(in crate::log) fn next_of_len(
         &mut self,
         held: Option<u64>,
         end: u64,
     ) -> Result<RecordRef<'_>, FrameError> {
-        let held = held.or_else(|| self.reader.held_frame_len(self.position, end));
-        let record = self.reader.record_of_len(self.position, held, end, self.expected)?;
+        let n_bytes = match held {
+            Some(n_bytes) => n_bytes,
+            None => match self.read_frame(end)? {
+                NextFrame::Record(n_bytes) => n_bytes,
+                NextFrame::Batch => return self.next_in_batch(),
+            },
+        };
+        let record = self.reader.record(self.position, n_bytes, end, self.expected)?;
         if record.checksum.is_some() {
             self.checksummed = true;
         } else if self.checksummed {
@@ -143,7 +176,11 @@ impl FrameCursor {
 
     /// The frame of the last record, which takes `n_bytes`.
     pub(in crate::log) fn last_frame(&self, n_bytes: u64) -> &[u8] {
-        &self.reader.held(self.position - n_bytes)[..n_bytes as usize]
+        let last = Offset(self.expected.0 - 1);
+        match self.expansion() {
+            Some(expansion) if expansion.offsets().contains(&last) => expansion.frame(last),
+            _ => &self.reader.held(self.position - n_bytes)[..n_bytes as usize],
+        }
     }
 
     /// Whether the next frame was in the buffer already. If not, reads it now, so that
@@ -173,160 +210,109 @@ impl FrameCursor {
     }
 
     fn decodes_as_tombstone(&mut self, end: u64) -> bool {
-        let record = self.reader.record(self.position, end, self.expected);
-        record.is_ok_and(|record| record.record_type == TYPE_LOST)
+        self.peek(end).is_ok_and(|record| record.record_type == TYPE_LOST)
     }
+}
 
-    /// Moves past a bad frame, to the next intact one whose offset is above the expected one and below `limit`. `false`
-    /// if there is none before `end`; the cursor hasn't moved then.
-    ///
-    /// The index is tried first, since it tells frames of the store from bytes of a value that look
-    /// like a frame. If it leads nowhere, a frame is looked for at every byte.
-    pub(in crate::log) fn resync(
+/// The methods for stored batches.
+impl FrameCursor {
+    /// The stored batch that holds the next record, if one does. Decompresses nothing.
+    #[inline]
+    pub(in crate::log) fn stored_batch(
         &mut self,
-        index: &Index,
-        limit: Offset,
         end: u64,
-    ) -> io::Result<bool> {
-        let next = match self.next_by_index(index, limit, end)? {
-            Some(next) => Some(next),
-            None => {
-                let from = self.search_start(end)?;
-                match self.search(from, end, |record| record.offset < limit)? {
-                    SearchOutcome::Frame(next) => Some(next),
-                    SearchOutcome::NoFrame | SearchOutcome::Aborted => None,
-                }
-            }
-        };
-        if let Some(next) = next {
-            self.expected = next.offset;
-            self.position = next.position.0;
-        }
-        Ok(next.is_some())
+    ) -> Result<Option<StoredBatch>, FrameError> {
+        self.read_frame(end)?;
+        Ok(self.current_batch().map(|current| current.batch))
     }
 
-    /// The next intact record that an index entry leads to. `None` at the first entry that is missing or doesn't lead
-    /// forward.
-    fn next_by_index(
+    /// The frame of the stored batch that the cursor has entered last, unless it has read another frame since.
+    pub(in crate::log) fn stored_frame(&self) -> Result<StoredFrame<'_>, FrameError> {
+        let frame = self.batch.as_ref().and_then(|entered| {
+            StoredFrame::decode_verified(
+                self.reader.held(entered.position).get(..entered.n_bytes as usize)?,
+            )
+        });
+        Ok(frame.ok_or(NOT_IN_MEMORY)?)
+    }
+
+    /// Moves past the next record. In a stored batch, it moves past all records before `offset`, without expanding them.
+    pub(in crate::log) fn advance_towards(
         &mut self,
-        index: &Index,
-        limit: Offset,
+        offset: Offset,
         end: u64,
-    ) -> io::Result<Option<RecordPosition>> {
-        let mut offset = self.expected.next();
-        while offset < limit {
-            let Some(position) = index.exact_by_reading(offset.since(self.base)) else {
-                return Ok(None);
-            };
-            if position.0 <= self.position || position.0 >= end {
-                return Ok(None);
-            }
-            match self.reader.record(position.0, end, offset) {
-                Ok(_) => return Ok(Some(RecordPosition { offset, position })),
-                Err(FrameError::Corrupt(_)) => offset = offset.next(),
-                Err(FrameError::Io(error)) => return Err(error),
+    ) -> Result<(), FrameError> {
+        match self.read_frame(end)? {
+            NextFrame::Record(n_bytes) => drop(self.next_of_len(Some(n_bytes), end)?),
+            NextFrame::Batch => self.advance_in_batch(offset),
+        }
+        Ok(())
+    }
+
+    /// Moves on to `offset` in the current stored batch, or at most to the frame after it.
+    pub(in crate::log) fn advance_in_batch(&mut self, offset: Offset) {
+        let Some(&EnteredBatch { batch, n_bytes, .. }) = self.current_batch() else { return };
+        self.expected = offset.clamp(self.expected, batch.end());
+        if self.expected == batch.end() {
+            self.position += n_bytes;
+            self.timestamp_us = batch.last_timestamp_us();
+        }
+    }
+
+    #[inline(always)]
+    fn current_batch(&self) -> Option<&EnteredBatch> {
+        self.batch.as_deref().filter(|entered| entered.position == self.position)
+    }
+
+    /// Reads the next frame into the buffer, and enters it if it is a stored batch.
+    #[inline(always)]
+    fn read_frame(&mut self, end: u64) -> Result<NextFrame, FrameError> {
+        if self.current_batch().is_some() {
+            return Ok(NextFrame::Batch);
+        }
+        let n_bytes = self.reader.read_frame(self.position, end, self.expected)?;
+        match self.reader.stored_batch(self.position, n_bytes) {
+            Some(StoredFrame { batch, .. }) => self.enter(batch, n_bytes),
+            None => Ok(NextFrame::Record(n_bytes)),
+        }
+    }
+
+    #[inline(never)]
+    fn enter(&mut self, batch: StoredBatch, n_bytes: u64) -> Result<NextFrame, FrameError> {
+        if batch.offset != self.expected {
+            return Err(CorruptReason::WrongOffset { found: batch.offset }.into());
+        }
+        self.checksummed = true;
+        let position = self.position;
+        self.batch = Some(Box::new(EnteredBatch { batch, position, n_bytes, expansion: None }));
+        Ok(NextFrame::Batch)
+    }
+
+    fn expansion(&self) -> Option<&Expansion> {
+        self.batch.as_ref()?.expansion.as_deref()
+    }
+
+    /// Expands the current batch, unless that was done.
+    fn expand(&mut self) -> Result<(), FrameError> {
+        if self.expansion().is_none() {
+            let expansion = expansion_cache::expand(&self.stored_frame()?)?;
+            if let Some(entered) = &mut self.batch {
+                entered.expansion = Some(expansion);
             }
         }
-        Ok(None)
+        Ok(())
     }
 
-    /// Whether a frame after the bad one proves that the expected record was once durable: its field `unsynced` doesn't
-    /// reach back to that record. Also true if the search was aborted, since such a frame may exist.
-    pub(in crate::log) fn was_durable(&mut self, end: u64) -> io::Result<bool> {
-        let expected = self.expected;
-        let from = self.search_start(end)?;
-        let vouching = self.search(from, end, |record| {
-            record.offset.0.saturating_sub(u64::from(record.unsynced)) > expected.0
-        })?;
-        Ok(vouching != SearchOutcome::NoFrame)
+    fn expanded_record(&self, offset: Offset) -> Result<RecordRef<'_>, CorruptReason> {
+        frame::decode_with(self.expansion().ok_or(NOT_IN_MEMORY)?.frame(offset), true)
     }
 
-    /// Whether proglog wrote the segment, rather than the Go original: a frame before or after the
-    /// bad one has a checksum.
-    pub(in crate::log) fn is_ours(&mut self, end: u64) -> io::Result<bool> {
-        if self.checksummed {
-            return Ok(true);
-        }
-        let from = self.search_start(end)?;
-        let ours = self.search(from, end, |record| record.checksum.is_some())?;
-        Ok(ours != SearchOutcome::NoFrame)
-    }
-
-    /// Where the search for frames after a bad one begins.
-    ///
-    /// The length prefix and the length of the value may agree on where the value ends. Then at
-    /// least one of them is right, and the search begins after the value: it may hold frames of its
-    /// own, if somebody keeps a log in a log.
-    fn search_start(&mut self, end: u64) -> io::Result<u64> {
-        let n_bytes = (VALUE_HEAD_BYTES as u64).min(end.saturating_sub(self.position)) as usize;
-        let head = match self.reader.view(self.position, n_bytes, end) {
-            Ok(head) => head,
-            Err(FrameError::Corrupt(_)) => return Ok(self.position + 1),
-            Err(FrameError::Io(error)) => return Err(error),
-        };
-        Ok(self.position + frame::end_of_value(head).unwrap_or(1))
-    }
-
-    /// Looks at every byte from `from` on for an intact frame that can follow the last record and that `accept` takes.
-    /// A frame that can follow but isn't accepted is skipped whole, since frames inside of it belong to its value.
-    ///
-    /// The work is bounded, since somebody can make bytes in which a frame seems to start
-    /// everywhere.
-    fn search(
-        &mut self,
-        from: u64,
-        end: u64,
-        mut accept: impl FnMut(&RecordRef<'_>) -> bool,
-    ) -> io::Result<SearchOutcome> {
-        let mut budget = MIN_HASHED_BYTES + HASHED_BYTES_PER_BYTE * end.saturating_sub(from);
-        let mut position = from;
-        while let Some(candidate) = self.next_candidate(position, end)? {
-            position = candidate + 1;
-            match self.reader.any_record(candidate, end) {
-                Ok(record) => {
-                    // Each record between the bad frame and this one takes at least the bytes of a
-                    // length prefix.
-                    let n_between = (candidate - self.position) / PREFIX_BYTES;
-                    let reachable =
-                        self.expected.next()..=self.expected.plus(n_between.saturating_add(1));
-                    let continues = record.checksum.is_some() || !self.checksummed;
-                    let is_newer = record.timestamp_us.is_none_or(|time| time >= self.timestamp_us);
-                    if continues && is_newer && reachable.contains(&record.offset) {
-                        if accept(&record) {
-                            let offset = record.offset;
-                            let position = Position(candidate);
-                            return Ok(SearchOutcome::Frame(RecordPosition { offset, position }));
-                        }
-                        position = candidate + record.frame_bytes;
-                    }
-                }
-                Err(FrameError::Corrupt(_)) => {}
-                Err(FrameError::Io(error)) => return Err(error),
-            }
-            let Some(left) = budget.checked_sub(self.reader.take_n_hashed()) else {
-                return Ok(SearchOutcome::Aborted);
-            };
-            budget = left;
-        }
-        Ok(SearchOutcome::NoFrame)
-    }
-
-    /// The first position from `from` on where the bytes look like the start of a frame.
-    fn next_candidate(&mut self, from: u64, end: u64) -> io::Result<Option<u64>> {
-        let mut position = from;
-        while position + frame::HEAD_BYTES as u64 <= end {
-            let n_bytes = (end - position).min(SEARCH_BLOCK_BYTES) as usize;
-            let block = match self.reader.view(position, n_bytes, end) {
-                Ok(block) => block,
-                // The file was truncated meanwhile, and has nothing here.
-                Err(FrameError::Corrupt(_)) => return Ok(None),
-                Err(FrameError::Io(error)) => return Err(error),
-            };
-            if let Some(at) = find_head(block) {
-                return Ok(Some(position + at as u64));
-            }
-            position += (n_bytes - frame::HEAD_BYTES + 1) as u64;
-        }
-        Ok(None)
+    #[inline(never)]
+    fn next_in_batch(&mut self) -> Result<RecordRef<'_>, FrameError> {
+        self.expand()?;
+        let offset = self.expected;
+        let position = Position(self.position);
+        self.advance_in_batch(offset.next());
+        Ok(RecordRef { segment: self.base, position, ..self.expanded_record(offset)? })
     }
 }

@@ -7,10 +7,12 @@ use std::mem;
 use std::sync::Arc;
 
 use super::frame_error::FrameError;
+use super::frame_summary::FrameSummary;
 use super::long_frame;
 use super::window::Window;
 use crate::log::format::frame::{self, PREFIX_BYTES};
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::system::fs::StorageFile;
 use crate::log::types::{CorruptReason, Offset};
 
@@ -31,42 +33,29 @@ impl FrameReader {
         FrameReader { window: Window::new(file, block_bytes), n_hashed: 0 }
     }
 
-    /// Reads the record `expected`, whose frame starts at `position` and has to end at or before
-    /// `end`.
+    /// Reads the frame that starts at `position` into the buffer, and returns its length. The frame has to end at or
+    /// before `end`, and should hold the record `expected`.
     #[inline(always)]
-    pub(in crate::log) fn record(
+    pub(in crate::log) fn read_frame(
         &mut self,
         position: u64,
         end: u64,
         expected: Offset,
-    ) -> Result<RecordRef<'_>, FrameError> {
-        let held = self.held_frame_len(position, end);
-        self.record_of_len(position, held, end, expected)
-    }
-
-    /// [`FrameReader::record`] for a caller that knows the [length](FrameReader::held_frame_len) of the frame.
-    #[inline(always)]
-    pub(in crate::log) fn record_of_len(
-        &mut self,
-        position: u64,
-        held: Option<u64>,
-        end: u64,
-        expected: Offset,
-    ) -> Result<RecordRef<'_>, FrameError> {
-        match held {
-            Some(n_bytes) => self.expected_record(position, n_bytes, end, expected),
-            None => self.unbuffered_record(position, end, expected),
+    ) -> Result<u64, FrameError> {
+        match self.held_frame_len(position, end) {
+            Some(n_bytes) => Ok(n_bytes),
+            None => self.read_unbuffered_frame(position, end, expected),
         }
     }
 
-    /// [`FrameReader::record`] for a frame that isn't in the buffer, or is empty.
+    /// [`FrameReader::read_frame`] for a frame that isn't in the buffer, or is empty.
     #[inline(never)]
-    fn unbuffered_record(
+    fn read_unbuffered_frame(
         &mut self,
         position: u64,
         end: u64,
         expected: Offset,
-    ) -> Result<RecordRef<'_>, FrameError> {
+    ) -> Result<u64, FrameError> {
         let n_bytes = self.load_frame(position, end)?;
         if n_bytes == PREFIX_BYTES {
             if !self.is_empty_first_record(position, end, expected)? {
@@ -74,11 +63,12 @@ impl FrameReader {
             }
             self.load_frame(position, end)?;
         }
-        self.expected_record(position, n_bytes, end, expected)
+        Ok(n_bytes)
     }
 
+    /// Checks that the frame of `n_bytes` in the buffer is the record `expected`, and returns that.
     #[inline(always)]
-    fn expected_record(
+    pub(in crate::log) fn record(
         &mut self,
         position: u64,
         n_bytes: u64,
@@ -92,13 +82,38 @@ impl FrameReader {
         Ok(record)
     }
 
-    /// Reads the record whose frame starts at `position`, whatever its offset. An empty frame is an
-    /// error.
-    pub(in crate::log) fn any_record(
+    /// The frame of `n_bytes` in the buffer, if it is an intact stored batch.
+    #[inline(always)]
+    pub(in crate::log) fn stored_batch(
+        &self,
+        position: u64,
+        n_bytes: u64,
+    ) -> Option<StoredFrame<'_>> {
+        StoredFrame::decode(self.window.held(position).get(..n_bytes as usize)?)
+    }
+
+    /// Reads and checks the frame at `position`, to which the index entry of the record `offset` has led. In a stored
+    /// batch, that needn't be the first record.
+    pub(in crate::log) fn frame_holding(
         &mut self,
         position: u64,
         end: u64,
-    ) -> Result<RecordRef<'_>, FrameError> {
+        offset: Offset,
+    ) -> Result<FrameSummary, FrameError> {
+        let n_bytes = self.read_frame(position, end, offset)?;
+        let frame = self.summarize(position, n_bytes, end)?;
+        if !frame.offsets.contains(&offset) {
+            return Err(CorruptReason::WrongOffset { found: frame.offsets.start }.into());
+        }
+        Ok(frame)
+    }
+
+    /// Reads and checks the frame at `position`, whatever its offsets are. An empty frame is an error.
+    pub(in crate::log) fn any_frame(
+        &mut self,
+        position: u64,
+        end: u64,
+    ) -> Result<FrameSummary, FrameError> {
         let n_bytes = match self.held_frame_len(position, end) {
             Some(n_bytes) => n_bytes,
             None => self.load_frame(position, end)?,
@@ -106,7 +121,21 @@ impl FrameReader {
         if n_bytes == PREFIX_BYTES {
             return Err(CorruptReason::Zeros.into());
         }
-        self.decode(position, n_bytes, end)
+        self.summarize(position, n_bytes, end)
+    }
+
+    fn summarize(
+        &mut self,
+        position: u64,
+        n_bytes: u64,
+        end: u64,
+    ) -> Result<FrameSummary, FrameError> {
+        if let Some(stored) = self.stored_batch(position, n_bytes) {
+            let summary = FrameSummary::of_batch(&stored);
+            self.n_hashed += n_bytes;
+            return Ok(summary);
+        }
+        Ok(FrameSummary::of_record(&self.decode(position, n_bytes, end)?))
     }
 
     /// Decodes a frame in the buffer, and looks at the byte after it if the frame has no checksum.
@@ -201,8 +230,8 @@ impl FrameReader {
         if end == PREFIX_BYTES {
             return Ok(true);
         }
-        match self.any_record(PREFIX_BYTES, end) {
-            Ok(record) => Ok(record.offset == Offset(1)),
+        match self.any_frame(PREFIX_BYTES, end) {
+            Ok(frame) => Ok(frame.offsets.start == Offset(1)),
             Err(FrameError::Corrupt(_)) => Ok(false),
             Err(error) => Err(error),
         }

@@ -31,7 +31,7 @@ impl FrameRun {
         FrameRun { start, lengths: None }
     }
 
-    /// Adds the next frame.
+    /// Adds the next record, with the length of its frame. In a stored batch, that is 0 for all records but the last.
     #[inline]
     pub(in crate::log) fn note(&mut self, frame_bytes: u64) {
         if let Some(lengths) = &mut self.lengths {

@@ -2,12 +2,14 @@
 //!
 //! Every read of a record ends here. `segment` reads one record by its offset, `frame_cursor` reads
 //! records in order. Both return a record only after `format` has checked its frame. A `pack` is a sealed
-//! segment that keeps its frames in blocks.
+//! segment that keeps its frames in blocks. The cursor expands stored batches, so its callers see only records.
 
+mod expansion_cache;
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;
 pub(in crate::log) mod frame_reader;
 pub(in crate::log) mod frame_run;
+pub(in crate::log) mod frame_summary;
 pub(in crate::log) mod index;
 mod long_frame;
 pub(in crate::log) mod open_files;

@@ -10,6 +10,7 @@
 //! - A pack may have taken the segment's place since it was listed. The files that are opened decide how it is read.
 
 mod all_frames;
+mod batch_lookup;
 mod packed;
 mod record_search;
 
@@ -24,6 +25,7 @@ pub(in crate::log) use self::all_frames::Item;
 use super::frame_cursor::RecordPosition;
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
+use super::frame_summary::FrameSummary;
 use super::index::{ENTRY_BYTES, Index, MappedIndex, SparseIndex};
 use super::open_files::{FileSlot, OpenFiles};
 use super::pack::Pack;
@@ -188,7 +190,7 @@ impl Segment {
         if self.pack.is_some() { ENTRY_BYTES } else { self.extent().n_records * ENTRY_BYTES }
     }
 
-    /// The size of the records' frames, uncompressed.
+    /// The size of the records' frames, uncompressed. In a plain segment, a stored batch counts with its stored size.
     pub(in crate::log) fn frame_bytes(&self) -> u64 {
         self.pack.as_ref().map_or_else(|| self.extent().end, |head| head.frame_bytes)
     }
@@ -271,7 +273,7 @@ impl Segment {
         self.end_before(&files, offset)
     }
 
-    /// Where the frame of a record starts and ends, as far as the index can tell.
+    /// Where the frame of a record starts and ends, as far as the index can tell. Inside a stored batch, it can't.
     pub(in crate::log) fn frame_range(
         &self,
         files: &OpenFiles,
@@ -347,16 +349,14 @@ pub(in crate::log) struct SegmentExtent {
     pub(in crate::log) end: u64,
 }
 
-/// Reads and checks the record at a known position, and passes it to `then`. For stores that aren't
+/// Reads and checks the frame at a known position, which has to hold the record `at.offset`. For stores that aren't
 /// part of a [`Segment`] yet.
-pub(in crate::log) fn read_frame_at<T>(
+pub(in crate::log) fn read_frame_at(
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
     end: u64,
-    then: impl FnOnce(&RecordRef<'_>) -> T,
-) -> Result<T, FrameError> {
-    let mut reader = FrameReader::new(Arc::clone(store), 0);
-    reader.record(at.position.0, end, at.offset).map(|record| then(&record))
+) -> Result<FrameSummary, FrameError> {
+    FrameReader::new(Arc::clone(store), 0).frame_holding(at.position.0, end, at.offset)
 }
 
 /// Describes damage in a store that isn't part of a [`Segment`] yet.

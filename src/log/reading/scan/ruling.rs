@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{Scan, ScanPosition};
 use crate::log::format::frame::{self, TransactionHint};
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::reading::gate::{Gate, Step};
 use crate::log::reading::rule::Ruling;
 use crate::log::reading::view::View;
@@ -53,6 +54,11 @@ impl Scan {
         match view.rule_on(*at, number)? {
             Ruling::Show => Ok(gate.pass(hint)),
             Ruling::Skip => {
+                if let Some(batch) = current.whole_batch(*at) {
+                    current.cursor.advance_in_batch(batch.end());
+                    *at = batch.end();
+                    return Ok(gate.count_skipped(batch.summary.plain_bytes as u64));
+                }
                 let skipped = current.cursor.next(current.end).map(|record| record.frame_bytes);
                 let n_bytes = skipped.map_err(|error| current.failure(view, error, *at))?;
                 *at = at.next();
@@ -95,14 +101,23 @@ impl ScanPosition {
 
     /// The number in the next frame. Its checksum may not have been verified yet.
     fn next_number(&mut self) -> Result<u64, FrameError> {
+        if let Some(batch) = self.cursor.stored_batch(self.end)? {
+            return Ok(batch.transaction);
+        }
         match self.cursor.held_frame().map(|bytes| frame::decode_with(bytes, true)) {
             Some(Ok(record)) => Ok(record.transaction()),
             _ => self.cursor.peek(self.end).map(|record| record.transaction()),
         }
     }
 
+    /// The stored batch that begins at the next record, which has this offset, if all of its records are visible.
+    pub(super) fn whole_batch(&mut self, offset: Offset) -> Option<StoredBatch> {
+        let batch = self.cursor.stored_batch(self.end).ok()??;
+        (batch.offset == offset && batch.end() <= self.until).then_some(batch)
+    }
+
     /// The error for the record at `offset`, which the cursor has failed to read.
-    fn failure(&self, view: &View, error: FrameError, offset: Offset) -> LogError {
+    pub(super) fn failure(&self, view: &View, error: FrameError, offset: Offset) -> LogError {
         let error = self.segment.explain(error, offset, Position(self.cursor.position()));
         view.unless_removed(offset, error)
     }

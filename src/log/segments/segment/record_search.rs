@@ -27,7 +27,7 @@ impl Segment {
         Ok(self.locate(files, offset)?.cursor)
     }
 
-    /// Where to cut the store so that it keeps the bytes of all records before `offset`.
+    /// Where the frames of the records before `offset` end. Inside a stored batch, this is where that batch begins.
     pub(in crate::log) fn end_before(
         &self,
         files: &OpenFiles,
@@ -40,8 +40,8 @@ impl Segment {
         let extent = self.extent();
         let mut cursor = self.cursor_before(files, offset, extent)?;
         while cursor.expected() < offset {
-            match cursor.next(extent.end) {
-                Ok(_) => {}
+            match cursor.advance_towards(offset, extent.end) {
+                Ok(()) => {}
                 Err(FrameError::Io(error)) => return Err(self.io(error)),
                 Err(FrameError::Corrupt(_)) => {
                     let damaged = RecordPosition { offset, position: Position(cursor.position()) };
@@ -59,7 +59,7 @@ impl Segment {
         Ok(Located { end_of_earlier: cursor.position(), cursor })
     }
 
-    /// A cursor at the nearest record, at or before `offset`, whose position is known and holds.
+    /// A cursor at the nearest frame, at or before `offset`, whose position is known and holds.
     fn cursor_before(
         &self,
         files: &OpenFiles,
@@ -71,8 +71,11 @@ impl Segment {
         let mut n_back = 0;
         while n_back <= relative {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
-                match reader.record(at.position.0, extent.end, at.offset) {
-                    Ok(_) => return Ok(self.cursor(files, at)),
+                match reader.frame_holding(at.position.0, extent.end, at.offset) {
+                    Ok(frame) => {
+                        return Ok(self
+                            .cursor(files, RecordPosition { offset: frame.offsets.start, ..at }));
+                    }
                     Err(FrameError::Corrupt(_)) => {}
                     Err(FrameError::Io(error)) => return Err(self.io(error)),
                 }
