@@ -23,7 +23,7 @@ pub struct DumpedBlock {
     pub position: Position,
     /// Its length there.
     pub bytes: u64,
-    /// `raw`, `zstd`, `lost` or `damaged`.
+    /// `raw`, `zstd`, `batch`, `lost` or `damaged`.
     pub kind: &'static str,
     /// The number of its records.
     pub n_records: u64,
@@ -86,6 +86,7 @@ fn describe(segment: Offset, start: BlockStart, span: Span) -> DumpedBlock {
         BlockKind::Raw => "raw",
         BlockKind::Zstd => "zstd",
         BlockKind::Lost => "lost",
+        BlockKind::Batch => "batch",
     };
     DumpedBlock { kind, n_records: header.n_records, frame_bytes: header.decoded_bytes, ..dumped }
 }

@@ -8,6 +8,7 @@ use super::quarantine::Quarantine;
 use crate::log::format::frame::{self, Stamp};
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::{NewRecord, TYPE_LOST};
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::opening::recover::RecoveryPlan;
 use crate::log::opening::segment_state::{Files, SegmentReport, State};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
@@ -143,6 +144,13 @@ fn copy_records(
         let hints = Index::read(index.as_ref());
         let end = segment.extent.end;
         while cursor.expected() < offsets.end {
+            if let Some(stored) = whole_batch(&mut cursor, &offsets, end) {
+                output.put_tombstones(next..stored.batch.offset)?;
+                output.put_batch(&stored)?;
+                next = stored.batch.end();
+                cursor.advance_in_batch(next);
+                continue;
+            }
             match cursor.next(end).map(|record| (record.offset, record.frame_bytes)) {
                 Ok((offset, _)) if offset < offsets.start => {}
                 Ok((offset, n_bytes)) => {
@@ -162,9 +170,23 @@ fn copy_records(
     output.put_tombstones(next..offsets.end)
 }
 
+/// The stored batch that begins at the cursor, if it expands, and all of its records are among `offsets`.
+fn whole_batch<'a>(
+    cursor: &'a mut FrameCursor,
+    offsets: &Range<Offset>,
+    end: u64,
+) -> Option<StoredFrame<'a>> {
+    let batch = cursor.stored_batch(end).ok()??;
+    let is_whole = batch.offset == cursor.expected()
+        && offsets.start <= batch.offset
+        && batch.end() <= offsets.end;
+    if is_whole && cursor.peek(end).is_ok() { cursor.stored_frame().ok() } else { None }
+}
+
 /// A new store: a plain one, or a pack.
 trait Output {
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()>;
+    fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()>;
     fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()>;
 }
 
@@ -172,6 +194,10 @@ impl Output for PackWriter {
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
         self.put(&record, bytes)
+    }
+
+    fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()> {
+        PackWriter::put_batch(self, stored)
     }
 
     fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()> {
@@ -214,6 +240,15 @@ impl Output for StoreWriter {
             let stamp = self.stamp(record.offset);
             frame::encode(&mut self.buffer, &new, &stamp);
         }
+        self.flush_if_full()
+    }
+
+    fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()> {
+        let batch = &stored.batch;
+        self.previous =
+            PreviousRecord { timestamp_us: batch.last_timestamp_us(), term: batch.term };
+        self.has_checksum = true;
+        self.buffer.extend_from_slice(stored.bytes);
         self.flush_if_full()
     }
 

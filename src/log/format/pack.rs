@@ -37,6 +37,7 @@ const KIND_TABLE: u64 = 3;
 const KIND_RAW: u64 = 4;
 const KIND_ZSTD: u64 = 5;
 const KIND_LOST: u64 = 6;
+const KIND_BATCH: u64 = 7;
 
 pub(in crate::log) const MALFORMED_PACK: CorruptReason =
     CorruptReason::Malformed("a pack's frame that isn't the expected one");
@@ -53,7 +54,7 @@ pub(in crate::log) struct PackHead {
     pub(in crate::log) last_timestamp_us: u64,
     pub(in crate::log) n_records: u64,
     pub(in crate::log) frame_bytes: u64,
-    /// The offset of the oldest delete marker; `end` if there is none.
+    /// The offset of the oldest delete marker; `end` if there is none. A stored batch counts as one.
     pub(in crate::log) oldest_marker: Offset,
     /// Where the blocks end, and the table begins.
     pub(in crate::log) table_position: u64,
@@ -143,6 +144,8 @@ pub(in crate::log) enum BlockKind {
     Zstd,
     /// A repair has discarded the records.
     Lost,
+    /// The data is the frame of a stored batch.
+    Batch,
 }
 
 /// A block without its data.
@@ -165,6 +168,7 @@ impl BlockHeader {
             BlockKind::Raw => KIND_RAW,
             BlockKind::Zstd => KIND_ZSTD,
             BlockKind::Lost => KIND_LOST,
+            BlockKind::Batch => KIND_BATCH,
         };
         let mut message = MessageWriter::default();
         message.number(1, kind);
@@ -185,6 +189,7 @@ impl BlockHeader {
                 KIND_RAW => BlockKind::Raw,
                 KIND_ZSTD => BlockKind::Zstd,
                 KIND_LOST => BlockKind::Lost,
+                KIND_BATCH => BlockKind::Batch,
                 kind => return Err(unexpected(kind)),
             };
             let header = BlockHeader {
@@ -198,7 +203,7 @@ impl BlockHeader {
             Ok((header, message.bytes(8)?.ok_or(MALFORMED)?))
         })?;
         let has_right_length = match header.kind {
-            BlockKind::Raw => header.decoded_bytes == data.len() as u64,
+            BlockKind::Raw | BlockKind::Batch => header.decoded_bytes == data.len() as u64,
             BlockKind::Zstd => header.decoded_bytes <= MAX_DECODED_BYTES,
             BlockKind::Lost => header.decoded_bytes == 0 && header.n_records == 0,
         };
@@ -281,7 +286,7 @@ fn decode<'a, T>(
 }
 
 fn unexpected(kind: u64) -> DecodeError {
-    if kind > KIND_LOST { DecodeError::Newer } else { MALFORMED }
+    if kind > KIND_BATCH { DecodeError::Newer } else { MALFORMED }
 }
 
 /// Splits the first record's frame off a decoded block.

@@ -69,13 +69,18 @@ pub(in crate::log) fn write(
     for input in inputs {
         let old = input.pack.as_deref().copied().unwrap_or_default();
         new.note_time(old.first_timestamp_us);
-        input.for_each_frame(&*input.files()?, |item| {
-            let written = match item {
-                Item::Lost(offsets) => new.writer.put_lost(offsets),
-                Item::Frame(record, frame) => new.writer.put(record, frame),
-            };
-            written.map_err(|error| new.write_failed(error))
-        })?;
+        input.for_each_frame(
+            &*input.files()?,
+            |_| true,
+            |item| {
+                let written = match item {
+                    Item::Lost(offsets) => new.writer.put_lost(offsets),
+                    Item::Batch(stored) => new.writer.put_batch(stored),
+                    Item::Frame(record, frame) => new.writer.put(record, frame),
+                };
+                written.map_err(|error| new.write_failed(error))
+            },
+        )?;
         new.writer.extend_to(input.next());
         new.note_time(old.last_timestamp_us);
     }

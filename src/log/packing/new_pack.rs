@@ -178,10 +178,11 @@ fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
     }
 }
 
-/// Decodes all blocks and records of a pack.
+/// Decodes all blocks and records of a pack. A stored batch was copied unchanged, so its checksum is enough.
 pub(in crate::log) fn verify(pack: &Pack) -> io::Result<()> {
     let invalid = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
     pack.walk(|span| match span {
+        Span::Block(block) if block.stored_frame().is_some() => Ok(()),
         Span::Block(block) => block.for_each(|_, _| Ok(())).map_err(|error| match error {
             FrameError::Corrupt(reason) => invalid(reason),
             FrameError::Io(error) => error,

@@ -19,14 +19,19 @@ pub(in crate::log) fn write(
     let compacted_to = old.compacted_to.max(ONLY_GAPS);
     let head = PackHead { base, written_us: now_us, compacted_to, ..old };
     let mut new = NewPack::create(dir, head)?;
-    input.for_each_frame(&*input.files()?, |item| {
-        let written = match item {
-            Item::Lost(offsets) => new.writer.put_lost(offsets.start.max(start)..offsets.end),
-            Item::Frame(record, _) if record.offset < start => Ok(()),
-            Item::Frame(record, frame) => new.writer.put(record, frame),
-        };
-        written.map_err(|error| new.write_failed(error))
-    })?;
+    input.for_each_frame(
+        &*input.files()?,
+        |batch| batch.offset >= start,
+        |item| {
+            let written = match item {
+                Item::Lost(offsets) => new.writer.put_lost(offsets.start.max(start)..offsets.end),
+                Item::Batch(stored) => new.writer.put_batch(stored),
+                Item::Frame(record, _) if record.offset < start => Ok(()),
+                Item::Frame(record, frame) => new.writer.put(record, frame),
+            };
+            written.map_err(|error| new.write_failed(error))
+        },
+    )?;
     new.writer.extend_to(input.next());
     new.note_time(old.last_timestamp_us);
     Ok(new)

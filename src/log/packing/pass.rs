@@ -18,8 +18,10 @@ use super::key_map::KeyMap;
 use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
+use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::view::View;
 use crate::log::segments::index::ENTRY_BYTES;
@@ -295,9 +297,20 @@ impl<'a> PackPass<'a> {
         let mut n_removed = 0;
         let unless_removed = |error| self.view.unless_removed(segment.base, error);
         let files = segment.files().map_err(unless_removed)?;
-        segment.for_each_frame(&files, |item| {
+        let keeps_batches = self.options.compress && filter.is_none();
+        let trimmed_to = self.options.trimmed_to;
+        let takes_whole =
+            |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && is_compact(batch);
+        segment.for_each_frame(&files, takes_whole, |item| {
             let written = match item {
                 Item::Lost(offsets) => new.writer.put_lost(offsets),
+                Item::Batch(stored) => {
+                    let plain_bytes = stored.batch.summary.plain_bytes;
+                    self.count(
+                        if files.pack.is_some() { plain_bytes } else { stored.bytes.len() } as u64,
+                    )?;
+                    new.writer.put_batch(stored)
+                }
                 Item::Frame(record, frame) => {
                     self.count(record.frame_bytes)?;
                     if record.offset < self.options.trimmed_to
@@ -379,6 +392,13 @@ impl<'a> PackPass<'a> {
         }
         Ok(())
     }
+}
+
+/// Whether a stored batch takes no more space than its records would in compressed blocks. Snappy and lz4 compress less
+/// than zstd does, and a small batch has too little to work with.
+const fn is_compact(batch: &StoredBatch) -> bool {
+    matches!(batch.summary.codec, BatchCodec::Zstd | BatchCodec::Gzip)
+        && batch.summary.plain_bytes >= 8 << 10
 }
 
 impl Filter {

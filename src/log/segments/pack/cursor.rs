@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::block::{Block, BlockStart};
 use super::{DamagedBlocks, Pack, Span};
 use crate::log::format::frame::{self, Stamp};
-use crate::log::format::pack::{BlockHeader, BlockKind, split_frame};
+use crate::log::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::types::{CorruptReason, Offset, Position};
@@ -119,6 +119,13 @@ fn seek_in_block(
     let end = header.decoded_bytes;
     if header.kind == BlockKind::Lost {
         return Ok(Found::Lost { until });
+    }
+    if header.kind == BlockKind::Batch {
+        if frames.expected() < offset {
+            // The frame is in memory, and was checked with its block.
+            frames.advance_towards(offset, end).map_err(|_| MALFORMED_PACK)?;
+        }
+        return Ok(Found::Run { until, end });
     }
     if header.is_dense() {
         while frames.expected() < offset {

@@ -10,6 +10,7 @@ use crate::log::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
 };
 use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::system::fs::{StorageFile, write_full};
 use crate::log::types::Offset;
 
@@ -85,6 +86,23 @@ impl PackWriter {
             self.oldest_marker = Some(record.offset);
         }
         if self.frames.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
+    }
+
+    /// Adds a stored batch as a block of its own, without expanding it.
+    pub(in crate::log) fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()> {
+        let batch = &stored.batch;
+        self.extend_to(batch.offset);
+        self.end_block()?;
+        self.frames.extend_from_slice(stored.bytes);
+        self.n_block_records = batch.summary.n_records;
+        self.head.n_records += batch.summary.n_records;
+        self.head.frame_bytes += batch.summary.plain_bytes as u64;
+        self.head.end = batch.end();
+        self.note_time(batch.timestamp_us);
+        self.note_time(batch.last_timestamp_us());
+        // Only the expansion could tell whether the batch has a delete marker.
+        self.oldest_marker.get_or_insert(batch.offset);
+        self.put_block(BlockKind::Batch, None)
     }
 
     /// Notes the time of a record, also of one that is left out.

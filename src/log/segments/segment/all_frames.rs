@@ -6,6 +6,7 @@ use super::Segment;
 use crate::log::format::frame;
 use crate::log::format::pack::{BlockKind, MALFORMED_PACK};
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::open_files::OpenFiles;
 use crate::log::segments::pack::{Pack, Span};
@@ -15,6 +16,8 @@ use crate::log::types::{CorruptReason, LogError, Offset, Position};
 pub(in crate::log) enum Item<'a> {
     /// A checked record, and its frame.
     Frame(&'a RecordRef<'a>, &'a [u8]),
+    /// A stored batch that the caller takes whole.
+    Batch(&'a StoredFrame<'a>),
     /// The offsets of a lost block.
     Lost(Range<Offset>),
 }
@@ -31,14 +34,16 @@ impl<E> From<CorruptReason> for BlockError<E> {
 }
 
 impl Segment {
-    /// Calls `on_item` for all that the segment stores, in order. Damage is an error.
+    /// Calls `on_item` for all that the segment stores, in order. A stored batch is expanded unless `takes_whole`
+    /// accepts it. Damage is an error.
     pub(in crate::log) fn for_each_frame<E: From<LogError>>(
         &self,
         files: &OpenFiles,
+        takes_whole: impl Fn(&StoredBatch) -> bool,
         mut on_item: impl FnMut(Item<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         if let Some(pack) = &files.pack {
-            return self.for_each_packed(pack, on_item);
+            return self.for_each_packed(pack, takes_whole, on_item);
         }
         let end = self.extent().end;
         let mut cursor = self.cursor_at(files, self.base)?;
@@ -46,6 +51,14 @@ impl Segment {
             let offset = cursor.expected();
             let position = Position(cursor.position());
             let explain = |error: FrameError| self.explain(error, offset, position);
+            if let Some(batch) = cursor.stored_batch(end).map_err(explain)?
+                && batch.offset == offset
+                && takes_whole(&batch)
+            {
+                on_item(Item::Batch(&cursor.stored_frame().map_err(explain)?))?;
+                cursor.advance_in_batch(batch.end());
+                continue;
+            }
             let n_bytes = cursor.next(end).map_err(explain)?.frame_bytes;
             let bytes = cursor.last_frame(n_bytes);
             let record =
@@ -58,6 +71,7 @@ impl Segment {
     fn for_each_packed<E: From<LogError>>(
         &self,
         pack: &Pack,
+        takes_whole: impl Fn(&StoredBatch) -> bool,
         mut on_item: impl FnMut(Item<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut at = pack.start();
@@ -73,6 +87,11 @@ impl Segment {
             };
             if block.header.kind == BlockKind::Lost {
                 on_item(Item::Lost(block.header.offsets.clone()))?;
+            }
+            if let Some(stored) = block.stored_frame().filter(|stored| takes_whole(&stored.batch)) {
+                on_item(Item::Batch(&stored))?;
+                at = block.end();
+                continue;
             }
             match block
                 .for_each(|it, frame| on_item(Item::Frame(it, frame)).map_err(BlockError::Caller))

@@ -3,6 +3,7 @@
 use super::Segment;
 use crate::log::format::stored_batch::StoredBatch;
 use crate::log::segments::frame_error::FrameError;
+use crate::log::segments::pack::Span;
 use crate::log::types::{LogError, Offset};
 
 impl Segment {
@@ -12,8 +13,11 @@ impl Segment {
         offset: Offset,
     ) -> Result<Option<StoredBatch>, LogError> {
         let files = self.files()?;
-        if files.pack.is_some() {
-            return Ok(None);
+        if let Some(pack) = &files.pack {
+            return Ok(match pack.span_holding(offset).map_err(|error| self.io(error))? {
+                Span::Block(block) => block.stored_frame().map(|stored| stored.batch),
+                Span::Damaged(_) => None,
+            });
         }
         match self.cursor_at(&files, offset)?.stored_batch(self.extent().end) {
             Ok(batch) => Ok(batch),
