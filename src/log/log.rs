@@ -189,10 +189,6 @@ impl Log {
         EvictionWatch::new(&self.dir, None).explain(error)
     }
 
-    pub(in crate::log) fn revision(&self) -> crate::log::reading::revision::Revision {
-        self.view.revision()
-    }
-
     /// The first offset that can be read from the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {

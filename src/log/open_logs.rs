@@ -62,18 +62,6 @@ impl LogFiles {
     pub(crate) const fn new(id: LogId, files: Files) -> LogFiles {
         LogFiles { id, lock: RwLock::new(files), last_use: AtomicU64::new(0) }
     }
-
-    /// The revision of the log. `None` while it is closed, or is being opened or closed. Never blocks.
-    pub(crate) fn revision(&self) -> Option<crate::log::reading::revision::Revision> {
-        self.lock.try_read()?.log().map(Log::revision)
-    }
-
-    /// Whether the log is open, and knows that the transaction with this number has committed. Never blocks.
-    pub(crate) fn has_committed(&self, number: u64) -> bool {
-        let fate =
-            self.lock.try_read().and_then(|files| Some(files.log()?.outcomes().fate(number)));
-        fate == Some(crate::log::Fate::Committed)
-    }
 }
 
 /// The named logs that are open. The default log doesn't count, and is never closed for another one.

@@ -32,8 +32,7 @@ use super::{
 use crate::log::open_logs::LogFiles;
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
-    CommittedLog, Frames, Log, LogError, Offset, Revision, SegmentSize, TimeRules,
-    max_segment_bytes,
+    CommittedLog, Frames, Log, LogError, Offset, SegmentSize, TimeRules, max_segment_bytes,
 };
 use crate::service::AppendOptions;
 use crate::service::Evicted;
@@ -188,14 +187,6 @@ impl LocalCopy for LocalLog {
 
     fn meter(&self) -> &Meter {
         &self.slot.meter
-    }
-
-    fn revision(&self) -> Option<Revision> {
-        AsRef::<LogFiles>::as_ref(&*self.slot).revision()
-    }
-
-    fn has_committed(&self, number: u64) -> bool {
-        AsRef::<LogFiles>::as_ref(&*self.slot).has_committed(number)
     }
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {

@@ -12,9 +12,7 @@ use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::AppliedLog;
-use crate::log::{
-    CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset, Revision,
-};
+use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
     AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted,
@@ -162,15 +160,6 @@ impl LocalCopy for ClusterLog {
 
     fn meter(&self) -> &Meter {
         &self.meter
-    }
-
-    fn revision(&self) -> Option<Revision> {
-        self.frontend.member.check_not_diverged().and(self.log.check_exists()).ok()?;
-        AsRef::<LogFiles>::as_ref(&*self.log).revision()
-    }
-
-    fn has_committed(&self, number: u64) -> bool {
-        AsRef::<LogFiles>::as_ref(&*self.log).has_committed(number)
     }
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {

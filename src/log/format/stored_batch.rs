@@ -62,13 +62,15 @@ pub(crate) struct BatchSummary {
     pub(crate) max_timestamp_ms: u64,
     /// The length of the records in Kafka's encoding, without compression.
     pub(crate) plain_bytes: usize,
+    pub(crate) compressed_bytes: usize,
     /// The bytes of keys, values and headers.
     pub(crate) content_bytes: u64,
 }
 
 impl BatchSummary {
-    /// Whether these records may be a stored batch if they are compressed to this length.
-    const fn is_within_limits(&self, compressed_bytes: usize) -> bool {
+    /// Whether these records may be a stored batch.
+    const fn is_within_limits(&self) -> bool {
+        let compressed_bytes = self.compressed_bytes;
         PLAIN_BYTES.start <= self.plain_bytes
             && self.plain_bytes < PLAIN_BYTES.end
             && self.plain_bytes.div_ceil(MAX_RATIO) <= compressed_bytes
@@ -97,8 +99,9 @@ impl CompressedRecords {
         first_timestamp_ms: u64,
         bytes: &[u8],
     ) -> Option<CompressedRecords> {
-        let is_storable =
-            summary.is_within_limits(bytes.len()) && first_timestamp_ms <= summary.max_timestamp_ms;
+        let is_storable = summary.is_within_limits()
+            && summary.compressed_bytes == bytes.len()
+            && first_timestamp_ms <= summary.max_timestamp_ms;
         is_storable.then(|| CompressedRecords {
             summary,
             first_timestamp_ms,
@@ -228,7 +231,7 @@ fn parse(frame: &[u8]) -> Result<StoredFrame<'_>, DecodeError> {
     let fields = frame.get(PREFIX_BYTES as usize..frame.len() - CHECKSUM_FIELD_BYTES);
     let (batch, compressed) = MessageReader::new(fields.ok_or(MALFORMED)?).read_all(read_fields)?;
     let is_valid = frame::has_length(frame, frame.len() as u64)
-        && batch.summary.is_within_limits(compressed.len())
+        && batch.summary.is_within_limits()
         && batch.offset.0.checked_add(batch.summary.n_records).is_some();
     if is_valid { Ok(StoredFrame { batch, compressed, bytes: frame }) } else { Err(MALFORMED) }
 }
@@ -256,6 +259,7 @@ fn read_fields<'a>(
             base_timestamp_ms: message.fixed_64(3)?,
             max_timestamp_ms: message.fixed_64(4)?,
             plain_bytes: narrow(message.number(5)?)?,
+            compressed_bytes: compressed.len(),
             content_bytes: message.number(6)?,
         };
         let producer_checksum = narrow(message.number(7)?)?;

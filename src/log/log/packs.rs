@@ -122,9 +122,6 @@ impl Log {
         self.dir.sync()?;
         let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
         let writer = self.writer();
-        if pack.head.compacted_to > Offset(0) {
-            self.view.renew_revision();
-        }
         let previous = self.view.set_segments(self.view.segments().with_pack(packed));
         drop(writer);
         drop(previous);

@@ -7,7 +7,6 @@ mod gate;
 pub(in crate::log) mod outcome_sources;
 pub(in crate::log) mod pack_status;
 mod patch;
-pub(in crate::log) mod revision;
 mod rule;
 pub(in crate::log) mod scan;
 pub(in crate::log) mod segment_size;

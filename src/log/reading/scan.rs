@@ -1,10 +1,12 @@
 //! A scan: records in order, borrowed from a read buffer.
 
 mod ruling;
+mod whole_batches;
 
 use std::ops::Range;
 use std::sync::Arc;
 
+pub(crate) use self::whole_batches::ScanItem;
 use super::fingerprint::Fingerprint;
 use super::gate::{Gate, Step};
 use super::view::View;

@@ -19,7 +19,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 
-use super::revision::CurrentRevision;
 use super::visibility::Visibility;
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::StoredBatch;
@@ -97,7 +96,6 @@ struct Shared {
     lowest: AtomicU64,
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
-    revision: CurrentRevision,
     visibility: Visibility,
 }
 
@@ -112,7 +110,6 @@ impl View {
             segments: ArcSwap::from_pointee(segments.into()),
             lowest: AtomicU64::new(lowest.0),
             n_truncations: AtomicU64::new(0),
-            revision: CurrentRevision::new(),
             visibility: Visibility::new(),
         });
         View::of(dir, shared, next)
@@ -206,18 +203,8 @@ impl View {
         self.shared.n_truncations.load(Ordering::Acquire)
     }
 
-    pub(in crate::log) fn revision(&self) -> super::revision::Revision {
-        self.shared.revision.get()
-    }
-
-    /// Must be called before records change or vanish, unless they are removed from the start of the log.
-    pub(in crate::log) fn renew_revision(&self) {
-        self.shared.revision.renew();
-    }
-
     /// Lowers the next offset, and invalidates what readers have buffered.
     pub(in crate::log) fn truncate(&self, next: Offset) {
-        self.renew_revision();
         self.set_next(next);
         self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
     }

@@ -10,7 +10,6 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::batch_cache::BatchCache;
 use super::groups::coordinator::Coordinator;
 use super::producer_codecs::ProducerCodecs;
 use super::security::SecurityProtocol;
@@ -104,7 +103,6 @@ pub(in crate::server) struct Broker {
     /// Limits how many partitions of fetches are compressed at a time.
     pub(super) compressions: Arc<Semaphore>,
     pub(super) response_budget: ResponseBudget,
-    pub(super) batch_cache: Arc<BatchCache>,
     pub(super) fetched: FetchMetrics,
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
@@ -139,7 +137,6 @@ impl Broker {
                 config.max_record_bytes,
                 config.write_stall_timeout,
             ),
-            batch_cache: Arc::default(),
             fetched: metrics.requests.fetched.clone(),
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),

@@ -34,15 +34,15 @@ impl Compressions {
         self.planned.push((position, codec));
     }
 
-    /// Takes the built batches of the planned partitions, unless they are too short, and compresses them as permits
+    /// Takes the batches of the planned partitions, unless the plain ones are too short, and compresses them as permits
     /// become free. Never waits, because the caller holds a permit to read that other fetches need.
     pub(super) fn start(&mut self, found: &mut [Result<Found, Failure>]) {
         for (position, codec) in self.planned.drain(..) {
             let Ok((_, fetched)) = &mut found[position] else { continue };
-            if fetched.built.bytes.len() < MIN_BYTES {
+            if fetched.batches.plain_bytes - fetched.batches.stored_plain_bytes < MIN_BYTES {
                 continue;
             }
-            let plain = mem::take(&mut fetched.built.bytes);
+            let plain = mem::take(&mut fetched.batches.bytes);
             let permits = Arc::clone(&self.permits);
             self.started.spawn(async move {
                 let permit = permits.acquire_owned().await;
@@ -65,7 +65,7 @@ impl Compressions {
             let failed = || ServiceError::Internal { message: "compressing a fetch failed".into() };
             let (position, compressed) = ended.ok().flatten().ok_or_else(failed)?;
             if let Ok((_, fetched)) = &mut found[position] {
-                fetched.built.bytes = compressed;
+                fetched.batches.bytes = compressed;
             }
         }
         Ok(())

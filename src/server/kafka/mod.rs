@@ -9,8 +9,7 @@
 //! groups          the state machine of a consumer group, and the coordinator that runs it
 //! producer_codecs learns which codec the producers of each topic use
 //! client_codecs   decides which consumers get compressed batches
-//! batch_cache     keeps the newest batches as their producers have compressed them
-//! partition_read  reads one partition for a fetch, from that cache and from the log
+//! partition_read  reads one partition for a fetch
 //! compressions    compresses the batches that a fetch has built, on all cores
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
@@ -35,7 +34,6 @@
 //!   for an abort.
 
 mod api;
-mod batch_cache;
 mod broker;
 mod call;
 mod client_codecs;

@@ -11,7 +11,7 @@ use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::reads::LocalCopy;
 use crate::bucket::Access;
-use crate::log::{Frames, LogError, LogId, Revision, Scan, TimeRules};
+use crate::log::{Frames, LogError, LogId, Scan, TimeRules};
 use crate::service::{
     AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
     Offset, PendingAppend, Producer, Record, ScanLimits, ServiceError,
@@ -57,16 +57,6 @@ impl LogHandle {
         let info = self.info();
         let end = end.max(info.next);
         (info, end)
-    }
-
-    /// See [`LocalCopy::revision`].
-    pub(crate) fn revision(&self) -> Option<Revision> {
-        self.copy.as_ref()?.revision()
-    }
-
-    /// See [`LocalCopy::has_committed`].
-    pub(crate) fn has_committed(&self, number: u64) -> bool {
-        self.copy.as_ref().is_some_and(|copy| copy.has_committed(number))
     }
 
     /// The meter for reads that bypass [`CommitLog::scan`].
@@ -166,10 +156,6 @@ trait AnyCopy: Send + Sync {
 
     fn meter(&self) -> &Meter;
 
-    fn revision(&self) -> Option<Revision>;
-
-    fn has_committed(&self, number: u64) -> bool;
-
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>>;
 
     /// `None` if the log has no evicted records.
@@ -194,14 +180,6 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn meter(&self) -> &Meter {
         LocalCopy::meter(self)
-    }
-
-    fn revision(&self) -> Option<Revision> {
-        LocalCopy::revision(self)
-    }
-
-    fn has_committed(&self, number: u64) -> bool {
-        LocalCopy::has_committed(self, number)
     }
 
     fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>> {

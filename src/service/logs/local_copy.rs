@@ -1,7 +1,7 @@
 //! The copy of a log that a server reads, as both backends offer it.
 
 use super::bucket::evicted::Evicted;
-use crate::log::{CommittedLog, LogError, Offset, Revision};
+use crate::log::{CommittedLog, LogError, Offset};
 use crate::service::{
     AppendOptions, Batch, Chunk, Meter, PendingAppend, Producer, ScanLimits, ServiceError,
 };
@@ -20,12 +20,6 @@ pub(crate) trait LocalCopy: Sync {
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
 
     fn meter(&self) -> &Meter;
-
-    /// The revision of this copy. `None` unless it is open and may be read. Never waits.
-    fn revision(&self) -> Option<Revision>;
-
-    /// Whether this copy is open, and knows that the transaction with this number has committed. Never waits.
-    fn has_committed(&self, number: u64) -> bool;
 
     /// The log's evicted records, if it has any. Never waits.
     fn evicted(&self) -> Result<Option<Evicted>, LogError>;

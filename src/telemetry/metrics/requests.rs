@@ -63,18 +63,19 @@ struct SourceLabels {
     source: &'static str,
 }
 
-/// The numbers of records that Kafka's consumers have got from the cache of compressed batches, and from the logs.
+/// The numbers of records that Kafka's consumers have got in stored batches, and in batches that the server has built.
 #[derive(Clone, Debug)]
 pub(crate) struct FetchMetrics {
-    pub(crate) from_cache: Counter,
-    pub(crate) from_log: Counter,
+    pub(crate) in_stored_batches: Counter,
+    pub(crate) in_built_batches: Counter,
 }
 
 impl FetchMetrics {
     fn register(registry: &mut Registry) -> FetchMetrics {
         let records = Family::<SourceLabels, Counter>::default();
         let of = |source| records.get_or_create_owned(&SourceLabels { source });
-        let metrics = FetchMetrics { from_cache: of("cache"), from_log: of("log") };
+        // The labels are those of version 0.1.3, which kept the producers' batches in a cache.
+        let metrics = FetchMetrics { in_stored_batches: of("cache"), in_built_batches: of("log") };
         registry.register(
             "proglog_kafka_fetched_records",
             "Records sent to Kafka's consumers",

@@ -3,14 +3,14 @@
 use bytes::{Buf, Bytes};
 
 use super::batch_header::{CHECKSUMMED_AT, CONTROL_BIT, HEADER_BYTES, MAGIC_AT, TRANSACTIONAL_BIT};
-use super::compression::{decompress, too_large};
+use super::compression::{Decompressed, decompress, too_large};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
 use super::oversized::is_stub;
-use super::resendable::Resendable;
+use super::storable::storable;
 use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
-use crate::log::{BatchCodec, Header, Reserved, extend_checksum};
+use crate::log::{BatchCodec, CompressedRecords, Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
 
 /// Where the producer's id, epoch and sequence are.
@@ -36,8 +36,8 @@ pub(crate) struct RecordBatch {
     base_timestamp: i64,
     n_records: usize,
     records: Bytes,
-    /// Once the batch is decompressed: its compressed form, if consumers may get that.
-    pub(crate) resendable: Option<Resendable>,
+    /// Once the batch is decompressed: its compressed form, if the log may store that.
+    pub(crate) compressed: Option<CompressedRecords>,
 }
 
 fn invalid(reason: &str) -> Failure {
@@ -114,7 +114,7 @@ impl RecordBatch {
             base_timestamp,
             n_records: count as usize,
             records: bytes.slice(HEADER_BYTES..),
-            resendable: None,
+            compressed: None,
         })
     }
 
@@ -132,9 +132,15 @@ impl RecordBatch {
 
     /// Returns the batch with its records decompressed. Fails if they take more than `max_bytes`.
     pub(crate) fn decompress(self, max_bytes: usize) -> Result<RecordBatch, Failure> {
-        let plain = decompress(self.codec, &self.records, max_bytes)?;
-        let resendable = Resendable::of(self.codec, &self.records, &plain, self.base_timestamp);
-        Ok(RecordBatch { records: plain.into(), codec: 0, resendable, ..self })
+        let Decompressed { plain, can_log_decode } =
+            decompress(self.codec, &self.records, max_bytes)?;
+        let compressed = match BatchCodec::with_number(self.codec.cast_unsigned().into()) {
+            Some(codec) if can_log_decode => {
+                storable(codec, &self.records, &plain, self.base_timestamp)
+            }
+            _ => None,
+        };
+        Ok(RecordBatch { records: plain.into(), codec: 0, compressed, ..self })
     }
 
     /// An upper bound on the memory that it takes to decompress the batch to at most `max_bytes` and to decode it.

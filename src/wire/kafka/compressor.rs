@@ -4,6 +4,7 @@ use std::io::Write;
 
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
+use super::batch::RecordBatch;
 use super::batch_header::{CHECKSUMMED_AT, HEADER_BYTES, seal, take_batch};
 use super::framing::XERIAL_HEADER;
 use crate::log::BatchCodec;
@@ -14,12 +15,14 @@ pub(crate) const MIN_BYTES: usize = 512;
 /// The size of a block of snappy, and of the sample that decides whether gzip is tried.
 const BLOCK_BYTES: usize = 32 << 10;
 
-/// Compresses each of these plain batches that gains from it.
+/// Compresses each of these batches that is plain, and gains from it.
 pub(crate) fn compress_batches(codec: BatchCodec, mut batches: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     while let Some(batch) = take_batch(&mut batches) {
         let (header, records) = batch.split_at(HEADER_BYTES);
-        let Some(compressed) = compress(codec, records) else {
+        let compressed =
+            if RecordBatch::is_compressed_in(batch) { None } else { compress(codec, records) };
+        let Some(compressed) = compressed else {
             out.extend_from_slice(batch);
             continue;
         };

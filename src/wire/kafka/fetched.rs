@@ -1,10 +1,10 @@
-//! Writes the record batches of a fetch response. The log doesn't keep the producers' batches, so new ones are built
-//! from the stored records, which are borrowed from their frames.
+//! Writes the record batches of a fetch response. A stored batch only gets a new header. Other batches are built from
+//! the stored records, which are borrowed from their frames.
 
 use super::batch_header::{
     APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
 };
-use crate::log::{RecordRef, Reserved};
+use crate::log::{BatchSummary, RecordRef, Reserved, StoredFrame};
 
 /// A stored record as Kafka's clients see it.
 pub(crate) struct FetchedRecord<'a> {
@@ -132,7 +132,11 @@ pub(crate) struct Batches {
     pub(crate) bytes: Vec<u8>,
     /// Their length before compression.
     pub(crate) plain_bytes: usize,
+    /// The part of that length which belongs to stored batches. Those are compressed already.
+    pub(crate) stored_plain_bytes: usize,
     pub(crate) n_records: u64,
+    /// How many of the records are in stored batches.
+    pub(crate) n_stored_records: u64,
     /// The bytes of keys, values and headers.
     pub(crate) content_bytes: u64,
 }
@@ -159,6 +163,11 @@ impl BatchWriter {
         self.batches.n_records == 0
     }
 
+    /// Whether the next record is written even if it exceeds the limit.
+    pub(crate) const fn needs_record(&self) -> bool {
+        self.options.needs_record && self.is_empty()
+    }
+
     /// Adds a record. If it exceeds the limit, the error has the number of bytes that it would have added.
     #[inline(always)]
     pub(crate) fn push(&mut self, record: &RecordRef<'_>) -> Result<(), usize> {
@@ -177,8 +186,7 @@ impl BatchWriter {
         fetched.encode(deltas.unwrap_or_default(), &mut length);
         let mut n_bytes = length + if deltas.is_some() { 0 } else { HEADER_BYTES };
         n_bytes.varint(length as i64);
-        let is_needed = self.options.needs_record && self.is_empty();
-        if self.batches.plain_bytes + n_bytes > self.options.max_bytes && !is_needed {
+        if self.batches.plain_bytes + n_bytes > self.options.max_bytes && !self.needs_record() {
             return Err(n_bytes);
         }
         if deltas.is_none() {
@@ -187,6 +195,40 @@ impl BatchWriter {
         self.batches.bytes.varint(length as i64);
         fetched.encode(deltas.unwrap_or_default(), &mut self.batches.bytes);
         self.count(record, timestamp, n_bytes);
+        Ok(())
+    }
+
+    /// The bytes that fit within the limit.
+    pub(crate) const fn room(&self) -> usize {
+        self.options.max_bytes.saturating_sub(self.batches.plain_bytes)
+    }
+
+    /// Adds a stored batch under a new header. If it exceeds the limit, the error has its [`counted_bytes`].
+    pub(crate) fn push_stored(&mut self, stored: &StoredFrame<'_>) -> Result<(), usize> {
+        let summary = &stored.batch.summary;
+        let n_bytes = counted_bytes(summary);
+        if n_bytes > self.room() {
+            return Err(n_bytes);
+        }
+        self.end_batch();
+        let base_timestamp = summary.base_timestamp_ms.cast_signed();
+        let header = BatchHeader {
+            last_delta: summary.n_records as i32 - 1,
+            max_timestamp: summary.max_timestamp_ms.cast_signed(),
+            count: summary.n_records as i32,
+            ..BatchHeader::new(stored.batch.offset.0, base_timestamp, summary.codec as i16)
+        };
+        let bytes = &mut self.batches.bytes;
+        let start = bytes.len();
+        bytes.reserve(HEADER_BYTES + stored.compressed.len());
+        bytes.raw(&[0; HEADER_BYTES]);
+        bytes.raw(stored.compressed);
+        header.write_to(&mut bytes[start..]);
+        self.batches.plain_bytes += n_bytes;
+        self.batches.stored_plain_bytes += n_bytes;
+        self.batches.n_records += summary.n_records;
+        self.batches.n_stored_records += summary.n_records;
+        self.batches.content_bytes += summary.content_bytes;
         Ok(())
     }
 
@@ -230,6 +272,11 @@ impl BatchWriter {
         bytes.shrink_to(2 * bytes.len());
         self.batches
     }
+}
+
+/// What a stored batch counts towards the limits of a fetch: its length without compression, or with it if that is more.
+pub(crate) fn counted_bytes(summary: &BatchSummary) -> usize {
+    HEADER_BYTES + summary.plain_bytes.max(summary.compressed_bytes)
 }
 
 /// The abort marker of an empty transaction. Clients deliver nothing for it, but move past its offset.

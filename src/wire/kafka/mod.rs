@@ -17,7 +17,7 @@ pub(crate) mod oversized;
 pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;
-pub(crate) mod resendable;
+mod storable;
 pub(crate) mod transactions;
 pub(crate) mod unsupported;
 pub(crate) mod writer;

@@ -12,9 +12,6 @@
 //! 5. The fetch goes back to step 2. As a shortcut, an attempt without records is kept during the wait, and is sent as
 //!    it is if the wait times out.
 //!
-//! An attempt leaves out records whose batch is about to enter the cache. If it has no others, the fetch waits for that
-//! batch and makes another attempt.
-//!
 //! A partition whose records are evicted starts their download, and counts as empty. Their arrival ends the wait.
 //!
 //! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
@@ -22,15 +19,16 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::log::{BatchCodec, Offset};
 use crate::server::admission::Action;
-use crate::server::kafka::batch_cache::{BatchCache, Key};
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::compressions::Compressions;
-use crate::server::kafka::partition_read::{Bounds, Fetched, Found, PartitionRead};
+use crate::server::kafka::partition_read::{
+    Bounds, Fetched, Found, PartitionRead, StoredBatchRule,
+};
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::service::{Arrival, LogHandle, LogInfo, ServiceError};
@@ -53,10 +51,6 @@ const MAX_SLACK: Duration = Duration::from_millis(100);
 /// The pause before a response that is still below `min_bytes` is read again.
 const ACCUMULATION: Duration = Duration::from_millis(25);
 
-/// The longest wait for a batch that the cache expects. It normally comes within microseconds. But the records may be
-/// another producer's, and the expected batch then comes only with its own commit.
-const MAX_CACHE_WAIT: Duration = Duration::from_millis(100);
-
 /// An upper bound on the fields of a partition in a response, without its batches.
 const PARTITION_BYTES: usize = 48;
 
@@ -68,18 +62,15 @@ struct Partition {
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
 struct Attempt<'a> {
     fetch: &'a Fetch,
-    cache: &'a BatchCache,
     /// The limit on `n_bytes`.
     max_bytes: usize,
-    /// Whether records may be left out because the cache expects their batch.
-    may_defer: bool,
     /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
     n_bytes: usize,
     /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
     skipped_bytes: usize,
-    /// The memory of the batches, of which only the cached ones are compressed so far.
+    /// The memory of the batches, of which only the stored ones are compressed so far.
     memory_bytes: usize,
-    n_cached_records: u64,
+    n_stored_records: u64,
     n_built_records: u64,
     /// True if waiting can't improve the response, because it has an error or a limit has left records out.
     is_final: bool,
@@ -89,8 +80,6 @@ struct Attempt<'a> {
     awaited: Vec<(usize, Offset)>,
     /// The downloads of evicted records, for which the fetch can wait, too.
     downloads: Vec<Arrival>,
-    /// The first batch that the cache expects, and whose records were left out.
-    deferred: Option<Key>,
     /// The result for each partition, in the order of the request.
     found: Vec<Result<Found, Failure>>,
     compressions: Compressions,
@@ -124,8 +113,8 @@ pub(super) async fn fetch(
         let Attempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
         if is_due {
             compressions.finish(&mut found).await.ok()?;
-            call.broker.fetched.from_cache.inc_by(attempt.n_cached_records);
-            call.broker.fetched.from_log.inc_by(attempt.n_built_records);
+            call.broker.fetched.in_stored_batches.inc_by(attempt.n_stored_records);
+            call.broker.fetched.in_built_batches.inc_by(attempt.n_built_records);
             write_response(out, request, &topics, found);
             return Some(memory);
         }
@@ -160,21 +149,13 @@ async fn attempt<'a>(
     version: i16,
 ) -> Option<(Attempt<'a>, ResponseReservation)> {
     let broker = call.broker;
-    let mut may_defer = true;
-    loop {
-        let read = || async {
-            let mut attempt = Attempt::new(broker, fetch, may_defer);
-            attempt.read_all(call, topics, version).await;
-            Ok(attempt)
-        };
-        let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(topics);
-        let (attempt, memory) = broker.response_budget.read(None, read, n_bytes).await.ok()?;
-        let Some(key) = attempt.deferred.filter(|_| attempt.n_bytes == 0) else {
-            return Some((attempt, memory));
-        };
-        drop((attempt, memory));
-        may_defer = timeout(MAX_CACHE_WAIT, broker.batch_cache.wait_for(key)).await.is_ok();
-    }
+    let read = || async {
+        let mut attempt = Attempt::new(broker, fetch);
+        attempt.read_all(call, topics, version).await;
+        Ok(attempt)
+    };
+    let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(topics);
+    broker.response_budget.read(None, read, n_bytes).await.ok()
 }
 
 /// Timer coalescing: rounds the end of a wait down, by at most a fifth of the wait. The fetches of idle consumers then
@@ -197,23 +178,20 @@ async fn wait_for_any(
 }
 
 impl<'a> Attempt<'a> {
-    fn new(broker: &'a Broker, fetch: &'a Fetch, may_defer: bool) -> Attempt<'a> {
+    fn new(broker: &'a Broker, fetch: &'a Fetch) -> Attempt<'a> {
         let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
         Attempt {
             fetch,
-            cache: &broker.batch_cache,
             max_bytes: max_bytes.min(broker.response_budget.room()),
-            may_defer,
             n_bytes: 0,
             skipped_bytes: 0,
             memory_bytes: 0,
-            n_cached_records: 0,
+            n_stored_records: 0,
             n_built_records: 0,
             is_final: fetch.topics.is_empty(),
             is_full: false,
             awaited: Vec::new(),
             downloads: Vec::new(),
-            deferred: None,
             found: Vec::with_capacity(fetch.topics.iter().map(|(_, it)| it.len()).sum()),
             compressions: Compressions::new(&broker.compressions),
         }
@@ -287,7 +265,7 @@ impl<'a> Attempt<'a> {
     }
 
     fn plan<'b>(
-        &'b self,
+        &self,
         log: &'b LogHandle,
         info: &'b LogInfo,
         own_limit: usize,
@@ -302,9 +280,13 @@ impl<'a> Attempt<'a> {
         };
         // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until it is
         // large enough, and give up beyond a limit that may be as low as that of the whole fetch.
-        let max_cached_bytes = own_limit.min(self.fetch.max_bytes.max(0) as usize / 4);
-        let Attempt { cache, may_defer, .. } = *self;
-        PartitionRead { log, info, cache, codec, options, max_cached_bytes, may_defer }
+        let max_bytes = own_limit.min(self.fetch.max_bytes.max(0) as usize / 4);
+        // `LogAppendTime` replaces the timestamps that the producers have compressed.
+        let stored = match codec {
+            Some(codec) if !options.is_append_time => Some(StoredBatchRule { codec, max_bytes }),
+            _ => None,
+        };
+        PartitionRead { log, info, options, stored }
     }
 
     const fn room(&self) -> usize {
@@ -314,23 +296,22 @@ impl<'a> Attempt<'a> {
     /// Adds the records of a partition to the totals. They were read from `from`, when the stable offset was `end`.
     fn count(&mut self, mut fetched: Fetched, from: Offset, end: Offset) -> Fetched {
         self.skipped_bytes += fetched.skipped_bytes;
-        if fetched.plain_bytes == 0 && fetched.left_out_bytes > 0 {
+        if fetched.batches.plain_bytes == 0 && fetched.left_out_bytes > 0 {
             self.is_final = true;
             self.is_full = fetched.left_out_bytes > self.room();
             return Fetched::nothing(from);
         }
         // The offsets up to `next` have only aborted records, or none, as after a repair. An abort marker moves the
         // consumer past them. Without it, the consumer's position would never reach the end of the log.
-        if fetched.plain_bytes == 0 && fetched.next > from {
-            fetched.built.bytes = abort_marker(fetched.next.0 - 1);
-            fetched.plain_bytes = fetched.built.bytes.len();
+        if fetched.batches.plain_bytes == 0 && fetched.next > from {
+            fetched.batches.bytes = abort_marker(fetched.next.0 - 1);
+            fetched.batches.plain_bytes = fetched.batches.bytes.len();
         }
-        self.is_final |= fetched.next < end && fetched.deferred.is_none();
-        self.deferred = self.deferred.or(fetched.deferred);
-        self.n_bytes += fetched.plain_bytes;
-        self.memory_bytes += fetched.n_bytes();
-        self.n_cached_records += fetched.cached.iter().map(|it| it.n_records).sum::<u64>();
-        self.n_built_records += fetched.built.n_records;
+        self.is_final |= fetched.next < end;
+        self.n_bytes += fetched.batches.plain_bytes;
+        self.memory_bytes += fetched.batches.bytes.len();
+        self.n_stored_records += fetched.batches.n_stored_records;
+        self.n_built_records += fetched.batches.n_records - fetched.batches.n_stored_records;
         fetched
     }
 }
@@ -347,7 +328,8 @@ fn write_response(
     topics: &Topics<Partition>,
     found: Vec<Result<Found, Failure>>,
 ) {
-    let batch_bytes: usize = found.iter().flatten().map(|(_, fetched)| fetched.n_bytes()).sum();
+    let batch_bytes: usize =
+        found.iter().flatten().map(|(_, fetched)| fetched.batches.bytes.len()).sum();
     out.bytes.reserve(batch_bytes + bytes_of_fields(topics));
     out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(topics.len());
     let mut found = found.into_iter();
@@ -371,7 +353,7 @@ fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bo
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));
     let fetched = fetched.unwrap_or_default();
-    fetched.batches().fold(out.count(fetched.n_bytes()), |out, it| out.raw(&it.bytes)).end();
+    out.count(fetched.batches.bytes.len()).raw(&fetched.batches.bytes).end();
 }
 
 #[cfg(test)]

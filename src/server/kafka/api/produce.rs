@@ -7,9 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
-use crate::log::{
-    Appended, BatchCodec, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError,
-};
+use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor};
@@ -242,9 +240,6 @@ async fn submit_batch(
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
-    let resendable = batch.resendable.take();
-    let resendable =
-        resendable.filter(|it| timed_log.is_none() && is_fetched(call, name, it.codec));
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     if timed_log.is_some() {
         // The log would do this too, but on a copy of the records.
@@ -259,9 +254,8 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let submit =
-        log.submit_with(batch, producer, AppendOptions { record_limit, keeps_times: true });
-    let pending = call.broker.batch_cache.keep(log, resendable, transaction, submit).await?;
+    let pending =
+        log.submit_with(batch, producer, AppendOptions { record_limit, keeps_times: true }).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
@@ -298,14 +292,6 @@ async fn transaction_of(
              and have a producer id",
         )),
     }
-}
-
-/// Whether fetches of a log's topic have this codec, or are about to get it. Other batches would only fill the cache.
-fn is_fetched(call: &Call<'_>, name: &LogName, codec: BatchCodec) -> bool {
-    let catalog = call.set.backend.cached_catalog();
-    let topic = catalog.and_then(|it| Some(it.get(&name.topic_name()).ok()?.compression()));
-    call.broker.topics.compresses_fetches
-        && topic.is_some_and(|topic| topic.codec.map_or(topic.follows_producers, |it| it == codec))
 }
 
 fn is_compacted(call: &Call<'_>, name: &LogName) -> bool {
