@@ -225,6 +225,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetBucket(_)
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
+        | Change::MarkStoredBatches
         | Change::ForgetAborts(..) => return None,
     })
 }

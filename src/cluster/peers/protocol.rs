@@ -24,7 +24,7 @@ pub(crate) const TRANSACTIONS_PROTOCOL: u32 = 6;
 /// The first version with a bucket's state and evicted records in the catalog.
 pub(crate) const BUCKET_PROTOCOL: u32 = 7;
 
-/// The first version with an exact log start offset.
+/// The first version with an exact log start offset, and with stored batches.
 pub(crate) const LOG_START_PROTOCOL: u32 = 8;
 
 /// The highest version of the previous release.

@@ -62,6 +62,8 @@ pub(crate) enum Change {
     SetEviction(LogName, LogId, Eviction),
     /// Deletes the records of a log below an offset. They have to be durable.
     DeleteRecords(LogName, LogId, Offset),
+    /// Notes that logs may have stored batches from now on, so that an older version doesn't open them.
+    MarkStoredBatches,
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -116,6 +118,7 @@ pub(crate) enum Edit {
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
+    MarkStoredBatches,
 }
 
 impl Edit {
@@ -134,6 +137,7 @@ impl Edit {
             | Edit::Forget(_)
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
+            | Edit::MarkStoredBatches
             | Edit::SetBucket(_) => None,
         }
     }
@@ -180,6 +184,7 @@ impl Change {
             Change::Forget(_)
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
+            | Change::MarkStoredBatches
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),
             Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),

@@ -106,6 +106,7 @@ impl Checkpoint {
             codec::write_bucket(message, 12, &self.catalog);
             message.number(13, self.catalog.has_deleted_records.into());
             message.number(14, self.catalog.had_foreign_cursors.into());
+            message.number(15, self.catalog.has_stored_batches.into());
         })
     }
 
@@ -167,7 +168,9 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let catalog = codec::transactions::read_states(message, 11, catalog)?;
             let mut catalog = codec::read_bucket(message, 12, catalog)?;
             catalog.has_deleted_records = message.flag(13)?;
-            Arc::new(codec::read_had_foreign(message, 14, catalog)?)
+            let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
+            catalog.has_stored_batches = message.flag(15)?;
+            Arc::new(catalog)
         },
     })
 }

@@ -46,6 +46,9 @@ const HAS_DELETED_FIELD: u8 = 10;
 /// The field that says whether any cursor has ever been foreign.
 const HAD_FOREIGN_FIELD: u8 = 11;
 
+/// The field that says whether any log may have stored batches.
+const HAS_BATCHES_FIELD: u8 = 12;
+
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
 
@@ -86,6 +89,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         write_bucket(message, BUCKET_FIELD, catalog);
         message.number(HAS_DELETED_FIELD, catalog.has_deleted_records.into());
         message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
+        message.number(HAS_BATCHES_FIELD, catalog.has_stored_batches.into());
     })
 }
 
@@ -243,7 +247,9 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
         let mut catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
         catalog.has_deleted_records = message.flag(HAS_DELETED_FIELD)?;
-        read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)
+        let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
+        catalog.has_stored_batches = message.flag(HAS_BATCHES_FIELD)?;
+        Ok(catalog)
     })
 }
 

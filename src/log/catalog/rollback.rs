@@ -17,6 +17,9 @@ impl Catalog {
         if self.had_foreign_cursors {
             obstacles.push("a cursor was set by a caller who may not use the group of its name");
         }
+        if self.has_stored_batches {
+            obstacles.push("compressed batches are stored as their producers have sent them");
+        }
         obstacles
     }
 }

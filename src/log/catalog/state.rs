@@ -53,6 +53,8 @@ pub struct Catalog {
     pub(super) has_deleted_records: bool,
     /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
     pub(crate) had_foreign_cursors: bool,
+    /// Whether any log may have stored batches. It is durable before the first one is written.
+    pub(crate) has_stored_batches: bool,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -86,6 +88,7 @@ impl Catalog {
             bucket: None,
             has_deleted_records: false,
             had_foreign_cursors: false,
+            has_stored_batches: false,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -246,6 +249,7 @@ impl Catalog {
                 self.find(name, Some(*id))?;
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
+            Change::MarkStoredBatches => Edit::MarkStoredBatches,
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {
                 let log = self.find(name, Some(*id))?;
@@ -438,6 +442,7 @@ impl Catalog {
             Edit::SetGroup(name, state) => self.put_group(&name, state),
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
+            Edit::MarkStoredBatches => self.has_stored_batches = true,
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),
             Edit::DeleteRecords(log, before) => self.put_deleted_to(&log, before),

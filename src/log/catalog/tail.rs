@@ -46,6 +46,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
+        Edit::MarkStoredBatches => message.number(6, 1),
         Edit::SetCursor(_, cursor) => message.message(7, |it| codec::write_cursor(it, cursor)),
         Edit::DeleteCursor(_, cursor) => message.bytes(8, cursor.as_bytes()),
         Edit::SetGroup(name, state) => {
@@ -81,6 +82,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     }
     if let Some(before) = message.optional_number(5)? {
         return Ok(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before)));
+    }
+    if message.flag(6)? {
+        return if log.is_none() { Ok(Edit::MarkStoredBatches) } else { Err(MALFORMED) };
     }
     let set = message.message(7, codec::read_cursor)?;
     let deleted = message.bytes(8)?.map(text).transpose()?;

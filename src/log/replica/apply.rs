@@ -172,6 +172,7 @@ impl Replica {
             | Command::SetBucket(_)
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
+            | Command::MarkStoredBatches
             | Command::SetTransaction(..) => {}
         }
         Ok(())

@@ -53,6 +53,8 @@ pub(crate) enum Command<'a> {
     SetEviction(Eviction),
     /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
     DeleteRecords(Offset),
+    /// Notes that appends may have stored batches from now on. It carries the default log's id.
+    MarkStoredBatches,
 }
 
 impl<'a> Round<'a> {
@@ -83,6 +85,7 @@ impl<'a> Round<'a> {
             Edit::SetTransaction(id, state) => Command::SetTransaction(id, state),
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
+            Edit::MarkStoredBatches => Command::MarkStoredBatches,
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
         };
         self.commands.push((id, command));
@@ -141,6 +144,7 @@ impl<'a> Command<'a> {
             Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
+            Command::MarkStoredBatches => Edit::MarkStoredBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Append(_)
@@ -192,6 +196,7 @@ impl<'a> Command<'a> {
                 message.message(14, |message| eviction.write(message))
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
+            Command::MarkStoredBatches => message.number(16, 1),
         }
     }
 
@@ -221,6 +226,7 @@ impl<'a> Command<'a> {
                 .map(|state| Command::SetBucket(Arc::new(state))),
             message.message(14, Eviction::read)?.map(Command::SetEviction),
             message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
+            message.flag(16)?.then_some(Command::MarkStoredBatches),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

@@ -51,6 +51,9 @@ impl Decider {
                 self.catalog.edits_of_group(name, change, may_mark)?
             }
             Change::SetBucket(_) if !self.may_use_bucket() => return Err(LogError::UpgradeNeeded),
+            Change::MarkStoredBatches if !self.may_store_batches() => {
+                return Err(LogError::UpgradeNeeded);
+            }
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(
                     "transactions have a request of their own, and each node forgets by itself"

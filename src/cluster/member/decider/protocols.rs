@@ -50,6 +50,11 @@ impl Decider {
         self.do_all_speak(LOG_START_PROTOCOL, "DeleteRecords removes only whole segments")
     }
 
+    /// Whether logs may get stored batches, at which a node of protocol 7 would stop.
+    pub(super) fn may_store_batches(&mut self) -> bool {
+        self.do_all_speak(LOG_START_PROTOCOL, "compressed batches are stored record by record")
+    }
+
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
     fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
         let consensus = &self.consensus;
