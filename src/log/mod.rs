@@ -96,7 +96,7 @@ pub(crate) use format::stored_batch::{
 };
 pub(crate) use format::{batch_decoders, kafka_fields};
 pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
-pub(crate) use writing::batch::{Origin, check_batch};
+pub(crate) use writing::batch::{Compressed, Origin, check_batch};
 pub(crate) use writing::writer::WriteBuffer;
 
 #[cfg(feature = "directory")]

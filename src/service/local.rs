@@ -128,7 +128,7 @@ impl LocalLog {
         &self,
         mut batch: Batch,
         producer: Option<Producer>,
-        options: AppendOptions,
+        mut options: AppendOptions,
     ) -> Result<PendingAppend, ServiceError> {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
@@ -141,6 +141,7 @@ impl LocalLog {
             && let Cow::Owned(records) = time_rules::following(&batch.records, rules, now_us())?
         {
             batch.records = records;
+            options.compressed = None;
         }
         let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
         let records = job.batch.records.iter().map(NewRecord::borrowed);

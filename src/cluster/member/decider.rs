@@ -109,7 +109,7 @@ impl Decider {
         let decided = match request {
             _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
             Request::Append { log, batch, producer, options } => {
-                self.append(log, batch, *producer, *options).await
+                self.append(log, batch, *producer, options).await
             }
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
@@ -147,7 +147,7 @@ impl Decider {
         (name, id): &LogRef,
         batch: &Batch,
         producer: Option<Producer>,
-        options: AppendOptions,
+        options: &AppendOptions,
     ) -> Result<Outcome, LogError> {
         let entry = self.catalog.find(name, Some(*id))?;
         let joined_at = transactions::joined_at(entry, producer.as_ref().map(|it| &it.claim))?;

@@ -168,7 +168,8 @@ impl Request {
             records: message.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: message.expected_offset.map(Offset),
         };
-        let options = AppendOptions { record_limit: message.record_limit, keeps_times: false };
+        let options =
+            AppendOptions { record_limit: message.record_limit, ..AppendOptions::default() };
         Some(Request::Append { log: to_log(message.log)?, batch, producer, options })
     }
 }

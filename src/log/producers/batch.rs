@@ -48,6 +48,10 @@ impl Content {
         content
     }
 
+    pub(crate) const fn checksum(self) -> u32 {
+        self.checksum
+    }
+
     fn add<'a>(
         &mut self,
         value: &[u8],

@@ -8,6 +8,7 @@ use crate::log::format::headers::Header;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
+use crate::log::format::stored_batch::{BatchSummary, CompressedRecords, StoredBatch};
 use crate::log::types::{LogError, Offset};
 
 /// A batch of records. They get consecutive offsets, and readers see all of them or none, also after
@@ -64,17 +65,56 @@ pub(crate) struct Origin {
     pub(crate) keeps_times: bool,
 }
 
+/// The compressed form in which a batch is to be stored.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Compressed<'a> {
+    pub(crate) records: &'a CompressedRecords,
+    /// The checksum by which the producer table knows the batch; 0 without a producer.
+    pub(crate) producer_checksum: u32,
+}
+
+impl Compressed<'_> {
+    /// The batch at `offset` of a log whose newest record has the time `log_time_us`.
+    pub(in crate::log) fn at(
+        self,
+        offset: Offset,
+        log_time_us: u64,
+        origin: Origin,
+    ) -> StoredBatch {
+        StoredBatch {
+            producer: origin.producer,
+            producer_checksum: self.producer_checksum,
+            transaction: origin.transaction,
+            ..self.records.at(offset, log_time_us)
+        }
+    }
+}
+
 /// The size of a batch, which determines the space that it needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchSize {
     pub(in crate::log) n_records: u64,
-    /// Bytes of values, keys and encoded headers of all records.
+    /// How many of the records are in stored batches, and so have no frame of their own.
+    pub(in crate::log) n_compressed: u64,
+    /// Bytes of values, keys and encoded headers of all records. A stored batch counts with its frame.
     pub(in crate::log) content_bytes: u64,
     /// Bytes of value, key and encoded headers of the largest record.
     pub(in crate::log) max_content_bytes: u64,
 }
 
 impl BatchSize {
+    /// About the size of a stored batch.
+    pub(in crate::log) const fn of_compressed(summary: &BatchSummary) -> BatchSize {
+        let n_bytes = summary.compressed_bytes as u64;
+        let n_records = summary.n_records;
+        BatchSize {
+            n_records,
+            n_compressed: n_records,
+            content_bytes: n_bytes,
+            max_content_bytes: n_bytes,
+        }
+    }
+
     /// The size with the headers that the log may add to a batch of this origin.
     pub(crate) const fn for_origin(mut self, origin: Origin) -> BatchSize {
         if origin.keeps_times {
@@ -86,12 +126,12 @@ impl BatchSize {
 
     /// The least number of bytes that the batch takes in a store. It takes few more.
     pub(in crate::log) fn store_bytes(self) -> u64 {
-        self.content_bytes + self.n_records * frame::MIN_FRAME_BYTES
+        self.content_bytes + (self.n_records - self.n_compressed) * frame::MIN_FRAME_BYTES
     }
 
     /// An upper bound of the bytes that the batch takes in a store.
     pub(crate) fn max_store_bytes(self) -> u64 {
-        self.content_bytes + self.n_records * frame::MAX_OVERHEAD_BYTES
+        self.content_bytes + (self.n_records - self.n_compressed) * frame::MAX_OVERHEAD_BYTES
     }
 
     /// An upper bound of the bytes that any of its frames takes.
@@ -112,7 +152,7 @@ pub(crate) fn check_batch<'a>(
         return Err(LogError::OffsetMismatch { expected, next });
     }
     let n_records = records.len() as u64;
-    let mut size = BatchSize { n_records, content_bytes: 0, max_content_bytes: 0 };
+    let mut size = BatchSize { n_records, n_compressed: 0, content_bytes: 0, max_content_bytes: 0 };
     for record in records {
         let bytes = record.borrow().check(max_record_bytes)?;
         size.content_bytes += bytes;

@@ -4,7 +4,7 @@
 
 use std::borrow::Borrow;
 
-use super::batch::{Append, Origin};
+use super::batch::{Append, BatchSize, Compressed, Origin};
 use super::writer::{Appended, Writer};
 use crate::log::format::record::NewRecord;
 use crate::log::types::{EntryId, LogError, Offset};
@@ -52,6 +52,29 @@ impl<'w> WriteGroup<'w> {
         origin: Origin,
     ) -> Option<Appended> {
         let result = self.check_and_stage(records, expected_offset, term, origin);
+        self.note(result)
+    }
+
+    /// Like [`WriteGroup::add`] for a batch of a Kafka producer, which is stored in its compressed form.
+    pub(crate) fn add_compressed<'a>(
+        &mut self,
+        records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
+        compressed: Compressed<'_>,
+        origin: Origin,
+    ) -> Option<Appended> {
+        if !self.writer.can_store_batches() {
+            return self.add(records, None, 0, origin);
+        }
+        let check_and_stage = || {
+            self.writer.check_with_limit(records, None, self.record_limit)?;
+            self.prepare(BatchSize::of_compressed(compressed.records.summary()), origin)?;
+            self.writer.stage_compressed(compressed, origin)
+        };
+        let result = check_and_stage();
+        self.note(result)
+    }
+
+    fn note(&mut self, result: Result<Appended, LogError>) -> Option<Appended> {
         let staged = result.as_ref().ok().copied();
         self.results.push(result);
         staged
@@ -72,12 +95,18 @@ impl<'w> WriteGroup<'w> {
         let size =
             self.writer.check_with_limit(records.clone(), expected_offset, self.record_limit)?;
         let size = size.for_origin(origin);
+        self.prepare(size, origin)?;
+        self.writer.stage(records, EntryId::standalone(term), size, origin)
+    }
+
+    /// Checks the batch's transaction, and makes room for the batch.
+    fn prepare(&mut self, size: BatchSize, origin: Origin) -> Result<(), LogError> {
         self.writer.check_open(origin.transaction)?;
         if self.writer.is_full_for(size) {
             self.write_staged()?;
             self.writer.roll()?;
         }
-        self.writer.stage(records, EntryId::standalone(term), size, origin)
+        Ok(())
     }
 
     fn write_staged(&mut self) -> Result<(), LogError> {

@@ -28,10 +28,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::batch::{BatchSize, Origin};
+use super::batch::{BatchSize, Compressed, Origin};
 use super::received::ReceivedBatch;
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::reading::view::View;
 use crate::log::segments::index::{Index, MappedIndex};
 use crate::log::segments::open_files::OpenFiles;
@@ -216,7 +217,7 @@ impl Writer {
         let first_offset = self.next;
         let keeps_batches_whole = self.role.keeps_batches_whole(&self.config);
         let now = unix_micros();
-        let unsynced = u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX);
+        let unsynced = self.n_unsynced();
         let mut timestamp_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let mut n_more = size.n_records;
         let batch = BatchFields { has_more: false, raft_index: entry.index };
@@ -242,14 +243,54 @@ impl Writer {
             stamp.producer = None;
             stamp.unsynced = stamp.unsynced.saturating_add(1);
         }
-        self.buffer.end_batch();
-        self.buffer.has_transaction |= transaction != 0;
         self.next = stamp.offset;
         self.last_timestamp_us = timestamp_us;
+        Ok(self.end_batch(first_offset, transaction))
+    }
+
+    /// Whether [`Writer::stage_compressed`] may be used. No part of a stored batch can be truncated.
+    pub(in crate::log) fn can_store_batches(&self) -> bool {
+        self.role.keeps_batches_whole(&self.config)
+    }
+
+    /// Like [`Writer::stage`], but writes the checked records as one stored batch.
+    pub(in crate::log) fn stage_compressed(
+        &mut self,
+        compressed: Compressed<'_>,
+        origin: Origin,
+    ) -> Result<Appended, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
+        let batch = compressed.at(self.next, log_time_us, origin);
+        self.add_stored(batch, compressed.records.bytes());
+        Ok(self.end_batch(batch.offset, origin.transaction))
+    }
+
+    /// Encodes a stored batch that begins at the next offset.
+    fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8]) {
+        let frame = StoredBatch { unsynced: self.n_unsynced(), ..batch }.encode(compressed);
+        self.buffer.add_stored(self.active.base, self.position, batch.offset..batch.end(), &frame);
+        self.next = batch.end();
+        self.last_timestamp_us = batch.last_timestamp_us();
+    }
+
+    /// Ends a batch whose records are staged, and returns the result that it has if its write succeeds.
+    #[inline]
+    fn end_batch(&mut self, first_offset: Offset, transaction: u64) -> Appended {
+        self.buffer.end_batch();
+        self.buffer.has_transaction |= transaction != 0;
         let last_offset = Offset(self.next.0 - 1);
         let durability =
             if transaction == 0 { self.config.sync.durability() } else { Durability::Fsync };
-        Ok(Appended { first_offset, last_offset, durability })
+        Appended { first_offset, last_offset, durability }
+    }
+
+    /// The number of records before the next one that aren't known to be durable.
+    #[inline]
+    fn n_unsynced(&self) -> u32 {
+        u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX)
     }
 
     /// Encodes a received batch after those that are staged already. Its records keep their offsets and timestamps.
@@ -273,7 +314,7 @@ impl Writer {
                 offset: record.offset,
                 term,
                 timestamp_us: record.timestamp_us,
-                unsynced: u32::try_from(self.next.since(self.synced)).unwrap_or(u32::MAX),
+                unsynced: self.n_unsynced(),
                 batch: BatchFields { has_more, raft_index },
                 producer,
                 transaction: record.transaction(),

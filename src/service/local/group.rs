@@ -152,7 +152,13 @@ fn decide_and_write(
                     };
                     let expected = job.batch.expected_offset;
                     group.record_limit = job.options.record_limit;
-                    let added = group.add(records.iter(), expected, 0, origin);
+                    let added =
+                        match job.options.to_compressed(job.producer.map(|(_, content)| content)) {
+                            Some(compressed) => {
+                                group.add_compressed(records.iter(), compressed, origin)
+                            }
+                            None => group.add(records.iter(), expected, 0, origin),
+                        };
                     if let (Some(added), Some((claim, content))) = (added, job.producer) {
                         producers.table.note(claim.stamp, content, added.first_offset);
                     }

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::log::{self, Header, Headers, Offset, Position, RecordRef};
+use crate::log::producers::Content;
+use crate::log::{
+    self, Compressed, CompressedRecords, Header, Headers, Offset, Position, RecordRef,
+};
 pub use crate::text::NewRecord;
 
 /// The memory that a record takes in addition to its bytes. Counting it bounds the number of empty records, too.
@@ -34,23 +37,32 @@ pub struct BatchSize {
 }
 
 /// How a log treats a batch of a Kafka producer. The default is for all other batches.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppendOptions {
     /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
     pub(crate) record_limit: Option<u64>,
     /// Whether the log stores each record as if [`NewRecord::keep_time_in_header`] had been called. Few records need
     /// that header in the end, and making it for all would take three allocations for each.
     pub(crate) keeps_times: bool,
+    /// The records as their producer has compressed them. The log stores this form if it is given, so whoever changes a
+    /// record has to drop it.
+    pub(crate) compressed: Option<Box<CompressedRecords>>,
 }
 
 impl AppendOptions {
     /// The most bytes that the log adds to the content of a batch.
-    pub(crate) const fn added_bytes(self, batch: &Batch) -> u64 {
+    pub(crate) const fn added_bytes(&self, batch: &Batch) -> u64 {
         if self.keeps_times { batch.records.len() as u64 * log::MAX_CREATED_BYTES } else { 0 }
     }
 
+    /// The compressed form of the batch for the log, if it has one. `content` is known if the batch has a producer.
+    pub(crate) fn to_compressed(&self, content: Option<Content>) -> Option<Compressed<'_>> {
+        let producer_checksum = content.map_or(0, Content::checksum);
+        Some(Compressed { records: self.compressed.as_deref()?, producer_checksum })
+    }
+
     /// Does in advance what `keeps_times` asks for, for a receiver that doesn't get these options.
-    pub(crate) fn spell_out(self, mut record: NewRecord) -> NewRecord {
+    pub(crate) fn spell_out(&self, mut record: NewRecord) -> NewRecord {
         if self.keeps_times {
             record.keep_time_in_header();
         }

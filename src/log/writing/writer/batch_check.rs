@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::format::record::NewRecord;
-use crate::log::segments::index::Index;
+use crate::log::segments::index::{ENTRY_BYTES, Index};
 use crate::log::types::{LogError, Offset, TransactionError};
 use crate::log::writing::batch::{BatchSize, check_batch};
 use crate::log::writing::received::ReceivedBatch;
@@ -91,8 +91,11 @@ impl Writer {
             Index::Mapped(index) => index.capacity(),
             Index::Read(_) | Index::Absent => 0,
         };
+        // The index of stored batches may be larger than their frames, so it counts towards the size of their segment.
+        let index_bytes =
+            if size.n_compressed > 0 { (n_records + size.n_records) * ENTRY_BYTES } else { 0 };
         n_records > 0
-            && (staged_end + size.store_bytes() > self.config.segment_bytes
+            && (staged_end + size.store_bytes() + index_bytes > self.config.segment_bytes
                 || n_records + size.n_records > capacity)
     }
 }

@@ -1,5 +1,7 @@
 //! The write buffer: staged batches as encoded frames, with their index entries.
 
+use std::ops::Range;
+
 use crate::log::segments::index::{Entry, EntryBytes};
 use crate::log::types::{Offset, Position, RelativeOffset};
 
@@ -16,7 +18,7 @@ pub(crate) struct WriteBuffer {
     frames: Vec<u8>,
     /// Bytes of the frames.
     n_bytes: usize,
-    /// The index entry of each frame.
+    /// The index entry of each record.
     entries: Vec<EntryBytes>,
     n_batches: u64,
     /// Whether one of the batches belongs to a transaction.
@@ -47,6 +49,23 @@ impl WriteBuffer {
         let position = Position(position + self.n_bytes as u64);
         self.entries.push(Entry { relative, position }.to_bytes());
         self.n_bytes += encode(&mut self.frames[self.n_bytes..]);
+    }
+
+    /// Like [`WriteBuffer::add`] for the frame of a stored batch, to which the entries of all these `offsets` lead.
+    pub(super) fn add_stored(
+        &mut self,
+        base: Offset,
+        position: u64,
+        offsets: Range<Offset>,
+        frame: &[u8],
+    ) {
+        let position = Position(position + self.n_bytes as u64);
+        let entry =
+            |relative| Entry { relative: RelativeOffset(relative as u32), position }.to_bytes();
+        self.entries.extend((offsets.start.since(base)..offsets.end.since(base)).map(entry));
+        self.reserve(frame.len() as u64);
+        self.frames[self.n_bytes..][..frame.len()].copy_from_slice(frame);
+        self.n_bytes += frame.len();
     }
 
     /// Counts a batch, after all its records were added.

@@ -19,6 +19,7 @@ mod reassignments;
 mod replicas;
 mod settings_table;
 mod shown_settings;
+mod stored_batches;
 mod topic_ids;
 mod topic_settings;
 mod topics;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
+use super::stored_batches;
 use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
@@ -240,6 +241,7 @@ async fn submit_batch(
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
+    let compressed = batch.compressed.take();
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
     if timed_log.is_some() {
         // The log would do this too, but on a copy of the records.
@@ -254,8 +256,16 @@ async fn submit_batch(
         check_keys(&batch.records)?;
     }
     call.broker.logs.count_expired(name, log, &batch.records).await;
-    let pending =
-        log.submit_with(batch, producer, AppendOptions { record_limit, keeps_times: true }).await?;
+    let compressed = match compressed {
+        Some(compressed)
+            if stored_batches::may_store(call, name, &batch.records, &compressed).await =>
+        {
+            Some(Box::new(compressed))
+        }
+        _ => None,
+    };
+    let options = AppendOptions { record_limit, keeps_times: true, compressed };
+    let pending = log.submit_with(batch, producer, options).await?;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
