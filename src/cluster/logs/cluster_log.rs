@@ -213,6 +213,15 @@ impl LocalCopy for ClusterLog {
             let own = (&packs, &*outcomes);
             return peer_copy::scan_from_peer(member, self.log.id, rest, own, limits).await;
         }
+        // A damaged stored batch has thousands of records, which would take a call each.
+        if member.consensus.replica().catalog().has_stored_batches
+            && let Some((packs, outcomes)) = &own
+            && let Some(chunk) =
+                peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)
+                    .await
+        {
+            return Some(chunk);
+        }
         peer_copy::read_from_peer(member, self.log.id, from).await
     }
 

@@ -44,6 +44,8 @@ pub(super) struct Decider {
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
+    /// The bytes of the stored batches in the round.
+    stored_batch_bytes: usize,
     /// For each protocol, the names of the members that were last found to lack it.
     awaited: BTreeMap<u32, Vec<String>>,
 }
@@ -80,6 +82,7 @@ impl Decider {
             producer_bytes: 0,
             round,
             appends: Default::default(),
+            stored_batch_bytes: 0,
             awaited: BTreeMap::new(),
         }
     }
@@ -89,10 +92,16 @@ impl Decider {
         self.round.id
     }
 
+    /// The bytes of the stored batches in the round that is being decided.
+    pub(super) const fn stored_batch_bytes(&self) -> usize {
+        self.stored_batch_bytes
+    }
+
     /// Ends the round, which may have no commands, and returns its bytes.
     pub(super) fn finish_round(&mut self) -> Vec<u8> {
         let next = Round { id: self.round.id + 1, after: self.round.id, commands: Vec::new() };
         self.appends.clear();
+        self.stored_batch_bytes = 0;
         mem::replace(&mut self.round, next).encode()
     }
 
@@ -180,6 +189,12 @@ impl Decider {
                 Ok(records) => records,
                 Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
             };
+        let compressed = match records {
+            Cow::Borrowed(_) if self.catalog.has_stored_batches => {
+                options.to_compressed(producer.map(|(_, content)| content))
+            }
+            _ => None,
+        };
         let records = records.iter().map(NewRecord::borrowed);
         let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
@@ -189,9 +204,14 @@ impl Decider {
             keeps_times: options.keeps_times,
         };
         let frames = self.frames(*id);
-        // A buffer that grows record by record is copied again and again.
-        frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
-        extent.append(frames, records, origin, now_us);
+        if let Some(compressed) = compressed {
+            extent.append_compressed(frames, compressed, origin);
+            self.stored_batch_bytes += compressed.records.bytes().len();
+        } else {
+            // A buffer that grows record by record is copied again and again.
+            frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
+            extent.append(frames, records, origin, now_us);
+        }
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = producer {

@@ -43,8 +43,8 @@ impl Space {
 
 impl From<Growth> for Space {
     /// Records are written twice: to the WAL, and to their log.
-    fn from(Growth { frame_bytes, n_logs }: Growth) -> Space {
-        let n_bytes = 2 * frame_bytes + n_logs * Space::LOG.n_bytes;
+    fn from(Growth { frame_bytes, index_bytes, n_logs }: Growth) -> Space {
+        let n_bytes = 2 * frame_bytes + index_bytes + n_logs * Space::LOG.n_bytes;
         Space { n_bytes, n_inodes: n_logs * Space::LOG.n_inodes }
     }
 }

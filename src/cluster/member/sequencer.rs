@@ -288,11 +288,14 @@ impl Rounds {
 
     async fn gather(&mut self, mut proposal: Proposal, disk: &Arc<Disk>) {
         let growth = match *proposal.request {
-            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, n_logs: 0 },
-            Request::Change(Change::Create { .. }) => Growth { frame_bytes: 0, n_logs: 1 },
+            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, ..Growth::default() },
+            Request::Change(Change::Create { .. }) => Growth { n_logs: 1, ..Growth::default() },
             Request::Topic(ref change) => {
                 let catalog = self.consensus.replica().whole_catalog();
-                Growth { frame_bytes: 0, n_logs: catalog.n_new_logs(change, self.limits.max_logs) }
+                Growth {
+                    n_logs: catalog.n_new_logs(change, self.limits.max_logs),
+                    ..Growth::default()
+                }
             }
             _ => Growth::default(),
         };
@@ -342,9 +345,13 @@ impl Rounds {
         for proposal in &proposals {
             outcomes.push(decider.decide(&proposal.request).await);
         }
-        let round = decider.finish_round();
+        let stored_bytes = decider.stored_batch_bytes();
+        let mut round = Bytes::from(decider.finish_round());
         let first_round = *first_round;
-        let round = self.compress(round.into()).await;
+        // Stored batches don't shrink, and a failed attempt would pause compression for the other topics, too.
+        if stored_bytes <= round.len() / 4 {
+            round = self.compress(round).await;
+        }
         let executed = self.consensus.propose(round).await;
         self.progress = Instant::now();
         self.in_flight.push(Box::pin(async move {

@@ -40,7 +40,7 @@ pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) 
     None
 }
 
-/// A peer's first records of a compacted log, of which this node has the stable offsets `rest`, the packs `own` and
+/// A peer's first records of a log, of which this node has the stable offsets `rest`, the packs `own` and
 /// these `outcomes`. `None` if no peer has frames that fit those packs.
 pub(crate) async fn scan_from_peer(
     member: &Member,

@@ -4,6 +4,7 @@ use crate::log::format::checksum;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::{NewRecord, RecordRef};
 use crate::log::format::reserved_headers::Reserved;
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::types::Offset;
 
 /// Sequences count records, modulo this number, as in Kafka.
@@ -87,6 +88,15 @@ pub(super) struct ProducerBatch {
 }
 
 impl ProducerBatch {
+    /// `None` if the batch has no producer.
+    pub(super) fn of_stored(batch: &StoredBatch) -> Option<ProducerBatch> {
+        let content = Content {
+            n_records: batch.summary.n_records as u32,
+            checksum: batch.producer_checksum,
+        };
+        Some(ProducerBatch { stamp: batch.producer?, content, first_offset: batch.offset })
+    }
+
     pub(super) fn next_sequence(&self, epoch: u16) -> u32 {
         let after = u64::from(self.stamp.sequence) + u64::from(self.content.n_records);
         if epoch == self.stamp.epoch { (after % SEQUENCE_MODULUS) as u32 } else { 0 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::batch::BatchFinder;
+use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
 use super::table::ProducerTable;
 use crate::log::log::Log;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::ReceivedBatch;
+use crate::log::writing::received::{Received, ReceivedBatch};
 
 /// The table of a log, as its writer keeps it.
 #[derive(Debug)]
@@ -109,7 +109,10 @@ impl LoadedTable {
     pub(in crate::log) fn note_received(&mut self, log: &Log, received: &ReceivedBatch<'_>) {
         if received.has_producers {
             let mut finder = BatchFinder::default();
-            let batches = received.records().filter_map(|record| finder.push(&record));
+            let batches = received.frames().filter_map(|frame| match frame {
+                Received::Record(record) => finder.push(&record),
+                Received::Batch(stored) => ProducerBatch::of_stored(&stored.batch),
+            });
             batches.for_each(|batch| self.table.note_stored(batch));
         }
         self.advance(log.next_offset(), received.size.content_bytes);

@@ -3,11 +3,12 @@
 
 use std::ops::Range;
 
-use super::batch::BatchFinder;
+use super::batch::{BatchFinder, ProducerBatch};
 use super::file::{SavedTable, discard};
 use super::table::ProducerTable;
 use crate::log::log::Log;
 use crate::log::reading::frames::tag_before;
+use crate::log::reading::scan::ScanItem;
 use crate::log::types::{LogError, Offset};
 
 /// The producers of the records before some offset.
@@ -83,8 +84,8 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
     let mut expected = range.start;
     let mut is_whole = true;
     while expected < range.end {
-        let record = match scan.next_record() {
-            Some(Ok(record)) if record.offset < range.end => record,
+        let item = match scan.next_item(|batch| batch.end() <= range.end) {
+            Some(Ok(item)) if item.offsets().start < range.end => item,
             Some(Ok(_)) | None => break,
             Some(Err(error @ LogError::Corrupt(_))) => {
                 tracing::warn!(%error, "a retry of a damaged record may not be recognized");
@@ -95,13 +96,18 @@ fn scan(log: &Log, range: Range<Offset>, table: &mut ProducerTable) -> Result<bo
             }
             Some(Err(error)) => return Err(error),
         };
-        if record.offset != expected {
-            table.lose_before(record.offset);
+        let offsets = item.offsets();
+        if offsets.start != expected {
+            table.lose_before(offsets.start);
             finder = BatchFinder::default();
             is_whole = false;
         }
-        expected = record.offset.next();
-        if let Some(batch) = finder.push(&record) {
+        expected = offsets.end;
+        let ended = match item {
+            ScanItem::Record(record) => finder.push(&record),
+            ScanItem::Batch(stored) => ProducerBatch::of_stored(&stored.batch),
+        };
+        if let Some(batch) = ended {
             table.note_stored(batch);
         }
     }

@@ -188,7 +188,7 @@ impl Replica {
     ) -> Result<(), LogError> {
         self.with_log(log, |open| {
             let appended = log.producers.with_table(open, |producers| {
-                let received = ReceivedBatch::copied(frames, Some(entry), source)?;
+                let received = ReceivedBatch::of_round(frames, Some(entry), source)?;
                 open.append_received(&received, buffer)?;
                 producers.note_received(open, &received);
                 Ok(())

@@ -193,7 +193,7 @@ fn after_replay(
         for command in round.commands.into_iter().filter(|(log, _)| *log == LogId::default()) {
             match command.1 {
                 Command::Append(frames) => {
-                    let batch = ReceivedBatch::copied(&frames, None, FrameSource::Foreign)?;
+                    let batch = ReceivedBatch::of_round(&frames, None, FrameSource::Foreign)?;
                     summary.next_offset = batch.first_offset.plus(batch.size.n_records);
                 }
                 Command::Trim(lowest) | Command::DeleteRecords(lowest) => {

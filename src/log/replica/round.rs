@@ -13,9 +13,10 @@ use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::writing::batch::Origin;
+use crate::log::writing::batch::{Compressed, Origin};
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +31,7 @@ pub(crate) struct Round<'a> {
 /// A change of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command<'a> {
-    /// The frames of one or more batches.
+    /// The frames of one or more batches. After `MarkStoredBatches`, some may be stored batches.
     Append(Cow<'a, [u8]>),
     /// The new lowest offset.
     Trim(Offset),
@@ -272,5 +273,20 @@ impl Extent {
             frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);
             self.next = self.next.next();
         }
+    }
+
+    /// Like [`Extent::append`], for a batch that is stored in its compressed form.
+    pub(crate) fn append_compressed(
+        &mut self,
+        frames: &mut Vec<u8>,
+        compressed: Compressed<'_>,
+        origin: Origin,
+    ) {
+        let batch = compressed.at(self.next, self.last_timestamp_us, origin);
+        // See `append` for `unsynced`.
+        frames
+            .extend(StoredBatch { unsynced: u32::MAX, ..batch }.encode(compressed.records.bytes()));
+        self.next = batch.end();
+        self.last_timestamp_us = batch.last_timestamp_us();
     }
 }

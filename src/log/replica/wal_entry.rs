@@ -12,7 +12,9 @@ use crate::log::format::frame;
 use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::format::record::NewRecord;
 use crate::log::member::{StoredEntry, StoredPayload};
+use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::types::{LogId, Offset};
+use crate::log::writing::received::count_compressed;
 
 /// The encoding of an entry's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub(crate) enum EntryKind {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Growth {
     pub(crate) frame_bytes: u64,
+    /// The index entries of stored batches, which may take more space than their frames.
+    pub(crate) index_bytes: u64,
     pub(crate) n_logs: u64,
 }
 
@@ -98,13 +102,16 @@ impl<'a> WalEntry<'a> {
     /// How much the entry adds to the logs. For a compressed round, which isn't decompressed, this is an upper bound.
     pub(crate) fn growth(self) -> Growth {
         if let Some(round) = self.compressed() {
-            return Growth { frame_bytes: round.plain_bytes as u64, n_logs: 0 };
+            return Growth { frame_bytes: round.plain_bytes as u64, ..Growth::default() };
         }
         let plain = PlainEntry { kind: self.kind, bytes: self.bytes.into() };
         let mut growth = Growth::default();
         for (_, command) in plain.to_round(0).unwrap_or_default().commands {
             match command {
-                Command::Append(frames) => growth.frame_bytes += frames.len() as u64,
+                Command::Append(frames) => {
+                    growth.frame_bytes += frames.len() as u64;
+                    growth.index_bytes += count_compressed(&frames) * ENTRY_BYTES;
+                }
                 Command::Create(..) => growth.n_logs += 1,
                 _ => {}
             }

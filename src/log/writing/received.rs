@@ -6,10 +6,29 @@
 use std::iter;
 
 use super::batch::BatchSize;
-use crate::log::format::frame;
+use crate::log::format::frame::{self, BatchFields};
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::record::RecordRef;
-use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::format::stored_batch::StoredFrame;
+use crate::log::types::{CorruptReason, EntryId, LogError, Offset};
+
+/// A frame of a [`ReceivedBatch`].
+#[derive(Clone, Copy, Debug)]
+pub(in crate::log) enum Received<'a> {
+    Record(RecordRef<'a>),
+    Batch(StoredFrame<'a>),
+}
+
+/// What frames are received as.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// All records of one entry.
+    Entry,
+    /// Records of any batches.
+    Copy,
+    /// Records of any batches, and stored batches.
+    Round,
+}
 
 /// The frames of a batch, each of which was found intact.
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +55,7 @@ impl<'a> ReceivedBatch<'a> {
         frames: &'a [u8],
         entry: EntryId,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        ReceivedBatch::check(frames, Some(entry), true, FrameSource::Foreign)
+        ReceivedBatch::check(frames, Some(entry), Kind::Entry, FrameSource::Foreign)
     }
 
     /// Checks that `frames` are consecutive records, of any batches.
@@ -45,46 +64,61 @@ impl<'a> ReceivedBatch<'a> {
         entry: Option<EntryId>,
         source: FrameSource,
     ) -> Result<ReceivedBatch<'a>, LogError> {
-        ReceivedBatch::check(frames, entry, false, source)
+        ReceivedBatch::check(frames, entry, Kind::Copy, source)
+    }
+
+    /// Like [`ReceivedBatch::copied`], for an append of a round. Only that may have stored batches.
+    pub(in crate::log) fn of_round(
+        frames: &'a [u8],
+        entry: Option<EntryId>,
+        source: FrameSource,
+    ) -> Result<ReceivedBatch<'a>, LogError> {
+        ReceivedBatch::check(frames, entry, Kind::Round, source)
     }
 
     fn check(
         frames: &'a [u8],
         entry: Option<EntryId>,
-        is_one_batch: bool,
+        kind: Kind,
         source: FrameSource,
     ) -> Result<ReceivedBatch<'a>, LogError> {
         let index = entry.map_or(0, |entry| entry.index);
         let rejected = |reason: String| LogError::EntryRefused { index, reason };
-        let mut size = BatchSize { n_records: 0, content_bytes: 0, max_content_bytes: 0 };
-        let mut first: Option<RecordRef<'a>> = None;
-        let mut last: Option<RecordRef<'a>> = None;
+        let is_one_batch = kind == Kind::Entry;
+        let mut size =
+            BatchSize { n_records: 0, n_compressed: 0, content_bytes: 0, max_content_bytes: 0 };
+        let mut first_offset = None;
+        // The offset and the batch fields of the last record.
+        let mut last: Option<(Offset, BatchFields)> = None;
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
         let mut has_producers = false;
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
             rest = after;
-            let record =
-                frame::decode_with(bytes, source == FrameSource::Own).map_err(|reason| {
-                    rejected(format!(
-                        "record {} of its batch can't be read: {reason}",
-                        size.n_records
-                    ))
-                })?;
-            let batch = record.batch();
+            let received = Received::decode(bytes, source).map_err(|reason| {
+                rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
+            })?;
+            let (offset, timestamp_us, batch) = match &received {
+                Received::Record(record) => (record.offset, record.timestamp_us, record.batch()),
+                Received::Batch(stored) if kind == Kind::Round => {
+                    (stored.batch.offset, Some(stored.batch.timestamp_us), BatchFields::default())
+                }
+                Received::Batch(stored) => {
+                    return Err(rejected(format!(
+                        "record {} is in a stored batch",
+                        stored.batch.offset
+                    )));
+                }
+            };
             let is_named = is_one_batch && batch.raft_index != 0;
-            if is_named && entry != Some(EntryId { index: batch.raft_index, term: record.term }) {
-                return Err(rejected(format!("record {} belongs to another entry", record.offset)));
-            }
-            if let Some(last) = last
-                && (record.offset != last.offset.next() || (is_named && !last.batch().has_more))
+            if let Some((last, its_batch)) = last
+                && (offset != last.next() || (is_named && !its_batch.has_more))
             {
-                return Err(rejected(format!("the record after {} is missing", last.offset)));
+                return Err(rejected(format!("the record after {last} is missing")));
             }
-            if let Some(time) = record.timestamp_us {
+            if let Some(time) = timestamp_us {
                 if time < last_timestamp_us {
-                    let offset = record.offset;
                     return Err(rejected(format!(
                         "record {offset} is older than the one before it"
                     )));
@@ -92,21 +126,37 @@ impl<'a> ReceivedBatch<'a> {
                 first_timestamp_us.get_or_insert(time);
                 last_timestamp_us = time;
             }
+            let begins_batch = last.is_none_or(|(_, its_batch)| !its_batch.has_more);
+            let n_records = match &received {
+                Received::Record(record) => {
+                    if is_named
+                        && entry != Some(EntryId { index: batch.raft_index, term: record.term })
+                    {
+                        return Err(rejected(format!("record {offset} belongs to another entry")));
+                    }
+                    has_producers |= begins_batch && record.producer().is_some();
+                    1
+                }
+                Received::Batch(stored) => {
+                    has_producers |= stored.batch.producer.is_some();
+                    last_timestamp_us = stored.batch.last_timestamp_us();
+                    size.n_compressed += stored.batch.summary.n_records;
+                    stored.batch.summary.n_records
+                }
+            };
             // The whole frame counts as content. That is a little too much, which only makes the
             // bounds safer.
             let content_bytes = bytes.len() as u64;
-            size.n_records += 1;
+            size.n_records += n_records;
             size.content_bytes += content_bytes;
             size.max_content_bytes = size.max_content_bytes.max(content_bytes);
-            let begins_batch = last.is_none_or(|last| !last.batch().has_more);
-            has_producers |= begins_batch && record.producer().is_some();
-            first.get_or_insert(record);
-            last = Some(record);
+            first_offset.get_or_insert(offset);
+            last = Some((offset.plus(n_records - 1), batch));
         }
-        let Some((first, last)) = first.zip(last) else {
+        let Some((first_offset, (_, last_batch))) = first_offset.zip(last) else {
             return Err(rejected("it holds no record".to_owned()));
         };
-        let is_cut_short = is_one_batch && last.batch().has_more && last.batch().raft_index != 0;
+        let is_cut_short = is_one_batch && last_batch.has_more && last_batch.raft_index != 0;
         if is_cut_short || !rest.is_empty() {
             return Err(rejected("its batch has no end".to_owned()));
         }
@@ -117,20 +167,44 @@ impl<'a> ReceivedBatch<'a> {
             is_standalone: false,
             has_producers,
             size,
-            first_offset: first.offset,
+            first_offset,
             first_timestamp_us,
         })
     }
 
-    /// The records, in order.
-    pub(in crate::log) fn records(&self) -> impl Iterator<Item = RecordRef<'a>> {
+    /// The frames, in order.
+    pub(in crate::log) fn frames(&self) -> impl Iterator<Item = Received<'a>> {
         let mut rest = self.frames;
         iter::from_fn(move || {
             let (bytes, after) = split_frame(rest)?;
             rest = after;
-            frame::decode_with(bytes, true).ok()
+            Received::decode(bytes, FrameSource::Own).ok()
         })
     }
+}
+
+impl<'a> Received<'a> {
+    #[inline(always)]
+    fn decode(bytes: &'a [u8], source: FrameSource) -> Result<Received<'a>, CorruptReason> {
+        let stored = match source {
+            FrameSource::Own => StoredFrame::decode_verified(bytes),
+            FrameSource::Foreign => StoredFrame::decode(bytes),
+        };
+        match stored {
+            Some(stored) => Ok(Received::Batch(stored)),
+            None => frame::decode_with(bytes, source == FrameSource::Own).map(Received::Record),
+        }
+    }
+}
+
+/// The number of records in the stored batches among these frames. Nothing is verified.
+pub(in crate::log) fn count_compressed(mut frames: &[u8]) -> u64 {
+    let mut n_records = 0;
+    while let Some((bytes, after)) = split_frame(frames) {
+        n_records += StoredFrame::decode_verified(bytes).map_or(0, |it| it.batch.summary.n_records);
+        frames = after;
+    }
+    n_records
 }
 
 /// Splits the first frame off. `None` if there is no whole one.

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::batch::{BatchSize, Compressed, Origin};
-use super::received::ReceivedBatch;
+use super::received::{Received, ReceivedBatch};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::record::NewRecord;
 use crate::log::format::stored_batch::StoredBatch;
@@ -300,7 +300,20 @@ impl Writer {
     ) -> Result<Appended, LogError> {
         let first_offset = self.next;
         let mut n_more = batch.size.n_records;
-        for record in batch.records() {
+        for received in batch.frames() {
+            let record = match received {
+                Received::Record(record) => record,
+                Received::Batch(stored) => {
+                    n_more -= stored.batch.summary.n_records;
+                    let EntryId { index: raft_index, term } =
+                        batch.entry.unwrap_or(EntryId::standalone(0));
+                    self.add_stored(
+                        StoredBatch { term, raft_index, ..stored.batch },
+                        stored.compressed,
+                    );
+                    continue;
+                }
+            };
             n_more -= 1;
             let own = record.batch();
             let EntryId { index: raft_index, term } =
@@ -327,6 +340,10 @@ impl Writer {
             self.next = self.next.next();
             self.last_timestamp_us = record.timestamp_us.unwrap_or(self.last_timestamp_us);
         }
+        assert_eq!(
+            n_more, 0,
+            "records that were checked haven't been staged: this is a bug in proglog"
+        );
         self.buffer.end_batch();
         let last_offset = Offset(self.next.0 - 1);
         Ok(Appended { first_offset, last_offset, durability: self.config.sync.durability() })

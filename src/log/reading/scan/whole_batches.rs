@@ -1,15 +1,26 @@
 //! Lets a scan return a stored batch as it is, for a reader that can use its compressed records.
 
+use std::ops::Range;
+
 use super::Scan;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::reading::gate::Step;
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 
 /// What [`Scan::next_item`] returns.
 pub(crate) enum ScanItem<'a> {
     Record(RecordRef<'a>),
     Batch(StoredFrame<'a>),
+}
+
+impl ScanItem<'_> {
+    pub(in crate::log) fn offsets(&self) -> Range<Offset> {
+        match self {
+            ScanItem::Record(record) => record.offset..record.offset.next(),
+            ScanItem::Batch(stored) => stored.batch.offset..stored.batch.end(),
+        }
+    }
 }
 
 impl Scan {
