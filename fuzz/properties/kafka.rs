@@ -1,9 +1,11 @@
 //! Kafka's requests and record batches: any bytes decode without a panic, and what is produced is fetched unchanged,
-//! both from the log and from the cache of compressed batches.
+//! also if the batch is stored as it came.
 
 use bytes::Bytes;
 
-use crate::log::{BatchCodec, Headers, Offset, Position, RecordRef, extend_checksum};
+use crate::log::{
+    BatchCodec, CompressedRecords, Headers, Offset, Position, RecordRef, extend_checksum,
+};
 use crate::text::NewRecord;
 #[cfg(feature = "program")]
 pub(super) use crate::wire::kafka as protocol;
@@ -89,12 +91,8 @@ fn check_batch(bytes: &Bytes) {
         return;
     };
     let Ok(records) = batch.decode() else { return };
-    if let Some(resendable) = batch.resendable {
-        let cached = resendable.at(Offset(0));
-        assert_eq!(cached.n_records, records.len() as u64);
-        let cached = Bytes::from(cached.bytes);
-        assert!(RecordBatch::check(&cached).is_ok_and(|it| !it.is_transactional));
-        assert_eq!(decode(&cached).as_ref(), Some(&records), "the cache keeps them");
+    if let Some(compressed) = &batch.compressed {
+        check_stored(compressed, &records);
     }
     let stored = (0..).zip(&records).map(|(offset, record)| RecordRef {
         offset: Offset(offset),
@@ -118,4 +116,15 @@ fn check_batch(bytes: &Bytes) {
     for fetched in [plain, compressed] {
         assert_eq!(decode(&fetched.into()).as_ref(), Some(&records), "records come through");
     }
+}
+
+fn check_stored(compressed: &CompressedRecords, records: &[NewRecord]) {
+    assert_eq!(compressed.summary().n_records, records.len() as u64);
+    let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
+    let mut writer = BatchWriter::new(options, 0);
+    crate::log::fuzzing_stored_batch::with_frame(compressed, |stored| writer.push_stored(stored))
+        .expect("there is no limit");
+    let fetched = Bytes::from(writer.finish().bytes);
+    assert!(RecordBatch::check(&fetched).is_ok_and(|it| !it.is_transactional));
+    assert_eq!(decode(&fetched).as_deref(), Some(records), "a stored batch keeps them");
 }

@@ -1,7 +1,7 @@
 //! What the fuzzer checks: each function takes any bytes, and panics if a property doesn't hold.
 //!
 //! Most of it calls what is private to the library, so the library compiles these files as its module `fuzzing`, and
-//! `frame.rs`, `catalog.rs`, `outcomes.rs` and `pack.rs` as modules of its log.
+//! `frame.rs`, `catalog.rs`, `outcomes.rs`, `pack.rs` and `stored_batch.rs` as modules of its log.
 //! It does so for tests and with the feature `fuzzing` only. The target `decoding` compiles its layer and its property
 //! itself, so that this feature needs no crates for Protobuf.
 //!
@@ -29,6 +29,7 @@ pub use crate::log::fuzzing_bucket::bucket;
 pub use crate::log::fuzzing_catalog::catalog;
 pub use crate::log::fuzzing_outcomes::outcomes;
 pub use crate::log::fuzzing_pack::pack;
+pub use crate::log::fuzzing_stored_batch::stored_batch;
 pub use http_body::http_body;
 pub use json_lines::json_lines;
 #[cfg(any(feature = "program", feature = "fuzzing"))]

@@ -71,6 +71,11 @@ fn packs() {
 }
 
 #[test]
+fn stored_batches() {
+    play_back("stored_batch", super::stored_batch);
+}
+
+#[test]
 fn json_lines() {
     play_back("json_lines", super::json_lines);
 }

@@ -77,6 +77,9 @@ pub(crate) mod fuzzing_outcomes;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[path = "../../fuzz/properties/pack.rs"]
 pub(crate) mod fuzzing_pack;
+#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
+#[path = "../../fuzz/properties/stored_batch.rs"]
+pub(crate) mod fuzzing_stored_batch;
 
 pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
 pub(crate) use catalog::{

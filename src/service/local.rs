@@ -29,7 +29,6 @@ use super::{
     Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
-use crate::log::open_logs::LogFiles;
 use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     CommittedLog, Frames, Log, LogError, Offset, SegmentSize, TimeRules, max_segment_bytes,

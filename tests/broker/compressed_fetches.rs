@@ -6,7 +6,7 @@ use lz4_flex::frame::{BlockMode, FrameEncoder, FrameInfo};
 
 use super::batches::{CODECS, Codec, gzip, lz4, snappy_in_blocks, zstd};
 use super::fetcher::{
-    Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_cached_records, set,
+    Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_stored_records, set,
 };
 use super::producer_codecs::learned;
 use super::support::Broker;
@@ -55,7 +55,7 @@ fn a_topic_without_a_setting_is_fetched_as_its_producers_have_compressed_it() {
     producer.produce(TOPIC, &batch.encode()).expect("stored");
     assert_eq!(learned(&broker.0, 0, TOPIC), "zstd");
     let fetched = Fetcher::new(broker.address(), "librdkafka").fetch(1).expect("no error");
-    assert_eq!((&fetched[0].sent, n_cached_records(&broker.0)), (&batch.records, 20));
+    assert_eq!((&fetched[0].sent, n_stored_records(&broker.0)), (&batch.records, 20));
 }
 
 #[test]
@@ -91,12 +91,12 @@ fn a_batch_is_sent_again_only_with_the_codec_of_its_topic() {
         create_topic(&mut producer, topic_codec);
         for codec in CODECS {
             let batch = batch_of(&compressible(20), codec);
-            let n_before = n_cached_records(&broker.0);
+            let n_before = n_stored_records(&broker.0);
             let offset = producer.produce(TOPIC, &batch.encode()).expect("stored");
             let fetched = fetcher.fetch(offset).expect("no error").remove(0);
-            let is_cached = n_cached_records(&broker.0) == n_before + 20;
-            assert_eq!((fetched.codec, is_cached), (topic_codec, codec.0 == topic_codec));
-            assert!(!is_cached || fetched.sent == batch.records);
+            let is_stored = n_stored_records(&broker.0) == n_before + 20;
+            assert_eq!((fetched.codec, is_stored), (topic_codec, codec.0 == topic_codec));
+            assert!(!is_stored || fetched.sent == batch.records);
         }
         producer.delete_topic(TOPIC).expect("deleted");
     }
@@ -142,13 +142,13 @@ fn an_unusual_encoding_is_not_sent_again() {
         create_topic(&mut producer, codec.0);
         assert_eq!(producer.produce(TOPIC, &batch_of(&records, codec).encode()), Ok(1), "{number}");
         assert_eq!(codecs(&mut fetcher, &records), [codec.0], "{number}");
-        assert_eq!(n_cached_records(&broker.0), 0, "{number}");
+        assert_eq!(n_stored_records(&broker.0), 0, "{number}");
         producer.delete_topic(TOPIC).expect("deleted");
     }
 }
 
 #[test]
-fn a_duplicate_is_not_cached() {
+fn a_duplicate_is_not_stored() {
     let broker = Broker::start();
     let mut producer = broker.connect();
     let records = compressible(20);
@@ -158,11 +158,11 @@ fn a_duplicate_is_not_cached() {
         assert_eq!(producer.produce(TOPIC, &batch.encode()), Ok(1));
     }
     assert_eq!(codecs(&mut Fetcher::new(broker.address(), "kgo"), &records), [4]);
-    assert_eq!(n_cached_records(&broker.0), 0);
+    assert_eq!(n_stored_records(&broker.0), 0);
 }
 
 #[test]
-fn a_consumer_in_the_middle_of_a_batch_is_led_back_to_the_cache() {
+fn a_consumer_in_the_middle_of_a_batch_gets_its_rest_and_then_stored_batches() {
     let broker = Broker::start();
     let mut producer = broker.connect();
     create_topic(&mut producer, 4);
@@ -170,7 +170,7 @@ fn a_consumer_in_the_middle_of_a_batch_is_led_back_to_the_cache() {
         producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
     }
     let records = Fetcher::new(broker.address(), "kgo").read_from(5).expect("no error");
-    assert_eq!((records[0].0, records.len(), n_cached_records(&broker.0)), (5, 56, 40));
+    assert_eq!((records[0].0, records.len(), n_stored_records(&broker.0)), (5, 56, 40));
 }
 
 #[test]
@@ -191,14 +191,14 @@ fn min_bytes_counts_the_records_before_compression() {
 }
 
 #[test]
-fn log_append_time_is_compressed_but_not_cached() {
+fn log_append_time_is_compressed_but_not_sent_again() {
     let broker = Broker::start();
     let mut producer = broker.connect();
     create_topic(&mut producer, 4);
     set(&mut producer, "message.timestamp.type", "LogAppendTime");
     producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
     let batch = Fetcher::new(broker.address(), "kgo").fetch(1).expect("no error").remove(0);
-    assert_eq!((batch.codec, batch.is_append_time, n_cached_records(&broker.0)), (4, true, 0));
+    assert_eq!((batch.codec, batch.is_append_time, n_stored_records(&broker.0)), (4, true, 0));
 }
 
 /// The producer reads no response, and with `acks=0` there is none.
@@ -218,8 +218,6 @@ fn a_waiting_consumer_gets_the_producers_batches() {
             producer.send(api::PRODUCE, 8, &head.partition(TOPIC, 0).bytes(&batch));
             assert_eq!(fetcher.receive().expect("no error")[0].records.len(), 10);
         }
-        // A fetch waits only briefly for the cache, so a busy machine may cause a miss.
-        let n_cached = n_cached_records(&servers);
-        assert!(n_cached >= 300, "{n_cached} of 400");
+        assert_eq!(n_stored_records(&servers), 400);
     }
 }

@@ -18,7 +18,7 @@ pub(super) const CODEC_NAMES: [&str; 5] = ["uncompressed", "gzip", "snappy", "lz
 const ATTRIBUTES_AT: usize = 21;
 const APPEND_TIME_BIT: i16 = 0x08;
 
-/// Creates [`TOPIC`], with one record so that its log is open. The batch that opens a log isn't cached.
+/// Creates [`TOPIC`], with one record that has a frame of its own.
 pub(super) fn create_topic(producer: &mut Connection, codec: i16) {
     let configs = [("compression.type", CODEC_NAMES[codec as usize].to_owned())];
     producer.create_topic(TOPIC, 1, &configs).expect("created");
@@ -33,11 +33,14 @@ pub(super) fn set(admin: &mut Connection, name: &str, value: &str) {
     assert_eq!(response.skip_throttle_time().skip(4).outcome(), Ok(()), "{name}={value}");
 }
 
-/// Records that compress well. Each has about 115 bytes in a batch.
+/// Records that compress well, but not too well for a stored batch. Each has about 115 bytes in a batch.
 pub(super) fn compressible(n_records: usize) -> Vec<Record> {
     let record = |number: usize| Record {
         key: Some(format!("key-{}", number % 3).into_bytes()),
-        ..Record::of(format!("{number:x<100}").as_bytes())
+        timestamp: 1,
+        ..Record::of(
+            format!("{:x<100}", fastrand::Rng::with_seed(number as u64).u128(..)).as_bytes(),
+        )
     };
     (0..n_records).map(record).collect()
 }
@@ -54,8 +57,8 @@ pub(super) fn cluster() -> (Servers, String) {
     (servers, address)
 }
 
-/// The number of records that the servers have sent from their caches.
-pub(super) fn n_cached_records(servers: &Servers) -> u64 {
+/// The number of records that the servers have sent in stored batches.
+pub(super) fn n_stored_records(servers: &Servers) -> u64 {
     let all =
         (0..servers.kafka.len()).filter_map(|number| block_on(servers.get(number, "/metrics")));
     let name = "proglog_kafka_fetched_records_total{source=\"cache\"} ";

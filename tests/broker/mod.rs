@@ -25,7 +25,7 @@
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
-//! - `cached_fetches`: the cache of compressed batches serves only what the log would
+//! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
 //!
@@ -36,7 +36,6 @@ mod administration;
 mod audit;
 mod backups;
 mod batches;
-mod cached_fetches;
 mod commits;
 mod compressed_fetches;
 mod conformance;
@@ -59,6 +58,8 @@ mod schema;
 mod settings;
 mod size_limits;
 mod sizes;
+mod stored_batches;
+mod stored_fetches;
 pub(crate) mod support;
 mod times;
 mod transaction_kills;

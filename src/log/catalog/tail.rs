@@ -151,7 +151,7 @@ fn read_transaction_edit(
 }
 
 /// Encodes one item of the tail.
-pub(super) fn encode(edits: &[Edit]) -> Result<Vec<u8>, LogError> {
+pub(in crate::log) fn encode(edits: &[Edit]) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
         for edit in edits {
             message.message(6, |message| write_edit(message, edit));

@@ -9,10 +9,6 @@
 //!   and never takes one for a record or for damage.
 
 mod expansion;
-#[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
-pub(crate) mod samples;
-#[cfg(all(test, feature = "text", feature = "zstd"))]
-mod tests;
 
 use std::ops::Range;
 

@@ -6,7 +6,7 @@ use bytes::Buf;
 
 use super::{ID, visible};
 use crate::broker::batches::zstd;
-use crate::broker::fetcher::{self, Fetcher, batch_of, compressible, n_cached_records};
+use crate::broker::fetcher::{self, Fetcher, batch_of, compressible, n_stored_records};
 use crate::broker::support::{Broker, GROUP, TOPIC, block_on};
 use crate::kafka::{
     Batch, CONTROL, Connection, EARLIEST, Fields, LATEST, Outcome, Record, TRANSACTIONAL,
@@ -177,8 +177,8 @@ fn the_end_of_a_transaction_wakes_waiting_fetches() {
     check_waking(Broker::start().address());
 }
 
-/// Checks that the cache of compressed batches serves a transaction's batch only once that has committed.
-fn check_cache(servers: &Servers, address: &str) {
+/// Checks that a stored batch of a transaction is sent only once that has committed.
+fn check_stored_batches(servers: &Servers, address: &str) {
     fetcher::create_topic(&mut Connection::to(address), 4);
     let mut consumer = Fetcher::new(address, "librdkafka");
     let mut first_offsets = |offset| {
@@ -196,16 +196,16 @@ fn check_cache(servers: &Servers, address: &str) {
     assert_eq!(first_offsets(open), [0; 0]);
     producer.commit().expect("committed");
     assert_eq!(first_offsets(aborted), [open], "an aborted batch is served");
-    assert_eq!(n_cached_records(servers), 0);
+    assert_eq!(n_stored_records(servers), 10);
     send(&mut producer);
     assert_eq!(first_offsets(open), [open]);
-    assert_eq!(n_cached_records(servers), 10);
+    assert_eq!(n_stored_records(servers), 20);
 }
 
 #[test]
-fn the_cache_serves_only_committed_batches() {
+fn only_committed_stored_batches_are_sent() {
     let broker = Broker::start();
-    check_cache(&broker.0, broker.address());
+    check_stored_batches(&broker.0, broker.address());
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn a_cluster_treats_consumers_as_a_standalone_server_does() {
     Connection::to(&leader).create_topic(TOPIC, 1, &[]).expect("created");
     check_reading(&leader);
     check_waking(&leader);
-    check_cache(&servers, &leader);
+    check_stored_batches(&servers, &leader);
 }
 
 #[test]

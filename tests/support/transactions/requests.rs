@@ -66,6 +66,24 @@ fn produce(id: Option<&str>, topic: &str, batch: &Batch) -> Request<u64> {
     })
 }
 
+/// A batch that the server stores as it came, so that the logs mix both kinds of frames. It is padded to the least size
+/// for that, and is one raw block of zstd, which needs no encoder.
+fn storable(records: &[Record]) -> Batch {
+    let mut records =
+        Vec::from_iter(records.iter().map(|it| Record { timestamp: 1, ..it.clone() }));
+    records[0].headers.push(("padding".to_owned(), Some(vec![b'.'; 420])));
+    let plain = Batch::of(&records);
+    let n_bytes = plain.records.len() as u32;
+    let last_raw_block = (n_bytes << 3 | 1).to_le_bytes();
+    let frame = [
+        &b"\x28\xB5\x2F\xFD\xA0"[..],
+        &n_bytes.to_le_bytes(),
+        &last_raw_block[..3],
+        &plain.records,
+    ];
+    Batch { attributes: 4, records: frame.concat(), ..plain }
+}
+
 /// The response has the offset of the first record.
 pub(super) fn append(topic: &str, records: &[Record]) -> Request<u64> {
     produce(None, topic, &Batch::of(records))
@@ -175,7 +193,8 @@ impl Producer {
     /// Uses up the records' sequences. The response has the offset of the first record.
     pub(super) fn produce(&mut self, output: Output, records: &[Record]) -> Request<u64> {
         let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
-        let batch = Batch { attributes: TRANSACTIONAL, producer, ..Batch::of(records) };
+        let batch = if producer.2 % 3 == 1 { storable(records) } else { Batch::of(records) };
+        let batch = Batch { attributes: TRANSACTIONAL | batch.attributes, producer, ..batch };
         self.sequences[output as usize] += batch.n_records;
         produce(Some(&self.id()), output.topic(), &batch)
     }

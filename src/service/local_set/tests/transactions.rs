@@ -52,12 +52,13 @@ async fn a_waiting_reader_wakes_at_the_outcome_even_if_its_log_is_closed() {
         let client = server.init("t").await;
         client.send("a", 0, "value").await;
         let log = server.log("a").await;
+        let is_closed = || server.logs.backend.table().n_open() == 0;
         // Opening another log closes this one, but only once its writer has let go of it after the acknowledgement.
         until("the log is closed", async || {
             server.set.create(&name("other"), LogSettings::default()).await.unwrap();
             server.append("other", "value").await;
             server.set.delete(&name("other"), None).await.unwrap();
-            max_open_logs > 1 || log.revision().is_none()
+            max_open_logs > 1 || is_closed()
         })
         .await;
         let mut waiting = pin!(log.wait_for(Offset(0)));
@@ -65,7 +66,7 @@ async fn a_waiting_reader_wakes_at_the_outcome_even_if_its_log_is_closed() {
         assert_eq!(server.offsets("a").await, (0, 1));
         if commits { client.commit().await } else { client.abort().await }.unwrap();
         assert!(poll!(&mut waiting).is_ready());
-        assert_eq!(log.revision().is_none(), max_open_logs == 1, "an outcome opens no log");
+        assert_eq!(is_closed(), max_open_logs == 1, "an outcome opens no log");
         assert_eq!(server.values("a").await.len(), usize::from(commits));
     }
 }

@@ -1,11 +1,11 @@
-//! The cache of compressed batches serves only what the log would. A client that names no software never gets cached
-//! batches, so its fetches are the reference.
+//! A fetch of stored batches has the same records as one that is built from the log. A client that names no software
+//! never gets stored batches, so its fetches are the reference.
 
 use fastrand::Rng;
 
 use super::batches::{CODECS, Codec, zstd};
 use super::fetcher::{
-    CODEC_NAMES, Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_cached_records,
+    CODEC_NAMES, Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_stored_records,
     set,
 };
 use super::support::{Broker, until};
@@ -27,12 +27,14 @@ struct History {
 impl History {
     fn bytes(&mut self) -> Option<Vec<u8>> {
         let length = [0, 3, 200][self.random.usize(..3)];
-        (self.random.u8(..5) > 0).then(|| vec![self.random.u8(..); length])
+        (self.random.u8(..5) > 0).then(|| (0..length).map(|_| self.random.u8(..8)).collect())
     }
 
     /// Timestamps may be absent, go back, or lie so far ahead that the log stores another one.
     fn record(&mut self) -> Record {
-        let timestamps = [-1, 0, 1_700_000_000_000 + self.random.i64(0..1000), 1 << 50];
+        let timestamps = [0, 1_700_000_000_000 + self.random.i64(0..1000), -1, 1 << 50];
+        // One record with either of the last two keeps its batch from being stored as it came.
+        let timestamps = &timestamps[..if self.random.u8(..12) == 0 { 4 } else { 2 }];
         let n_headers = self.random.usize(..3);
         Record {
             timestamp: timestamps[self.random.usize(..timestamps.len())],
@@ -95,34 +97,34 @@ fn compare_fetches(servers: &Servers, address: &str) {
         sequence: 0,
     };
     create_topic(&mut history.client, 4);
-    let mut cached = Fetcher::new(address, "librdkafka");
-    let mut uncached = Fetcher::new(address, "");
+    let mut stored = Fetcher::new(address, "librdkafka");
+    let mut built = Fetcher::new(address, "");
     let mut ends = vec![0];
-    // A history with `LogAppendTime` for most of its steps is made longer, so that it can't pass without the cache.
-    for step in (0..).take_while(|step| *step < 120 || n_cached_records(servers) < 100) {
-        assert!(step < 2000, "the cache is hardly used");
+    // A history with `LogAppendTime` for most of its steps is made longer, so that it can't pass without them.
+    for step in (0..).take_while(|step| *step < 120 || n_stored_records(servers) < 100) {
+        assert!(step < 2000, "stored batches are hardly sent");
         history.step();
         // A fetch begins where the log has lately ended, or a little after that.
         let History { random, client, .. } = &mut history;
         let end = ends[random.usize(ends.len().saturating_sub(8)..ends.len())];
         let from = end + [0, 0, 0, 1, 4][random.usize(..5)];
         ends.push(client.offset_at(TOPIC, LATEST).expect("an offset"));
-        cached.max_bytes = [1, 700, 3000, 1 << 20, 1 << 20][random.usize(..5)];
-        let wanted = uncached.read_from(from);
-        assert_eq!(cached.read_from(from), wanted, "step {step}");
+        stored.max_bytes = [1, 700, 3000, 1 << 20, 1 << 20][random.usize(..5)];
+        let wanted = built.read_from(from);
+        assert_eq!(stored.read_from(from), wanted, "step {step}");
     }
 }
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn cached_fetches_equal_uncached_ones_on_a_standalone_server() {
+fn stored_batches_equal_built_ones_on_a_standalone_server() {
     let broker = Broker::start();
     compare_fetches(&broker.0, broker.address());
 }
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn cached_fetches_equal_uncached_ones_in_a_cluster() {
+fn stored_batches_equal_built_ones_in_a_cluster() {
     let (servers, leader) = cluster();
     compare_fetches(&servers, &leader);
 }
@@ -131,15 +133,15 @@ fn cached_fetches_equal_uncached_ones_in_a_cluster() {
 fn records_that_compaction_has_removed_are_not_served() {
     let broker = Broker::start_with(&["--compact-delay", "0s"]);
     let mut producer = broker.connect();
-    let mut cached = Fetcher::new(broker.address(), "librdkafka");
-    let mut uncached = Fetcher::new(broker.address(), "");
+    let mut stored = Fetcher::new(broker.address(), "librdkafka");
+    let mut built = Fetcher::new(broker.address(), "");
     create_topic(&mut producer, 4);
     set(&mut producer, "cleanup.policy", "compact");
-    uncached.fetch(0).expect("the log is open");
+    built.fetch(0).expect("the log is open");
     producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
-    cached.fetch(1).expect("no error");
-    assert_eq!(n_cached_records(&broker.0), 20);
+    stored.fetch(1).expect("no error");
+    assert_eq!(n_stored_records(&broker.0), 20);
     set(&mut producer, "max.compaction.lag.ms", "1");
-    let left = until("a pass", || uncached.read_from(1).ok().filter(|records| records.len() == 3));
-    assert_eq!(cached.read_from(1), Ok(left));
+    let left = until("a pass", || built.read_from(1).ok().filter(|records| records.len() == 3));
+    assert_eq!(stored.read_from(1), Ok(left));
 }

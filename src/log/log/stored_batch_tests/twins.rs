@@ -1,0 +1,155 @@
+//! A log with stored batches beside one that has the same records one by one.
+
+use super::*;
+use crate::log::format::stored_batch::{BatchSummary, StoredFrame};
+use crate::log::{CommitPolicy, PackOptions, SyncPolicy};
+
+struct Twins {
+    disks: [MemoryDisk; 2],
+    mixed: Log,
+    plain: Log,
+}
+
+impl Twins {
+    fn of(samples: &[Sample], config: &LogConfig) -> Twins {
+        let disks = [MemoryDisk::new(true), MemoryDisk::new(true)];
+        let [mixed, plain] = disks.each_ref().map(|disk| open(disk, config.clone()).unwrap());
+        for sample in samples {
+            assert_eq!(sample.append_to(&mixed).unwrap(), sample.append_as(&plain, None).unwrap());
+        }
+        Twins { disks, mixed, plain }
+    }
+
+    fn reopen(self) -> Twins {
+        let Twins { disks, mixed, plain } = self;
+        drop((mixed, plain));
+        let [mixed, plain] = disks.each_ref().map(|disk| open(disk, LogConfig::default()).unwrap());
+        Twins { disks, mixed, plain }
+    }
+
+    fn pack(&self, options: &PackOptions) {
+        for log in [&self.mixed, &self.plain] {
+            log.seal().unwrap();
+            assert!(log.pack(options).unwrap().n_packs > 0);
+        }
+    }
+
+    fn compare(&self, random: &mut Random, when: &str) {
+        let Twins { mixed, plain, .. } = self;
+        assert!(all_records(mixed) == all_records(plain), "OTHER RECORDS {when}");
+        assert!(all_frames(mixed) == all_frames(plain), "OTHER FRAMES {when}");
+        assert_eq!(mixed.last_timestamp_us(), plain.last_timestamp_us(), "ANOTHER TIME {when}");
+        assert_eq!(mixed.ends().unwrap(), plain.ends().unwrap(), "{when}");
+        for _ in 0..12 {
+            let offset = Offset(random.within(0..=plain.next_offset().0));
+            assert_eq!(mixed.read(offset).ok(), plain.read(offset).ok(), "{when}");
+            let first = |log: &Log| {
+                log.scan(offset).unwrap().next_record().map(|it| it.unwrap().to_record())
+            };
+            assert_eq!(first(mixed), first(plain), "{when}");
+            let time_us = 1000 * (FIRST_TIME_MS + random.within(0..=1500));
+            assert_eq!(
+                mixed.offset_at_time(time_us).unwrap(),
+                plain.offset_at_time(time_us).unwrap(),
+                "{when}"
+            );
+        }
+    }
+}
+
+#[test]
+fn every_reader_gets_the_same_records_and_every_copy_the_same_frames() {
+    for seed in 0..4 {
+        let random = &mut Random::new(seed);
+        let sync = if seed % 2 == 0 { SyncPolicy::Always } else { SyncPolicy::Never };
+        let twins = Twins::of(&samples(random, 12), &LogConfig { sync, ..LogConfig::default() });
+        assert!(twins.mixed.size_bytes() < twins.plain.size_bytes());
+        twins.compare(random, "after the appends");
+        let twins = twins.reopen();
+        twins.compare(random, "after a restart");
+        twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
+        twins.compare(random, "in a pack");
+        let trimmed_to = Offset(random.within(1..=twins.plain.next_offset().0 / 2));
+        twins.pack(&PackOptions { compress: true, trimmed_to, ..PackOptions::default() });
+        twins.compare(random, "after a trim");
+        twins.pack(&PackOptions { compress: true, compact: true, ..PackOptions::default() });
+        twins.compare(random, "after compaction");
+        twins.mixed.close().unwrap();
+        assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
+    }
+}
+
+#[test]
+fn a_pack_keeps_only_large_batches_of_zstd_and_gzip_whole_and_none_with_trimmed_records() {
+    use BatchCodec::{Gzip, Lz4, Snappy, Zstd};
+    let random = &mut Random::new(1);
+    let kinds = [(Zstd, 110), (Zstd, 110), (Gzip, 110), (Lz4, 110), (Snappy, 110), (Zstd, 20)];
+    let samples = kinds.map(|(codec, n_records)| Sample::random(random, 0, n_records, Some(codec)));
+    let twins = Twins::of(&samples, &LogConfig::default());
+    twins.pack(&PackOptions { compress: true, trimmed_to: Offset(50), ..PackOptions::default() });
+    twins.compare(random, "after a trim");
+    let is_whole = |offset| twins.mixed.view().stored_batch_at(Offset(offset)).unwrap().is_some();
+    assert_eq!(
+        [100, 110, 220, 330, 440, 550].map(is_whole),
+        [false, true, true, false, false, false]
+    );
+}
+
+#[test]
+fn a_segment_of_stored_batches_stays_within_its_size_with_its_index() {
+    let random = &mut Random::new(1);
+    let log =
+        open(&MemoryDisk::new(true), LogConfig { segment_bytes: 16 << 10, ..LogConfig::default() })
+            .unwrap();
+    let sample = Sample::random(random, 0, 20, Some(BatchCodec::Zstd));
+    for _ in 0..40 {
+        sample.append_to(&log).unwrap();
+    }
+    let sizes = Vec::from_iter(log.segments().iter().map(|it| it.store_bytes + it.index_bytes));
+    assert!(sizes.len() > 1 && sizes.iter().all(|size| *size < 16_600), "{sizes:?}");
+}
+
+#[test]
+fn the_tail_is_not_truncated_inside_a_stored_batch() {
+    let random = &mut Random::new(1);
+    let disk = MemoryDisk::new(true);
+    let log = open(&disk, LogConfig::default()).unwrap();
+    for number in 0..2 {
+        Sample::random(random, number, 7, Some(BatchCodec::Lz4)).append_to(&log).unwrap();
+    }
+    let records = all_records(&log);
+    drop(log);
+    let log =
+        open(&disk, LogConfig { commit: CommitPolicy::Explicit, ..LogConfig::default() }).unwrap();
+    let rejected = log.truncate_after(Offset(9));
+    assert!(
+        matches!(rejected, Err(LogError::Committed { committed: Offset(14), .. })),
+        "{rejected:?}"
+    );
+    log.truncate_after(Offset(7)).unwrap();
+    assert_eq!(all_records(&log), records[..7]);
+}
+
+#[test]
+fn a_batch_beyond_a_limit_is_neither_stored_nor_read() {
+    let sample = Sample::random(&mut Random::new(1), 0, 20, Some(BatchCodec::Zstd));
+    let compressed = sample.compressed.unwrap();
+    let usual = *compressed.summary();
+    let n_bytes = usual.compressed_bytes;
+    for (summary, what) in [
+        (BatchSummary { n_records: n_bytes as u64 / 8 + 1, ..usual }, "DENSE"),
+        (BatchSummary { plain_bytes: 32 * n_bytes + 1, ..usual }, "highly compressed"),
+        (BatchSummary { plain_bytes: 511, content_bytes: 0, ..usual }, "short"),
+        (BatchSummary { n_records: 0, ..usual }, "empty"),
+    ] {
+        assert!(
+            CompressedRecords::new(summary, 0, compressed.bytes()).is_none(),
+            "a {what} batch is stored"
+        );
+        let batch = crate::log::StoredBatch { summary, ..compressed.at(Offset(0), 0) };
+        assert!(
+            StoredFrame::decode(&batch.encode(compressed.bytes())).is_none(),
+            "a {what} batch is read"
+        );
+    }
+}

@@ -1,0 +1,170 @@
+//! Batches that are stored as their producers have compressed them: every interface, copies, retries and a rollback.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::batches::{Codec, zstd};
+use super::fetcher::{Fetcher, TOPIC, batch_of, compressible, create_topic, n_stored_records};
+use super::support::{Broker, block_on, until};
+use crate::kafka::{Batch, Connection, LATEST, Record};
+use crate::servers::{Servers, proglog};
+
+const ZSTD: Codec = (4, zstd);
+
+fn run_in(dir: &Path, command: &str) -> String {
+    let args = ["-d", dir.to_str().expect("a path")].into_iter().chain(command.split(' '));
+    block_on(proglog(&Vec::from_iter(args))).expect(command)
+}
+
+/// The first store of [`TOPIC`] in a server's directory.
+fn store_in(dir: &Path) -> PathBuf {
+    let logs =
+        std::fs::read_dir(dir.join("logs")).expect("logs").map(|it| it.expect("an entry").path());
+    let mut stores =
+        logs.filter(|path| path.to_string_lossy().contains(TOPIC)).map(|path| path.join("0.store"));
+    stores.next().expect("the topic")
+}
+
+fn has_stored_batches(dir: &Path) -> bool {
+    let store = std::fs::read(store_in(dir)).expect("a store");
+    store.windows(6).any(|bytes| bytes == b"\x20\xC8\x86\xD1\x92\x04")
+}
+
+/// Batches with nulls, headers, and timestamps that go back.
+fn batches(seed: u64) -> Vec<Vec<Record>> {
+    let mut random = fastrand::Rng::with_seed(seed);
+    let mut vary = |record: Record| Record {
+        timestamp: 1_700_000_000_000 + random.i64(0..1000),
+        key: record.key.filter(|key| key != b"key-0"),
+        value: if random.u8(..10) == 0 { None } else { record.value },
+        headers: (0..random.usize(..3))
+            .map(|n| ("h".repeat(n), random.bool().then(|| vec![b'v'; n])))
+            .collect(),
+    };
+    (0..4).map(|_| compressible(20).into_iter().map(&mut vary).collect()).collect()
+}
+
+#[test]
+fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches() {
+    let views = [&[][..], &["--compatible-with=0.1.3"]].map(|flags| {
+        let broker = Broker::start_with(flags);
+        let mut producer = broker.connect();
+        producer.create_topic(TOPIC, 1, &[]).expect("created");
+        for records in batches(1) {
+            producer.produce(TOPIC, &batch_of(&records, ZSTD).encode()).expect("stored");
+        }
+        let dir = broker.0.log_dir(0);
+        assert_eq!(has_stored_batches(&dir), flags.is_empty());
+        let info = block_on(broker.0.run(0, "info --output json")).expect("a status");
+        let info: Value = serde_json::from_str(&info).expect("JSON");
+        assert_eq!(info["rollback"]["possible"], !flags.is_empty());
+        if flags.is_empty() {
+            assert_eq!(producer.delete_records(TOPIC, 5), Ok(5));
+            assert!(
+                Fetcher::new(broker.address(), "kgo").fetch(0).is_err(),
+                "DELETED records are sent"
+            );
+        }
+        let scratch = tempfile::tempdir().expect("a directory");
+        let copy = scratch.path().join("copy");
+        run_in(&dir, &format!("backup {}", copy.display()));
+        assert!(!has_stored_batches(&copy), "a COPY has stored batches");
+        assert!(!run_in(&copy, "info").contains("compressed batches"), "a COPY has the mark");
+        let read = format!("read 5.. --log {TOPIC} --output json");
+        let http = |path: &str| {
+            block_on(broker.0.get(0, &format!("/v1/logs/{TOPIC}/{path}"))).expect("a response")
+        };
+        let view = [
+            run_in(&dir, &read),
+            run_in(&copy, &read),
+            block_on(broker.0.run(0, &read)).expect("records"),
+            format!("{:?}", http("records/27")),
+            format!("{:?}", Fetcher::new(broker.address(), "kgo").read_from(5)),
+        ];
+        assert!(view[0].lines().count() == 75 && view[3].starts_with("(200"), "{view:?}");
+        view
+    });
+    assert_eq!(views[0], views[1]);
+}
+
+#[test]
+fn a_batch_with_a_time_far_ahead_is_stored_record_by_record() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    let mut records = compressible(20);
+    records[3].timestamp = 1 << 45;
+    producer.produce(TOPIC, &batch_of(&records, ZSTD).encode()).expect("stored");
+    assert!(!has_stored_batches(&broker.0.log_dir(0)), "a FUTURE time is stored");
+}
+
+fn idempotent(sequence: i32) -> Vec<u8> {
+    Batch { producer: (7, 0, sequence), ..batch_of(&compressible(20), ZSTD) }.encode()
+}
+
+#[test]
+fn a_retry_after_a_kill_is_not_stored_again() {
+    let mut broker = Broker::start();
+    create_topic(&mut broker.connect(), 4);
+    for sequence in [0, 20] {
+        assert_eq!(
+            broker.connect().produce(TOPIC, &idempotent(sequence)),
+            Ok(1 + i64::from(sequence))
+        );
+    }
+    broker.kill_and_restart();
+    assert_eq!(broker.connect().produce(TOPIC, &idempotent(20)), Ok(21), "stored TWICE");
+    assert!(has_stored_batches(&broker.0.log_dir(0)));
+}
+
+/// Makes a node the leader, and connects to it.
+fn lead(servers: &Servers, number: usize) -> Connection {
+    until("the leader responds", || {
+        block_on(servers.run(number, &format!("cluster lead {}", ["a", "b", "c"][number]))).ok()?;
+        let mut connection = Connection::to(&servers.kafka[number]);
+        connection.offset_at(TOPIC, LATEST).ok().map(|_| connection)
+    })
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_cluster_stores_batches_once_all_nodes_may_and_each_node_knows_their_producers() {
+    let mut servers = Servers::stopped_with_kafka(3, &[]);
+    servers.flags[2].push("--compatible-with=0.1.3".to_owned());
+    let mut servers = block_on(servers.start_first(3));
+    create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 4);
+    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0)), Ok(1));
+    assert!(!has_stored_batches(&servers.log_dir(0)), "an OLD node could get a stored batch");
+
+    assert!(servers.end(2, Signal::TERM));
+    servers.flags[2].pop();
+    servers.start_one(2);
+    block_on(servers.wait_for_status(2, "/readyz", 200));
+    let mut sequence = 0;
+    until("a batch is stored as it came", || {
+        sequence += 20;
+        assert_eq!(
+            lead(&servers, 0).produce(TOPIC, &idempotent(sequence)),
+            Ok(1 + i64::from(sequence))
+        );
+        has_stored_batches(&servers.log_dir(0)).then_some(())
+    });
+    let first = 1 + i64::from(sequence);
+    assert_eq!(lead(&servers, 1).produce(TOPIC, &idempotent(sequence)), Ok(first), "stored TWICE");
+    let fetched = Fetcher::new(&servers.kafka[1], "kgo").read_from(first).expect("records");
+    assert_eq!((fetched.len(), n_stored_records(&servers)), (20, 20));
+
+    // A follower whose copy of the batch is damaged gets the records from a peer.
+    let read = format!("read --log {TOPIC} --output json");
+    let records = block_on(servers.run(2, &read)).expect("records");
+    let path = store_in(&servers.log_dir(2));
+    let store = std::fs::read(&path).expect("a store");
+    let magic = store.windows(4).rposition(|bytes| bytes == b"\x28\xB5\x2F\xFD").expect("a batch");
+    let file = OpenOptions::new().write(true).open(path).expect("a store");
+    file.write_all_at(b"damage", magic as u64).expect("written");
+    assert_eq!(block_on(servers.run(2, &read)), Ok(records));
+}
