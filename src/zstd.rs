@@ -9,44 +9,57 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 /// longer limit on bodies allows larger windows.
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
+/// Most senders don't declare the length, so data is decoded into a buffer of this size that is reused. A new buffer that
+/// is large enough would take fresh pages from the system each time, which costs more than a copy.
+pub(crate) const REUSED_BYTES: usize = 1 << 20;
+
 /// Decodes with the C library, which is several times as fast as [`Zstd`]. It writes straight into a buffer, so no
 /// window takes memory. Returns `None` if the data is damaged or has more than `max_bytes`: [`Zstd`] then says which.
 #[cfg(feature = "zstd")]
 pub(crate) fn decode_quickly(compressed: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
+    let decoded = match with_decoded(compressed, <[u8]>::to_vec) {
+        None if max_bytes > REUSED_BYTES => {
+            let mut out = Vec::with_capacity(max_bytes);
+            ::zstd::zstd_safe::decompress(&mut out, compressed).ok()?;
+            out.shrink_to_fit();
+            out
+        }
+        decoded => decoded?,
+    };
+    (decoded.len() <= max_bytes).then_some(decoded)
+}
+
+/// Like [`decode_quickly`] for at most [`REUSED_BYTES`], but lends them to `work` and makes no copy.
+#[cfg(feature = "zstd")]
+pub(crate) fn with_decoded<T>(compressed: &[u8], work: impl FnOnce(&[u8]) -> T) -> Option<T> {
     use ::zstd::zstd_safe::DCtx;
 
     use crate::locks::Mutex;
 
-    /// Most senders don't declare the length, so data is decoded into a buffer of this size, and then copied. A new
-    /// buffer that is large enough would take fresh pages from the system each time, which costs more than the copy.
-    const BUFFER_BYTES: usize = 1 << 20;
     const MAX_IDLE: usize = 4;
 
     static IDLE: Mutex<Vec<(DCtx<'static>, Vec<u8>)>> = Mutex::new(Vec::new());
 
     let idle = IDLE.lock().pop();
     let (mut context, mut buffer) =
-        idle.unwrap_or_else(|| (DCtx::create(), Vec::with_capacity(BUFFER_BYTES)));
-    let decoded = match context.decompress(&mut buffer, compressed) {
-        Ok(_) => Some(buffer.clone()),
-        Err(_) if max_bytes <= BUFFER_BYTES => None,
-        Err(_) => {
-            let mut out = Vec::with_capacity(max_bytes);
-            let decoded = context.decompress(&mut out, compressed);
-            out.shrink_to_fit();
-            decoded.is_ok().then_some(out)
-        }
-    };
+        idle.unwrap_or_else(|| (DCtx::create(), Vec::with_capacity(REUSED_BYTES)));
+    let result = context.decompress(&mut buffer, compressed).ok().map(|_| work(&buffer));
     let mut idle = IDLE.lock();
     if idle.len() < MAX_IDLE {
         idle.push((context, buffer));
     }
-    decoded.filter(|out| out.len() <= max_bytes)
+    result
 }
 
 /// Leaves all data to [`Zstd`], since this build lacks the C library.
 #[cfg(not(feature = "zstd"))]
 pub(crate) const fn decode_quickly(_: &[u8], _: usize) -> Option<Vec<u8>> {
+    None
+}
+
+/// See [`decode_quickly`].
+#[cfg(not(feature = "zstd"))]
+pub(crate) fn with_decoded<T>(_: &[u8], _: impl FnOnce(&[u8]) -> T) -> Option<T> {
     None
 }
 

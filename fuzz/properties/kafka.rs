@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 
+use crate::log::producers::Content;
 use crate::log::{
     BatchCodec, CompressedRecords, Headers, Offset, Position, RecordRef, extend_checksum,
 };
@@ -90,10 +91,12 @@ fn check_batch(bytes: &Bytes) {
     let Some(batch) = decompress(bytes).filter(|it| it.check_length(1 << 20).is_ok()) else {
         return;
     };
-    let Ok(records) = batch.decode() else { return };
-    if let Some(compressed) = &batch.compressed {
-        check_stored(compressed, &records);
+    let records = batch.decode();
+    let prepared = RecordBatch::check(bytes).ok().and_then(|batch| batch.prepare(|_| true));
+    if let Some(compressed) = prepared.and_then(|batch| batch.storable) {
+        check_stored(&compressed, records.as_ref().expect("an invalid batch isn't stored"));
     }
+    let Ok(records) = records else { return };
     let stored = (0..).zip(&records).map(|(offset, record)| RecordRef {
         offset: Offset(offset),
         headers: Headers::listed(&record.headers),
@@ -119,7 +122,8 @@ fn check_batch(bytes: &Bytes) {
 }
 
 fn check_stored(compressed: &CompressedRecords, records: &[NewRecord]) {
-    assert_eq!(compressed.summary().n_records, records.len() as u64);
+    assert_eq!(NewRecord::all_of(compressed), records);
+    assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
     let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
     let mut writer = BatchWriter::new(options, 0);
     crate::log::fuzzing_stored_batch::with_frame(compressed, |stored| writer.push_stored(stored))

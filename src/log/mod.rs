@@ -94,12 +94,10 @@ pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::pack::ONLY_GAPS;
 pub(crate) use format::producer::ProducerStamp;
 pub(crate) use format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
-pub(crate) use format::stored_batch::{
-    BatchSummary, CompressedRecords, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame,
-};
+pub(crate) use format::stored_batch::{BatchSummary, CompressedRecords, StoredBatch, StoredFrame};
 pub(crate) use format::{batch_decoders, kafka_fields};
 pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
-pub(crate) use writing::batch::{Compressed, Origin, check_batch};
+pub(crate) use writing::batch::{Origin, check_batch};
 pub(crate) use writing::writer::WriteBuffer;
 
 #[cfg(feature = "directory")]

@@ -29,7 +29,7 @@ use super::{
     Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
-use crate::log::producers::{Content, DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
+use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     CommittedLog, Frames, Log, LogError, Offset, SegmentSize, TimeRules, max_segment_bytes,
 };
@@ -132,20 +132,26 @@ impl LocalLog {
         if let Some(rejection) = &self.storage.disk.borrow().rejection {
             return Err(rejection.clone());
         }
-        if self.slot.requires_keys.load(Ordering::Relaxed) {
+        let requires_keys = self.slot.requires_keys.load(Ordering::Relaxed);
+        let rules =
+            self.slot.owner.as_ref().map(|owner| owner.time_rules(&self.slot)).unwrap_or_default();
+        if options.compressed.is_some()
+            && options.storable(requires_keys, rules, now_us()).is_none()
+        {
+            batch.records = options.records(&batch).into_owned();
+            options.compressed = None;
+        }
+        if requires_keys {
             NewRecord::check_keys(&batch.records)?;
         }
-        let rules = self.slot.owner.as_ref().map(|owner| owner.time_rules(&self.slot));
-        if let Some(rules) = rules.filter(|rules| *rules != TimeRules::default())
+        if rules != TimeRules::default()
             && let Cow::Owned(records) = time_rules::following(&batch.records, rules, now_us())?
         {
             batch.records = records;
-            options.compressed = None;
         }
-        let (mut job, pending) = self.storage.budget.admit(batch, self.slot.meter.start()).await?;
-        let records = job.batch.records.iter().map(NewRecord::borrowed);
-        job.producer = producer.map(|producer| (producer.claim, Content::of(records)));
-        job.options = options;
+        let (mut job, pending) =
+            self.storage.budget.admit(batch, options, self.slot.meter.start()).await?;
+        job.producer = producer.map(|producer| (producer.claim, job.options.content(&job.batch)));
         self.storage.pool.push(&self.slot, job)?;
         Ok(pending)
     }

@@ -30,6 +30,17 @@ impl NewRecord {
         NewRecord { value: value.into(), ..NewRecord::default() }
     }
 
+    /// The records of a batch that can't be stored in its compressed form after all.
+    pub(crate) fn all_of(compressed: &log::CompressedRecords) -> Vec<NewRecord> {
+        compressed.map_records(|record| NewRecord {
+            value: Bytes::copy_from_slice(record.value),
+            key: record.key.map(Bytes::copy_from_slice),
+            headers: record.headers.to_vec(),
+            timestamp_us: record.timestamp_us,
+            record_type: record.record_type,
+        })
+    }
+
     /// Lends the record in the form that the log takes.
     pub(crate) fn borrowed(&self) -> log::NewRecord<'_> {
         log::NewRecord {

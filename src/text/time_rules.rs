@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use super::new_record::NewRecord;
-use crate::log::{Reserved, TimeRules};
+use crate::log::{CompressedRecords, Reserved, TimeRules};
 
 /// How far in the future a timestamp may be, and still become the record's time in the log. Times never decrease in a
 /// log, so a later one would become the time of all records that follow, and keep retention from removing them.
@@ -69,6 +69,12 @@ impl NewRecord {
         }
         rules.max_ahead.map_or(Ok(()), |max_ahead| self.limit_time(max_ahead, now_us))
     }
+}
+
+/// Whether the rules neither change nor reject any of these records.
+pub(crate) fn leave_alone(records: &CompressedRecords, rules: TimeRules, now_us: u64) -> bool {
+    NewRecord { timestamp_us: Some(records.max_timestamp_us()), ..NewRecord::default() }
+        .follows(rules, now_us)
 }
 
 /// The records as their topic stores them. They are copied only if one has to change.

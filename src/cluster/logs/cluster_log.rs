@@ -126,9 +126,10 @@ impl ClusterLog {
         }
         let queue = &self.frontend.queue;
         let deadline = Submission::deadline();
-        let (mut job, pending) = queue.admit(batch, self.meter.start()).await?;
+        let (mut job, pending) = queue.admit(batch, options, self.meter.start()).await?;
         let log = (self.log.name.clone(), self.log.id);
         let batch = std::mem::take(&mut job.batch);
+        let options = std::mem::take(&mut job.options);
         let request = Arc::new(Request::Append { log, batch, producer, options });
         queue.send(Submission {
             request,

@@ -24,7 +24,7 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::producers::{Content, Decision, MAX_TABLES_BYTES, ProducerTable};
+use crate::log::producers::{Decision, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
 use crate::log::{Catalog, LogError, LogId, Offset, Origin, ProducerError, check_batch};
 use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer, time_rules};
@@ -164,8 +164,7 @@ impl Decider {
         let own_limit = options.record_limit.or(settings.max_record_bytes);
         let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
         let next = self.tail(*id).extent.next;
-        let records = batch.records.iter().map(NewRecord::borrowed);
-        let producer = producer.map(|producer| (producer.claim, Content::of(records)));
+        let producer = producer.map(|producer| (producer.claim, options.content(batch)));
         while let Some((claim, content)) = &producer {
             match self.tail(*id).producers.decide(claim, *content, next)? {
                 Some(Decision::Append) => break,
@@ -179,35 +178,33 @@ impl Decider {
                 None => self.rebuild(*id).await?,
             }
         }
-        if settings.compact {
-            NewRecord::check_keys(&batch.records)?;
-        }
-        // The node that took the request has applied the rules, too, but it may not know their latest change.
-        let now_us = now_us();
-        let records =
-            match time_rules::following(&batch.records, self.catalog.time_rules(name), now_us) {
-                Ok(records) => records,
-                Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
-            };
-        let compressed = match records {
-            Cow::Borrowed(_) if self.catalog.has_stored_batches => {
-                options.to_compressed(producer.map(|(_, content)| content))
-            }
-            _ => None,
-        };
-        let records = records.iter().map(NewRecord::borrowed);
-        let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
         let mut extent = self.tail(*id).extent;
         let origin = Origin {
             producer: producer.map(|(claim, _)| claim.stamp),
             transaction: producer.map_or(0, |(claim, _)| claim.transaction),
             keeps_times: options.keeps_times,
         };
-        let frames = self.frames(*id);
-        if let Some(compressed) = compressed {
-            extent.append_compressed(frames, compressed, origin);
-            self.stored_batch_bytes += compressed.records.bytes().len();
+        // The node that took the request has applied the rules, too, but it may not know their latest change.
+        let rules = self.catalog.time_rules(name);
+        let now_us = now_us();
+        if self.catalog.has_stored_batches
+            && let Some(records) = options.storable(settings.compact, rules, now_us)
+        {
+            records.check_append(next, max_record_bytes)?;
+            extent.append_compressed(self.frames(*id), records, origin);
+            self.stored_batch_bytes += records.bytes().len();
         } else {
+            let records = options.records(batch);
+            if settings.compact {
+                NewRecord::check_keys(&records)?;
+            }
+            let records = match time_rules::following(&records, rules, now_us) {
+                Ok(records) => records,
+                Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
+            };
+            let records = records.iter().map(NewRecord::borrowed);
+            let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
+            let frames = self.frames(*id);
             // A buffer that grows record by record is copied again and again.
             frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
             extent.append(frames, records, origin, now_us);

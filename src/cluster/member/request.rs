@@ -109,8 +109,8 @@ impl Request {
         match self {
             Request::Append { log, batch, producer, options } => peers::Proposal {
                 record_limit: options.record_limit,
-                records: batch
-                    .records
+                records: options
+                    .records(batch)
                     .iter()
                     .map(|it| options.spell_out(it.clone()).into())
                     .collect(),

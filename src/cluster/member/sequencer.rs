@@ -141,6 +141,14 @@ impl Sequencer {
     /// The bytes of a request's content, and of all of it. Rejects what no state of the logs can make acceptable.
     fn measure(&self, request: &Request) -> Result<(u64, u64), ServiceError> {
         let (content_bytes, overhead) = match request {
+            Request::Append { batch, options, .. } if options.compressed.is_some() => {
+                // A stored batch adds far less to its round than its content.
+                let size = options.size(batch);
+                return self
+                    .disk
+                    .rejection_as_leader()
+                    .map_or(Ok((size.content_bytes, size.memory_bytes)), Err);
+            }
             Request::Append { batch, .. } if batch.records.is_empty() => {
                 return Err(ServiceError::EmptyBatch);
             }

@@ -241,12 +241,12 @@ impl Submission {
             // The client may have gone.
             Reply::Change(client) => return drop(client.send(outcome)),
         };
-        let (&Outcome::Appended { first, is_duplicate }, Request::Append { batch, .. }) =
+        let (&Outcome::Appended { first, is_duplicate }, Request::Append { batch, options, .. }) =
             (&outcome, &*self.request)
         else {
             return job.answer.give(Err(outcome.into_error()));
         };
-        let n_records = batch.records.len() as u64;
+        let n_records = options.n_records(batch);
         let content_bytes = job.size.content_bytes;
         let stats = AppendStats { n_records, content_bytes, started: job.started };
         meter.appended((!is_duplicate).then_some(stats).into_iter());
@@ -280,7 +280,8 @@ mod tests {
         let mut responses = Vec::new();
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
-            let (job, pending) = queue.admit(batch.clone(), None).await.expect("capacity");
+            let (job, pending) =
+                queue.admit(batch.clone(), Default::default(), None).await.expect("capacity");
             let request = Arc::new(Request::Append {
                 log: Default::default(),
                 batch,

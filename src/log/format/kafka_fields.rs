@@ -10,6 +10,7 @@ pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Fields<'a> {
     /// A signed number in zigzag encoding.
+    #[inline]
     pub(crate) fn varint(&mut self) -> Parsed<i64> {
         let mut number = 0_u64;
         for shift in (0..64).step_by(7) {
@@ -24,6 +25,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads length-prefixed bytes. Returns `None` for null.
+    #[inline]
     pub(crate) fn bytes(&mut self) -> Parsed<Option<&'a [u8]>> {
         let length = match self.varint()? {
             -1 => return Ok(None),

@@ -7,6 +7,7 @@ pub(in crate::log) mod batch_codec;
 pub(crate) mod batch_decoders;
 pub(in crate::log) mod checksum;
 pub(in crate::log) mod compression;
+pub(in crate::log) mod content;
 pub(in crate::log) mod frame;
 pub(in crate::log) mod frame_search;
 pub(in crate::log) mod frame_source;

@@ -8,10 +8,13 @@
 //! - [`frame::decode`] rejects the frame as that of a newer version. So code that doesn't know stored batches fails,
 //!   and never takes one for a record or for damage.
 
+mod compressed_records;
 mod expansion;
+mod kafka_records;
 
 use std::ops::Range;
 
+pub(crate) use self::compressed_records::CompressedRecords;
 pub(in crate::log) use self::expansion::Expansion;
 use super::batch_codec::BatchCodec;
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
@@ -46,7 +49,7 @@ const MAX_GROWTH_BYTES: usize = 128;
 const MIN_BYTES_PER_RECORD: u64 = PREFIX_BYTES;
 
 /// The most bytes of the frames to which a batch expands.
-pub(crate) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
+pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
 
 /// What a producer's compressed records hold. It is known without decompressing them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,56 +79,6 @@ impl BatchSummary {
             && self.content_bytes <= self.plain_bytes as u64
             && self.max_timestamp_ms <= u64::MAX / 1000
             && self.base_timestamp_ms <= u64::MAX / 1000
-    }
-}
-
-/// The compressed form of a batch that is to be appended. It travels beside the checked records, and may always be
-/// dropped.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CompressedRecords {
-    summary: BatchSummary,
-    first_timestamp_ms: u64,
-    bytes: Vec<u8>,
-}
-
-impl CompressedRecords {
-    /// Copies the bytes. Returns `None` if they exceed a limit of stored batches.
-    pub(crate) fn new(
-        summary: BatchSummary,
-        first_timestamp_ms: u64,
-        bytes: &[u8],
-    ) -> Option<CompressedRecords> {
-        let is_storable = summary.is_within_limits()
-            && summary.compressed_bytes == bytes.len()
-            && first_timestamp_ms <= summary.max_timestamp_ms;
-        is_storable.then(|| CompressedRecords {
-            summary,
-            first_timestamp_ms,
-            bytes: bytes.to_vec(),
-        })
-    }
-
-    pub(crate) const fn summary(&self) -> &BatchSummary {
-        &self.summary
-    }
-
-    pub(crate) fn bytes(&self) -> &[u8] {
-        &self.bytes
-    }
-
-    /// The batch at `offset` of a log whose newest record has the time `log_time_us`. It has no producer yet.
-    pub(in crate::log) fn at(&self, offset: Offset, log_time_us: u64) -> StoredBatch {
-        StoredBatch {
-            offset,
-            term: 0,
-            timestamp_us: log_time_us.max(self.first_timestamp_ms * 1000),
-            unsynced: 0,
-            raft_index: 0,
-            producer: None,
-            producer_checksum: 0,
-            transaction: 0,
-            summary: self.summary,
-        }
     }
 }
 

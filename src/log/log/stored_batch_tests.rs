@@ -28,9 +28,8 @@ use self::memory_disk::MemoryDisk;
 use self::random::Random;
 use crate::log::producers::Content;
 use crate::log::{
-    Appended, BatchCodec, Compressed, CompressedRecords, Header, Log, LogConfig, LogError,
-    LogReader, Offset, Origin, ProducerStamp, Record, Reserved, Scan, Verdict, WriteBuffer,
-    verify_on,
+    Appended, BatchCodec, CompressedRecords, Header, Log, LogConfig, LogError, LogReader, Offset,
+    Origin, ProducerStamp, Record, Reserved, Scan, Verdict, WriteBuffer, verify_on,
 };
 use crate::text::NewRecord;
 use crate::wire::kafka::batch::RecordBatch;
@@ -83,8 +82,15 @@ impl Sample {
         let plain = writer.finish().bytes;
         let bytes = codec.map_or(plain.clone(), |codec| compress_batches(codec, &plain));
         let batch = RecordBatch::check(&bytes.into()).unwrap();
+        let compressed =
+            batch.clone().prepare(|_| true).and_then(|batch| batch.storable).map(|it| *it);
         let batch = if batch.is_compressed() { batch.decompress(2 << 20).unwrap() } else { batch };
-        Sample { records: batch.decode().unwrap(), compressed: batch.compressed, producer }
+        let records = batch.decode().unwrap();
+        if let Some(compressed) = &compressed {
+            assert_eq!(NewRecord::all_of(compressed), records);
+            assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
+        }
+        Sample { records, compressed, producer }
     }
 
     fn append_to(&self, log: &Log) -> Result<Appended, LogError> {
@@ -98,15 +104,9 @@ impl Sample {
     ) -> Result<Appended, LogError> {
         let records = self.records.iter().map(NewRecord::borrowed);
         let origin = Origin { producer: self.producer, transaction: 0, keeps_times: true };
-        let producer_checksum =
-            self.producer.map_or(0, |_| Content::of(records.clone()).checksum());
         let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
             match compressed {
-                Some(compressed) => group.add_compressed(
-                    records,
-                    Compressed { records: compressed, producer_checksum },
-                    origin,
-                ),
+                Some(compressed) => group.add_compressed(compressed, origin),
                 None => group.add(records, None, 0, origin),
             };
         });

@@ -13,10 +13,10 @@ use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
 use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::writing::batch::{Compressed, Origin};
+use crate::log::writing::batch::Origin;
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -279,13 +279,13 @@ impl Extent {
     pub(crate) fn append_compressed(
         &mut self,
         frames: &mut Vec<u8>,
-        compressed: Compressed<'_>,
+        records: &CompressedRecords,
         origin: Origin,
     ) {
-        let batch = compressed.at(self.next, self.last_timestamp_us, origin);
+        let batch =
+            records.at(self.next, self.last_timestamp_us, origin.producer, origin.transaction);
         // See `append` for `unsynced`.
-        frames
-            .extend(StoredBatch { unsynced: u32::MAX, ..batch }.encode(compressed.records.bytes()));
+        frames.extend(StoredBatch { unsynced: u32::MAX, ..batch }.encode(records.bytes()));
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }

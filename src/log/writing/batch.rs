@@ -8,7 +8,7 @@ use crate::log::format::headers::Header;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
-use crate::log::format::stored_batch::{BatchSummary, CompressedRecords, StoredBatch};
+use crate::log::format::stored_batch::BatchSummary;
 use crate::log::types::{LogError, Offset};
 
 /// A batch of records. They get consecutive offsets, and readers see all of them or none, also after
@@ -63,31 +63,6 @@ pub(crate) struct Origin {
     /// Whether the records' timestamps are those of a Kafka producer, which its consumers have to get back. If the log
     /// raises such a timestamp, the frame keeps the original in a reserved header.
     pub(crate) keeps_times: bool,
-}
-
-/// The compressed form in which a batch is to be stored.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Compressed<'a> {
-    pub(crate) records: &'a CompressedRecords,
-    /// The checksum by which the producer table knows the batch; 0 without a producer.
-    pub(crate) producer_checksum: u32,
-}
-
-impl Compressed<'_> {
-    /// The batch at `offset` of a log whose newest record has the time `log_time_us`.
-    pub(in crate::log) fn at(
-        self,
-        offset: Offset,
-        log_time_us: u64,
-        origin: Origin,
-    ) -> StoredBatch {
-        StoredBatch {
-            producer: origin.producer,
-            producer_checksum: self.producer_checksum,
-            transaction: origin.transaction,
-            ..self.records.at(offset, log_time_us)
-        }
-    }
 }
 
 /// The size of a batch, which determines the space that it needs.

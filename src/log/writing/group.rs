@@ -4,9 +4,10 @@
 
 use std::borrow::Borrow;
 
-use super::batch::{Append, BatchSize, Compressed, Origin};
+use super::batch::{Append, BatchSize, Origin};
 use super::writer::{Appended, Writer};
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::CompressedRecords;
 use crate::log::types::{EntryId, LogError, Offset};
 
 /// Appends one batch. Unlike a [`WriteGroup`] this needs no memory for results.
@@ -56,21 +57,15 @@ impl<'w> WriteGroup<'w> {
     }
 
     /// Like [`WriteGroup::add`] for a batch of a Kafka producer, which is stored in its compressed form.
-    pub(crate) fn add_compressed<'a>(
+    pub(crate) fn add_compressed(
         &mut self,
-        records: impl ExactSizeIterator<Item: Borrow<NewRecord<'a>>> + Clone,
-        compressed: Compressed<'_>,
+        records: &CompressedRecords,
         origin: Origin,
     ) -> Option<Appended> {
-        if !self.writer.can_store_batches() {
-            return self.add(records, None, 0, origin);
-        }
-        let check_and_stage = || {
-            self.writer.check_with_limit(records, None, self.record_limit)?;
-            self.prepare(BatchSize::of_compressed(compressed.records.summary()), origin)?;
-            self.writer.stage_compressed(compressed, origin)
-        };
-        let result = check_and_stage();
+        let result = self.writer.check_compressed(records, self.record_limit).and_then(|size| {
+            self.prepare(size, origin)?;
+            self.writer.stage_compressed(records, origin)
+        });
         self.note(result)
     }
 

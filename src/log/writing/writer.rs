@@ -28,11 +28,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::batch::{BatchSize, Compressed, Origin};
+use super::batch::{BatchSize, Origin};
 use super::received::{Received, ReceivedBatch};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
 use crate::log::reading::view::View;
 use crate::log::segments::index::{Index, MappedIndex};
 use crate::log::segments::open_files::OpenFiles;
@@ -248,23 +248,18 @@ impl Writer {
         Ok(self.end_batch(first_offset, transaction))
     }
 
-    /// Whether [`Writer::stage_compressed`] may be used. No part of a stored batch can be truncated.
-    pub(in crate::log) fn can_store_batches(&self) -> bool {
-        self.role.keeps_batches_whole(&self.config)
-    }
-
     /// Like [`Writer::stage`], but writes the checked records as one stored batch.
     pub(in crate::log) fn stage_compressed(
         &mut self,
-        compressed: Compressed<'_>,
+        records: &CompressedRecords,
         origin: Origin,
     ) -> Result<Appended, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
         let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
-        let batch = compressed.at(self.next, log_time_us, origin);
-        self.add_stored(batch, compressed.records.bytes());
+        let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
+        self.add_stored(batch, records.bytes());
         Ok(self.end_batch(batch.offset, origin.transaction))
     }
 

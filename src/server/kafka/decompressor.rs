@@ -16,24 +16,35 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{JoinHandle, spawn_blocking};
 
+use crate::log::BatchCodec;
 use crate::wire::kafka::batch::RecordBatch;
 
-/// The most bytes to which a batch is decompressed in advance. With default settings, clients make no larger batches.
-const MAX_BYTES: usize = 1 << 20;
-
-/// A decompressed batch, and the permit that accounts for its memory.
+/// A batch that is decompressed or checked for storing, and the permit that accounts for its memory.
 pub(super) type Decompressed = (RecordBatch, OwnedSemaphorePermit);
+
+/// The codecs whose batches a topic stores as they are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StoredCodecs {
+    None,
+    Only(BatchCodec),
+    All,
+}
 
 pub(super) struct Decompressor<'a> {
     permits: &'a Arc<Semaphore>,
+    stored: StoredCodecs,
     waiting: slice::Iter<'a, (i32, Bytes)>,
     /// The running decompressions, in the order of their batches. `None` stands for a batch that isn't compressed.
     started: VecDeque<Option<JoinHandle<Option<Decompressed>>>>,
 }
 
 impl<'a> Decompressor<'a> {
-    pub(super) fn new(permits: &'a Arc<Semaphore>, batches: &'a [(i32, Bytes)]) -> Self {
-        Decompressor { permits, waiting: batches.iter(), started: VecDeque::new() }
+    pub(super) fn new(
+        permits: &'a Arc<Semaphore>,
+        batches: &'a [(i32, Bytes)],
+        stored: StoredCodecs,
+    ) -> Self {
+        Decompressor { permits, stored, waiting: batches.iter(), started: VecDeque::new() }
     }
 
     /// Returns the next batch, or `None` if it isn't compressed or couldn't be decompressed here. The caller must have
@@ -43,12 +54,12 @@ impl<'a> Decompressor<'a> {
             let (_, bytes) =
                 self.waiting.next().filter(|(_, it)| RecordBatch::is_compressed_in(it))?;
             let permit = Arc::clone(self.permits).acquire_owned().await.ok()?;
-            self.started.push_back(Some(start(bytes.clone(), permit)));
+            self.started.push_back(Some(start(bytes.clone(), self.stored, permit)));
         }
         while let Some((_, bytes)) = self.waiting.as_slice().first() {
             if RecordBatch::is_compressed_in(bytes) {
                 let Ok(permit) = Arc::clone(self.permits).try_acquire_owned() else { break };
-                self.started.push_back(Some(start(bytes.clone(), permit)));
+                self.started.push_back(Some(start(bytes.clone(), self.stored, permit)));
             } else {
                 self.started.push_back(None);
             }
@@ -58,9 +69,14 @@ impl<'a> Decompressor<'a> {
     }
 }
 
-fn start(bytes: Bytes, permit: OwnedSemaphorePermit) -> JoinHandle<Option<Decompressed>> {
+fn start(
+    bytes: Bytes,
+    stored: StoredCodecs,
+    permit: OwnedSemaphorePermit,
+) -> JoinHandle<Option<Decompressed>> {
     spawn_blocking(move || {
-        Some((RecordBatch::check(&bytes).ok()?.decompress(MAX_BYTES).ok()?, permit))
+        let may_store = |codec| stored == StoredCodecs::All || stored == StoredCodecs::Only(codec);
+        Some((RecordBatch::check(&bytes).ok()?.prepare(may_store)?, permit))
     })
 }
 
@@ -68,6 +84,7 @@ fn start(bytes: Bytes, permit: OwnedSemaphorePermit) -> JoinHandle<Option<Decomp
 mod tests {
     use super::*;
     use crate::log::extend_checksum;
+    use crate::wire::kafka::compression::MAX_AHEAD_BYTES;
 
     /// A batch with snappy, whose one record is `n_bytes` zeros.
     fn compressed(n_bytes: usize) -> (i32, Bytes) {
@@ -92,10 +109,10 @@ mod tests {
             plain,
             compressed(2),
             compressed(3),
-            compressed(MAX_BYTES + 1),
+            compressed(MAX_AHEAD_BYTES + 1),
             compressed(4),
         ];
-        let mut decompressor = Decompressor::new(&permits, &batches);
+        let mut decompressor = Decompressor::new(&permits, &batches, StoredCodecs::None);
         let first = decompressor.next().await.expect("it is small");
         assert_eq!((permits.available_permits(), decompressor.waiting.len()), (0, 2));
         drop(first);

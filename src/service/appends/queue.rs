@@ -47,7 +47,7 @@ pub(crate) struct Job {
     pub(crate) batch: Batch,
     pub(crate) size: BatchSize,
     pub(in crate::service) producer: Option<(Claim, Content)>,
-    pub(in crate::service) options: AppendOptions,
+    pub(crate) options: AppendOptions,
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
@@ -81,10 +81,11 @@ impl QueueBudget {
     pub(in crate::service) async fn admit(
         &self,
         batch: Batch,
+        options: AppendOptions,
         started: Option<std::time::Instant>,
     ) -> Result<(Job, PendingAppend), ServiceError> {
         let span = AppendSpan::begin();
-        let size = batch.size();
+        let size = options.size(&batch);
         // A batch larger than the whole budget takes all of it, since it would wait forever for more.
         let bytes =
             size.memory_bytes.clamp(self.min_batch_bytes.into(), self.max_bytes.into()) as u32;
@@ -98,16 +99,8 @@ impl QueueBudget {
             }
         };
         let (answer, pending) = PendingAppend::new();
-        let job = Job {
-            batch,
-            size,
-            producer: None,
-            options: AppendOptions::default(),
-            answer,
-            started,
-            span,
-            _permit: permit,
-        };
+        let job =
+            Job { batch, size, producer: None, options, answer, started, span, _permit: permit };
         Ok((job, pending))
     }
 
@@ -140,9 +133,10 @@ impl<T> Queue<T> {
     pub(crate) async fn admit(
         &self,
         batch: Batch,
+        options: AppendOptions,
         started: Option<std::time::Instant>,
     ) -> Result<(Job, PendingAppend), ServiceError> {
-        self.budget.admit(batch, started).await
+        self.budget.admit(batch, options, started).await
     }
 
     pub(crate) fn send(&self, item: T) -> Result<(), ServiceError> {
@@ -164,7 +158,7 @@ mod tests {
 
     impl Queue<Job> {
         async fn push(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-            let (job, pending) = self.admit(batch, None).await?;
+            let (job, pending) = self.admit(batch, AppendOptions::default(), None).await?;
             self.send(job).map(|()| pending)
         }
     }

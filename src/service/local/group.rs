@@ -152,13 +152,10 @@ fn decide_and_write(
                     };
                     let expected = job.batch.expected_offset;
                     group.record_limit = job.options.record_limit;
-                    let added =
-                        match job.options.to_compressed(job.producer.map(|(_, content)| content)) {
-                            Some(compressed) => {
-                                group.add_compressed(records.iter(), compressed, origin)
-                            }
-                            None => group.add(records.iter(), expected, 0, origin),
-                        };
+                    let added = match &job.options.compressed {
+                        Some(compressed) => group.add_compressed(compressed, origin),
+                        None => group.add(records.iter(), expected, 0, origin),
+                    };
                     if let (Some(added), Some((claim, content))) = (added, job.producer) {
                         producers.table.note(claim.stamp, content, added.first_offset);
                     }
@@ -213,7 +210,7 @@ fn duplicate(log: &Log, job: &Job, first_offset: Offset, staged: &[Option<Offset
     if let Some(number) = staged.iter().position(|staged| *staged == Some(first_offset)) {
         return Plan::Repeats(number);
     }
-    let last_offset = first_offset.plus(job.batch.records.len() as u64 - 1);
+    let last_offset = first_offset.plus(job.options.n_records(&job.batch) - 1);
     Plan::Stored(Appended { first_offset, last_offset, durability: log.config().sync.durability() })
 }
 
@@ -222,7 +219,7 @@ fn deliver((jobs, results, meter): Results) {
         |result: &Result<Receipt, _>| result.as_ref().is_ok_and(|receipt| !receipt.is_duplicate);
     let appended = jobs.iter().zip(&results).filter(|(_, result)| is_new(result));
     meter.appended(appended.map(|(job, _)| AppendStats {
-        n_records: job.batch.records.len() as u64,
+        n_records: job.options.n_records(&job.batch),
         content_bytes: job.size.content_bytes,
         started: job.started,
     }));

@@ -110,8 +110,12 @@ impl LogHandle {
         match &self.copy {
             Some(copy) => copy.submit_with(batch, producer, options),
             None => {
-                let records = batch.records.into_iter().map(|record| options.spell_out(record));
-                self.submit_by(Batch { records: records.collect(), ..batch }, producer)
+                let records = options
+                    .records(&batch)
+                    .iter()
+                    .map(|it| options.spell_out(it.clone()))
+                    .collect();
+                self.submit_by(Batch { records, ..batch }, producer)
             }
         }
     }

@@ -3,12 +3,12 @@
 use bytes::{Buf, Bytes};
 
 use super::batch_header::{CHECKSUMMED_AT, CONTROL_BIT, HEADER_BYTES, MAGIC_AT, TRANSACTIONAL_BIT};
-use super::compression::{Decompressed, decompress, too_large};
+use super::compression::{decompress, too_large, with_decompressed};
 use super::error_code::{
     CORRUPT_MESSAGE, Failure, INVALID_RECORD, MESSAGE_TOO_LARGE, UNSUPPORTED_FOR_MESSAGE_FORMAT,
 };
+use super::framing;
 use super::oversized::is_stub;
-use super::storable::storable;
 use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
 use crate::log::{BatchCodec, CompressedRecords, Header, Reserved, extend_checksum};
 use crate::text::NewRecord;
@@ -36,8 +36,8 @@ pub(crate) struct RecordBatch {
     base_timestamp: i64,
     n_records: usize,
     records: Bytes,
-    /// Once the batch is decompressed: its compressed form, if the log may store that.
-    pub(crate) compressed: Option<CompressedRecords>,
+    /// Set by [`RecordBatch::prepare`] if the records are valid, and a log could store them as they are.
+    pub(crate) storable: Option<Box<CompressedRecords>>,
 }
 
 fn invalid(reason: &str) -> Failure {
@@ -114,7 +114,7 @@ impl RecordBatch {
             base_timestamp,
             n_records: count as usize,
             records: bytes.slice(HEADER_BYTES..),
-            compressed: None,
+            storable: None,
         })
     }
 
@@ -132,15 +132,26 @@ impl RecordBatch {
 
     /// Returns the batch with its records decompressed. Fails if they take more than `max_bytes`.
     pub(crate) fn decompress(self, max_bytes: usize) -> Result<RecordBatch, Failure> {
-        let Decompressed { plain, can_log_decode } =
-            decompress(self.codec, &self.records, max_bytes)?;
-        let compressed = match BatchCodec::with_number(self.codec.cast_unsigned().into()) {
-            Some(codec) if can_log_decode => {
-                storable(codec, &self.records, &plain, self.base_timestamp)
+        let plain = decompress(self.codec, &self.records, max_bytes)?;
+        Ok(RecordBatch { records: plain.into(), codec: 0, ..self })
+    }
+
+    /// Decompresses a batch of the usual size. If `may_store` accepts its codec, and it could be a stored batch, it gets
+    /// [`RecordBatch::storable`] and stays compressed. Returns `None` if it is larger, or can't be decompressed.
+    pub(crate) fn prepare(self, may_store: impl FnOnce(BatchCodec) -> bool) -> Option<RecordBatch> {
+        let codec = BatchCodec::with_number(self.codec.cast_unsigned().into())?;
+        let compressed = self.records.clone();
+        with_decompressed(codec, &compressed, |plain| {
+            if may_store(codec)
+                && framing::is_usual(codec, &compressed, plain.len())
+                && let Ok(base_ms) = u64::try_from(self.base_timestamp)
+                && let Some(records) = CompressedRecords::check(codec, &compressed, plain, base_ms)
+                && records.summary().n_records == self.n_records as u64
+            {
+                return RecordBatch { storable: Some(Box::new(records)), ..self };
             }
-            _ => None,
-        };
-        Ok(RecordBatch { records: plain.into(), codec: 0, compressed, ..self })
+            RecordBatch { records: Bytes::copy_from_slice(plain), codec: 0, ..self }
+        })
     }
 
     /// An upper bound on the memory that it takes to decompress the batch to at most `max_bytes` and to decode it.

@@ -207,7 +207,7 @@ impl BatchHeader {
             return Ok(records);
         }
         match decompress(self.attributes & CODEC_BITS, &records, max_bytes) {
-            Ok(records) => Ok(records.plain.into()),
+            Ok(records) => Ok(records.into()),
             Err(failure) if failure.code == MESSAGE_TOO_LARGE => Err(Defect::TooLarge),
             Err(failure) => Err(Defect::Corrupt(failure.message.unwrap_or_default())),
         }

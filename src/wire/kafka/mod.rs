@@ -6,7 +6,7 @@
 pub(crate) mod api_key;
 pub(crate) mod batch;
 mod batch_header;
-mod compression;
+pub(crate) mod compression;
 pub(crate) mod compressor;
 pub(crate) mod consumed;
 mod decode;
@@ -17,7 +17,6 @@ pub(crate) mod oversized;
 pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;
-mod storable;
 pub(crate) mod transactions;
 pub(crate) mod unsupported;
 pub(crate) mod writer;

@@ -9,13 +9,11 @@
 
 use std::ops::Range;
 
-use super::{MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
+use super::kafka_records::KafkaRecords;
+use super::{BatchSummary, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::frame::{self, BatchFields, Stamp};
-use crate::log::format::headers::Header;
-use crate::log::format::kafka_fields::{Fields, MALFORMED, Parsed};
-use crate::log::format::record::NewRecord;
-use crate::log::format::reserved_headers::Reserved;
+use crate::log::format::kafka_fields::{MALFORMED, Parsed};
 use crate::log::format::{batch_decoders, compression};
 use crate::log::types::{CorruptReason, Offset};
 
@@ -37,7 +35,7 @@ pub(in crate::log) struct Expansion {
 
 impl Expansion {
     pub(super) fn of(stored: &StoredFrame<'_>) -> Result<Expansion, CorruptReason> {
-        let plain = decompress(stored)?;
+        let plain = decompress(&stored.batch.summary, stored.compressed)?;
         Expansion::of_plain(&stored.batch, &plain).map_err(|_| MISMATCH)
     }
 
@@ -47,12 +45,10 @@ impl Expansion {
         let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);
         let mut bounds = Vec::with_capacity(n_records + 1);
         bounds.push(0);
-        let mut records =
-            KafkaRecords { rest: Fields(plain), content_bytes: 0, max_timestamp_ms: 0 };
-        let mut headers = Vec::new();
+        let mut records = KafkaRecords::new(plain, summary.base_timestamp_ms);
         let mut timestamp_us = batch.timestamp_us;
         for number in 0..summary.n_records {
-            let record = records.next(summary.base_timestamp_ms, &mut headers)?;
+            let record = records.next_record()?;
             let own_us = record.timestamp_us.unwrap_or(0);
             if number == 0 && own_us > timestamp_us {
                 return Err(MALFORMED);
@@ -75,7 +71,7 @@ impl Expansion {
             }
             bounds.push(frames.len() as u32);
         }
-        let is_as_described = records.rest.0.is_empty()
+        let is_as_described = records.is_at_end()
             && records.content_bytes == summary.content_bytes
             && records.max_timestamp_ms == summary.max_timestamp_ms;
         if is_as_described {
@@ -105,13 +101,16 @@ impl Expansion {
     }
 }
 
-fn decompress(stored: &StoredFrame<'_>) -> Result<Vec<u8>, CorruptReason> {
-    let n_bytes = stored.batch.summary.plain_bytes;
-    let plain = match stored.batch.summary.codec {
-        BatchCodec::Gzip => batch_decoders::gzip(stored.compressed, n_bytes).ok(),
-        BatchCodec::Snappy => batch_decoders::snappy(stored.compressed, n_bytes).ok(),
-        BatchCodec::Lz4 => batch_decoders::lz4(stored.compressed, n_bytes).ok(),
-        BatchCodec::Zstd => match compression::decompress(stored.compressed, n_bytes) {
+pub(super) fn decompress(
+    summary: &BatchSummary,
+    compressed: &[u8],
+) -> Result<Vec<u8>, CorruptReason> {
+    let n_bytes = summary.plain_bytes;
+    let plain = match summary.codec {
+        BatchCodec::Gzip => batch_decoders::gzip(compressed, n_bytes).ok(),
+        BatchCodec::Snappy => batch_decoders::snappy(compressed, n_bytes).ok(),
+        BatchCodec::Lz4 => batch_decoders::lz4(compressed, n_bytes).ok(),
+        BatchCodec::Zstd => match compression::decompress(compressed, n_bytes) {
             // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch
             // must not look like damage, which a repair would discard.
             Err(_) if !compression::CAN_COMPRESS => return Err(CorruptReason::Newer),
@@ -119,58 +118,4 @@ fn decompress(stored: &StoredFrame<'_>) -> Result<Vec<u8>, CorruptReason> {
         },
     };
     plain.filter(|plain| plain.len() == n_bytes).ok_or(UNDECODABLE)
-}
-
-/// The unread records of a batch in Kafka's encoding, and totals of those that were read.
-struct KafkaRecords<'a> {
-    rest: Fields<'a>,
-    content_bytes: u64,
-    max_timestamp_ms: u64,
-}
-
-impl<'a> KafkaRecords<'a> {
-    /// Reads a record. `headers` is the buffer for its headers, which include the reserved ones for nulls.
-    fn next<'h>(
-        &mut self,
-        base_timestamp_ms: u64,
-        headers: &'h mut Vec<Header>,
-    ) -> Parsed<NewRecord<'h>>
-    where
-        'a: 'h,
-    {
-        let [_attributes, fields @ ..] = self.rest.bytes()?.unwrap_or_default() else {
-            return Err(MALFORMED);
-        };
-        let mut fields = Fields(fields);
-        let timestamp_ms =
-            base_timestamp_ms.checked_add_signed(fields.varint()?).ok_or(MALFORMED)?;
-        self.max_timestamp_ms = self.max_timestamp_ms.max(timestamp_ms);
-        let _offset_delta = fields.varint()?;
-        let key = self.content(&mut fields)?;
-        let value = self.content(&mut fields)?;
-        let mut reserved = Reserved { is_value_null: value.is_none(), ..Reserved::default() };
-        headers.clear();
-        for _ in 0..fields.varint()? {
-            let name = str::from_utf8(self.content(&mut fields)?.ok_or(MALFORMED)?);
-            let name = name.map_err(|_| MALFORMED)?.to_owned();
-            let value = self.content(&mut fields)?;
-            if value.is_none() {
-                reserved.null_headers.push(headers.len());
-            }
-            headers.push(Header { name, value: value.unwrap_or_default().to_vec() });
-        }
-        if !fields.0.is_empty() {
-            return Err(MALFORMED);
-        }
-        reserved.append_to(headers);
-        let timestamp_us = Some(timestamp_ms.checked_mul(1000).ok_or(MALFORMED)?);
-        Ok(NewRecord { key, headers, timestamp_us, ..NewRecord::new(value.unwrap_or_default()) })
-    }
-
-    /// Reads a key, a value or a part of a header, and counts its bytes.
-    fn content(&mut self, fields: &mut Fields<'a>) -> Parsed<Option<&'a [u8]>> {
-        let bytes = fields.bytes()?;
-        self.content_bytes += bytes.map_or(0, <[u8]>::len) as u64;
-        Ok(bytes)
-    }
 }

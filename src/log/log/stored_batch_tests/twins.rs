@@ -131,7 +131,7 @@ fn the_tail_is_not_truncated_inside_a_stored_batch() {
 }
 
 #[test]
-fn a_batch_beyond_a_limit_is_neither_stored_nor_read() {
+fn a_batch_beyond_a_limit_is_not_read() {
     let sample = Sample::random(&mut Random::new(1), 0, 20, Some(BatchCodec::Zstd));
     let compressed = sample.compressed.unwrap();
     let usual = *compressed.summary();
@@ -142,14 +142,17 @@ fn a_batch_beyond_a_limit_is_neither_stored_nor_read() {
         (BatchSummary { plain_bytes: 511, content_bytes: 0, ..usual }, "short"),
         (BatchSummary { n_records: 0, ..usual }, "empty"),
     ] {
-        assert!(
-            CompressedRecords::new(summary, 0, compressed.bytes()).is_none(),
-            "a {what} batch is stored"
-        );
-        let batch = crate::log::StoredBatch { summary, ..compressed.at(Offset(0), 0) };
+        let batch = crate::log::StoredBatch { summary, ..compressed.at(Offset(0), 0, None, 0) };
         assert!(
             StoredFrame::decode(&batch.encode(compressed.bytes())).is_none(),
             "a {what} batch is read"
         );
     }
+}
+
+#[test]
+fn records_that_compress_to_fewer_than_eight_bytes_each_are_not_stored_whole() {
+    let record = Record { timestamp_us: Some(1000), ..Record::default() };
+    let sample = Sample::of(&vec![record; 200], Some(BatchCodec::Zstd), None);
+    assert!(sample.compressed.is_none(), "a DENSE batch is stored");
 }

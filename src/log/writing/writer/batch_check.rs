@@ -5,6 +5,7 @@ use std::borrow::Borrow;
 use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::CompressedRecords;
 use crate::log::segments::index::{ENTRY_BYTES, Index};
 use crate::log::types::{LogError, Offset, TransactionError};
 use crate::log::writing::batch::{BatchSize, check_batch};
@@ -37,6 +38,19 @@ impl Writer {
             return Err(LogError::BatchTooLarge { bytes: most, max: MAX_BATCH_BYTES });
         }
         Ok(size)
+    }
+
+    /// Like [`Writer::check_with_limit`], for a stored batch.
+    pub(in crate::log) fn check_compressed(
+        &self,
+        records: &CompressedRecords,
+        record_limit: Option<u64>,
+    ) -> Result<BatchSize, LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        records.check_append(self.next, record_limit.unwrap_or(self.config.max_record_bytes))?;
+        Ok(BatchSize::of_compressed(records.summary()))
     }
 
     /// Rejects a batch of a transaction that isn't open in this log. The number 0 stands for no transaction.

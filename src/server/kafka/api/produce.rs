@@ -11,7 +11,7 @@ use super::stored_batches;
 use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
-use crate::server::kafka::decompressor::{Decompressed, Decompressor};
+use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;
 use crate::server::kafka::fencing::{number_for_batch, producer_epoch};
 use crate::server::kafka::producer_codecs::CompressedBatch;
@@ -97,7 +97,12 @@ pub(in crate::server::kafka) async fn submit(
         let topic = checked.clone().and_then(|()| call.led_topic(&name, Action::Produce));
         let mut partitions = Vec::with_capacity(batches.len());
         let permitted = if topic.is_ok() { &batches[..] } else { &[] };
-        let mut decompressor = Decompressor::new(&call.broker.decompressions, permitted);
+        let is_compressed = permitted.iter().any(|(_, bytes)| RecordBatch::is_compressed_in(bytes));
+        let codecs = match topic.as_ref().ok().and_then(|topic| topic.partition(0)) {
+            Some(first) if is_compressed => stored_batches::stored_codecs(call, &first),
+            _ => StoredCodecs::None,
+        };
+        let mut decompressor = Decompressor::new(&call.broker.decompressions, permitted, codecs);
         for &(index, ref bytes) in &batches {
             let producer = RecordBatch::producer_in(bytes);
             let listed = producer.map(|producer| unacknowledged.add((&name, index), producer));
@@ -222,15 +227,51 @@ async fn submit_batch(
             producer.starting_anywhere()
         }
     });
-    let budget = &call.broker.decoding_budget;
     let own_limit = log.info().max_record_bytes;
     // Kafka compares a topic's limit with the compressed batch. If that fits, only the server limits its records.
     let fits_compressed = RecordBatch::is_compressed_in(bytes) && bytes.len() as u64 <= own_limit;
     let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
     let max_record_bytes = record_limit.unwrap_or(own_limit);
+    let timed_log = log.time_rules().is_append_time.then(|| log.clone());
+    let mut options = AppendOptions { record_limit, keeps_times: true, compressed: None };
+    let pending = if let Some(records) = batch.storable.take()
+        && stored_batches::may_store(
+            call,
+            log,
+            &records,
+            max_record_bytes,
+            is_compacted(call, name),
+        )
+        .await
+    {
+        // The first record decides whether the server warns of old times.
+        let first =
+            NewRecord { timestamp_us: Some(records.first_timestamp_us()), ..NewRecord::default() };
+        call.broker.logs.count_expired(name, log, &[first]).await;
+        options.compressed = Some(records);
+        log.submit_with(Batch::default(), producer, options).await?
+    } else {
+        // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
+        let (batch, _memory) =
+            decode(call, batch, (name, log), max_record_bytes, timed_log.is_some()).await?;
+        call.broker.logs.count_expired(name, log, &batch.records).await;
+        log.submit_with(batch, producer, options).await?
+    };
+    let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
+    Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+}
+
+/// Decodes and checks the records of a batch. Returns them with the reservation of their memory.
+async fn decode(
+    call: &Call<'_>,
+    mut batch: RecordBatch,
+    (name, log): (&LogName, &LogHandle),
+    max_record_bytes: u64,
+    is_append_time: bool,
+) -> Result<(Batch, Reservation), Failure> {
+    let budget = &call.broker.decoding_budget;
     let max_bytes = MAX_BATCH_BYTES.max(max_record_bytes + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
-    // This reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
     let mut memory = match batch.memory_bytes(max_bytes) {
         ..=FREE_BYTES => Reservation::default(),
         n_bytes => budget.reserve(n_bytes).await,
@@ -240,10 +281,8 @@ async fn submit_batch(
         batch = decompressed
             .map_err(|error| ServiceError::Internal { message: error.to_string() })??;
     }
-    let timed_log = log.time_rules().is_append_time.then(|| log.clone());
-    let compressed = batch.compressed.take();
     let mut batch = Batch { records: batch.decode()?, expected_offset: None };
-    if timed_log.is_some() {
+    if is_append_time {
         // The log would do this too, but on a copy of the records.
         batch.records.iter_mut().for_each(NewRecord::forget_times);
     }
@@ -255,19 +294,7 @@ async fn submit_batch(
     if is_compacted(call, name) {
         check_keys(&batch.records)?;
     }
-    call.broker.logs.count_expired(name, log, &batch.records).await;
-    let compressed = match compressed {
-        Some(compressed)
-            if stored_batches::may_store(call, name, &batch.records, &compressed).await =>
-        {
-            Some(Box::new(compressed))
-        }
-        _ => None,
-    };
-    let options = AppendOptions { record_limit, keeps_times: true, compressed };
-    let pending = log.submit_with(batch, producer, options).await?;
-    let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
-    Ok(Submitted { pending, is_pipelined, timed_log, compressed })
+    Ok((batch, memory))
 }
 
 /// Adds the header with the producer's timestamp to each record that it could make too large. The limit then counts

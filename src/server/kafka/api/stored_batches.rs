@@ -1,47 +1,53 @@
 //! Decides whether a produced batch is stored as its producer has compressed it. Any other is stored record by record,
 //! and readers can't tell the difference.
 
-use crate::log::{
-    BatchCodec, Change, CompressedRecords, LogName, MAX_EXPANDED_BYTES, Offset, Origin, check_batch,
-};
+use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, TimeRules};
 use crate::server::kafka::call::Call;
-use crate::service::NewRecord;
+use crate::server::kafka::decompressor::StoredCodecs;
+use crate::service::{LogHandle, time_rules};
+use crate::text::time::now_us;
 
-/// Whether `compressed` may be stored in the place of `records`, which have passed all checks.
+/// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
+pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
+    let backend = &call.set.backend;
+    let catalog = backend.cached_catalog();
+    let Some(first) = catalog.as_ref().and_then(|catalog| catalog.get(topic).ok()) else {
+        return StoredCodecs::None;
+    };
+    let compression = first.compression();
+    let codecs = match compression.codec {
+        Some(codec) => StoredCodecs::Only(codec),
+        None if compression.follows_producers => StoredCodecs::All,
+        None => return StoredCodecs::None,
+    };
+    let may_store = call.broker.topics.compresses_fetches
+        && !first.definition.time_rules().is_append_time
+        && backend.may_write_new_formats();
+    if may_store { codecs } else { StoredCodecs::None }
+}
+
+/// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that
+/// is rejected.
 pub(super) async fn may_store(
     call: &Call<'_>,
-    name: &LogName,
-    records: &[NewRecord],
-    compressed: &CompressedRecords,
+    log: &LogHandle,
+    records: &CompressedRecords,
+    max_record_bytes: u64,
+    requires_keys: bool,
 ) -> bool {
-    // A record without a timestamp gets the time of its append, which the compressed bytes lack.
-    records.iter().all(|record| record.timestamp_us.is_some())
-        && is_fetched(call, name, compressed.summary().codec)
-        && has_small_expansion(records)
+    let rules = log.time_rules();
+    let max_ahead = rules.max_ahead.or(Some(call.broker.max_timestamp_ahead()));
+    // The limit has to leave room for the header with a record's own time.
+    let max_content_bytes = max_record_bytes.saturating_sub(MAX_CREATED_BYTES);
+    records.check_append(log.append_offset(), max_content_bytes).is_ok()
+        && (records.has_all_keys() || !requires_keys)
+        && time_rules::leave_alone(records, TimeRules { max_ahead, ..rules }, now_us())
         && mark_catalog(call).await
 }
 
-/// Whether fetches of a log's topic have this codec, or are about to get it. Any other batch would be expanded for
-/// each fetch.
-fn is_fetched(call: &Call<'_>, name: &LogName, codec: BatchCodec) -> bool {
-    let catalog = call.set.backend.cached_catalog();
-    let topic = catalog.and_then(|it| Some(it.get(&name.topic_name()).ok()?.compression()));
-    call.broker.topics.compresses_fetches
-        && topic.is_some_and(|topic| topic.codec.map_or(topic.follows_producers, |it| it == codec))
-}
-
-fn has_small_expansion(records: &[NewRecord]) -> bool {
-    let origin = Origin { keeps_times: true, ..Origin::default() };
-    let size = check_batch(records.iter().map(NewRecord::borrowed), None, Offset(0), u64::MAX);
-    size.is_ok_and(|size| size.for_origin(origin).max_store_bytes() <= MAX_EXPANDED_BYTES)
-}
-
-/// Makes the catalog say durably that logs have stored batches. Returns `false` if it can't or mustn't say so yet.
+/// Makes the catalog say durably that logs have stored batches. Returns `false` if it can't say so yet.
 async fn mark_catalog(call: &Call<'_>) -> bool {
     let backend = &call.set.backend;
-    if !backend.may_write_new_formats() {
-        return false;
-    }
     if backend.cached_catalog().is_some_and(|catalog| catalog.has_stored_batches)
         && backend.is_catalog_durable()
     {

@@ -31,7 +31,10 @@ fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
 
 async fn push(pool: &Pool<GatedLog>, log: &Arc<GatedLog>, value: Vec<u8>) {
     let budget = QueueBudget::new(&LocalLogConfig::default());
-    let (job, _) = budget.admit(Batch::of(NewRecord::new(value)), None).await.expect("capacity");
+    let (job, _) = budget
+        .admit(Batch::of(NewRecord::new(value)), Default::default(), None)
+        .await
+        .expect("capacity");
     pool.push(log, job).expect("it is open");
 }
 
