@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import hashlib
 import json
 import re
 
@@ -11,13 +12,13 @@ from broker import KAFKAJS, PLATFORMATIC, WAIT, admin_client, consume, produce, 
 from confluent_kafka.admin import NewTopic
 from programs import KAFKA, get, run
 
-# The server compresses the former, in several blocks of snappy and lz4. It caches the producer's batches of the latter.
+# The server compresses the former, in several blocks of snappy and lz4. It stores the latter as they came.
 PLAIN = [f"{number:x<700}" for number in range(100)]
-COMPRESSED = [f"{number:y<200}" for number in range(50)]
+COMPRESSED = [f"{hashlib.sha256(bytes([number])).hexdigest():y<200}" for number in range(50)]
 VALUES = PLAIN + COMPRESSED
 
 
-def n_cached_records() -> int:
+def n_stored_records() -> int:
     (count,) = re.findall(r'^proglog_kafka_fetched_records_total{source="cache"} (\d+)', get("/metrics"), re.M)
     return int(count)
 
@@ -35,17 +36,17 @@ async def aiokafka_reads() -> list[str]:
 
 def read_with_all_clients(codec: str) -> None:
     """All clients of the manual but rsyslog, which only produces."""
-    n_before = n_cached_records()
+    n_before = n_stored_records()
     assert [message.value().decode() for message in consume("orders", len(VALUES), codec)] == VALUES
     kcat = f"timeout {WAIT} kcat -b {KAFKA} -C -e -t orders -X fetch.wait.max.ms=10"
     assert run(kcat).split() == VALUES
-    assert n_cached_records() == n_before + 2 * len(COMPRESSED), "librdkafka gets the codec"
+    assert n_stored_records() == n_before + 2 * len(COMPRESSED), "librdkafka gets the codec"
     assert run(f"{kcat} -X client.software.name=plain").split() == VALUES
     assert kafka_python_reads() == VALUES
     assert asyncio.run(asyncio.wait_for(aiokafka_reads(), WAIT)) == VALUES
     for client in KAFKAJS, PLATFORMATIC:
         run(f'{client} {KAFKA} afterCompaction "$(cat)"', json.dumps(VALUES))
-    assert n_cached_records() == n_before + 2 * len(COMPRESSED), "the others get plain records"
+    assert n_stored_records() == n_before + 2 * len(COMPRESSED), "the others get plain records"
 
 
 def check_clients_read_topics_of_every_codec() -> None:
