@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::batches::{Codec, zstd};
-use super::fetcher::{Fetcher, TOPIC, batch_of, compressible, create_topic, n_stored_records};
+use super::fetcher::{Fetcher, TOPIC, batch_of, compressible, create_topic, n_stored_records, set};
 use super::support::{Broker, block_on, until};
 use crate::kafka::{Batch, Connection, LATEST, Record};
 use crate::servers::{Servers, proglog};
@@ -20,18 +20,22 @@ fn run_in(dir: &Path, command: &str) -> String {
     block_on(proglog(&Vec::from_iter(args))).expect(command)
 }
 
-/// The first store of [`TOPIC`] in a server's directory.
-fn store_in(dir: &Path) -> PathBuf {
-    let logs =
-        std::fs::read_dir(dir.join("logs")).expect("logs").map(|it| it.expect("an entry").path());
-    let mut stores =
-        logs.filter(|path| path.to_string_lossy().contains(TOPIC)).map(|path| path.join("0.store"));
-    stores.next().expect("the topic")
+/// The files of [`TOPIC`] in a server's directory or a backup.
+fn files_in(dir: &Path) -> Vec<PathBuf> {
+    let list = |dir: &Path| {
+        std::fs::read_dir(dir).expect("a directory").map(|it| it.expect("an entry").path())
+    };
+    let topic = list(&dir.join("logs")).find(|path| path.to_string_lossy().contains(TOPIC));
+    list(&topic.expect("the topic")).collect()
 }
 
+/// Looks for the record type of their frames.
 fn has_stored_batches(dir: &Path) -> bool {
-    let store = std::fs::read(store_in(dir)).expect("a store");
-    store.windows(6).any(|bytes| bytes == b"\x20\xC8\x86\xD1\x92\x04")
+    let has_type =
+        |bytes: Vec<u8>| bytes.windows(6).any(|bytes| bytes == b"\x20\xC8\x86\xD1\x92\x04");
+    let mut stores =
+        files_in(dir).into_iter().filter(|path| path.extension().is_some_and(|it| it == "store"));
+    stores.any(|path| has_type(std::fs::read(path).expect("a store")))
 }
 
 /// Batches with nulls, headers, and timestamps that go back.
@@ -102,6 +106,17 @@ fn a_batch_with_a_time_far_ahead_is_stored_record_by_record() {
     assert!(!has_stored_batches(&broker.0.log_dir(0)), "a FUTURE time is stored");
 }
 
+#[test]
+fn a_stored_batch_is_expanded_for_a_consumer_that_gets_another_codec() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    set(&mut producer, "compression.type", "gzip");
+    let batch = Fetcher::new(broker.address(), "kgo").fetch(1).expect("records").remove(0);
+    assert_eq!((batch.codec, batch.records.len()), (1, 20), "a FORBIDDEN codec is sent");
+}
+
 fn idempotent(sequence: i32) -> Vec<u8> {
     Batch { producer: (7, 0, sequence), ..batch_of(&compressible(20), ZSTD) }.encode()
 }
@@ -125,9 +140,10 @@ fn a_retry_after_a_kill_is_not_stored_again() {
 fn lead(servers: &Servers, number: usize) -> Connection {
     until("the leader responds", || {
         block_on(servers.run(number, &format!("cluster lead {}", ["a", "b", "c"][number]))).ok()?;
-        let mut connection = Connection::to(&servers.kafka[number]);
-        connection.offset_at(TOPIC, LATEST).ok().map(|_| connection)
-    })
+        Connection::to(&servers.kafka[number]).offset_at(TOPIC, LATEST).ok()
+    });
+    // A connection from an earlier term would be closed at its first append.
+    Connection::to(&servers.kafka[number])
 }
 
 #[test]
@@ -161,7 +177,10 @@ fn a_cluster_stores_batches_once_all_nodes_may_and_each_node_knows_their_produce
     // A follower whose copy of the batch is damaged gets the records from a peer.
     let read = format!("read --log {TOPIC} --output json");
     let records = block_on(servers.run(2, &read)).expect("records");
-    let path = store_in(&servers.log_dir(2));
+    let path = files_in(&servers.log_dir(2))
+        .into_iter()
+        .find(|it| it.ends_with("0.store"))
+        .expect("a store");
     let store = std::fs::read(&path).expect("a store");
     let magic = store.windows(4).rposition(|bytes| bytes == b"\x28\xB5\x2F\xFD").expect("a batch");
     let file = OpenOptions::new().write(true).open(path).expect("a store");

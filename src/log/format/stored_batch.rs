@@ -68,7 +68,7 @@ pub(crate) struct BatchSummary {
 
 impl BatchSummary {
     /// Whether these records may be a stored batch.
-    const fn is_within_limits(&self) -> bool {
+    fn is_within_limits(&self) -> bool {
         let compressed_bytes = self.compressed_bytes;
         PLAIN_BYTES.start <= self.plain_bytes
             && self.plain_bytes < PLAIN_BYTES.end

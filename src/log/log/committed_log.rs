@@ -57,9 +57,7 @@ impl CommittedLog {
         for segment in
             self.view.segments().iter().filter(|it| it.base < range.end && range.start < it.next())
         {
-            let start =
-                if range.start > segment.base { segment.position_of(range.start)? } else { 0 };
-            n_bytes += segment.position_of(range.end)?.saturating_sub(start);
+            n_bytes += segment.expanded_bytes(range.clone())?;
         }
         Ok(n_bytes)
     }

@@ -155,8 +155,20 @@ impl<'a> PackPass<'a> {
             }
             if let Some((first_timestamp_us, last_timestamp_us)) = self.times_of(segment)? {
                 let has_trimmed = self.has_trimmed(segment)?;
+                let expanded_bytes = match segment.pack {
+                    Some(_) => segment.frame_bytes(),
+                    None => segment
+                        .expanded_bytes(segment.base..segment.next())
+                        .map_err(|error| self.view.unless_removed(segment.base, error))?,
+                };
                 let segment = Arc::clone(segment);
-                inputs.push(Input { segment, first_timestamp_us, last_timestamp_us, has_trimmed });
+                inputs.push(Input {
+                    segment,
+                    first_timestamp_us,
+                    last_timestamp_us,
+                    expanded_bytes,
+                    has_trimmed,
+                });
             }
         }
         Ok(inputs)

@@ -15,6 +15,8 @@ pub(super) struct Input {
     pub(super) segment: Arc<Segment>,
     pub(super) first_timestamp_us: u64,
     pub(super) last_timestamp_us: u64,
+    /// About the size of its frames once its stored batches are expanded.
+    pub(super) expanded_bytes: u64,
     /// Whether it still stores records that the cluster has truncated.
     pub(super) has_trimmed: bool,
 }
@@ -104,7 +106,7 @@ pub(super) fn groups(
     let mut group_bytes = 0;
     for input in inputs {
         let is_compacted = compaction.is_some_and(|compaction| compaction.takes(&input.segment));
-        let n_bytes = max_packed_bytes(&input.segment, options);
+        let n_bytes = max_packed_bytes(&input, options);
         group_bytes += n_bytes;
         let fits = is_compacted && group_bytes <= options.merge_bytes;
         match groups.last_mut().filter(|group| fits && group.continues_with(&input, options)) {
@@ -128,8 +130,8 @@ pub(super) fn groups(
 
 /// Estimates the most bytes that a segment can add to a pack. If the pass doesn't compress, a segment that is
 /// compressed now grows back to the size of its frames.
-fn max_packed_bytes(segment: &Segment, options: &PackOptions) -> u64 {
-    segment.extent().end.max(if options.compress { 0 } else { segment.frame_bytes() })
+fn max_packed_bytes(input: &Input, options: &PackOptions) -> u64 {
+    input.segment.extent().end.max(if options.compress { 0 } else { input.expanded_bytes })
 }
 
 impl MergeGroup {
@@ -148,7 +150,7 @@ impl MergeGroup {
     /// An upper bound on the size of the group's pack, with an allowance for the header of each block and for the table
     /// that lists the blocks.
     pub(super) fn max_packed_bytes(&self, options: &PackOptions) -> u64 {
-        let n_bytes: u64 = self.segments().map(|it| max_packed_bytes(it, options)).sum();
+        let n_bytes: u64 = self.inputs.iter().map(|it| max_packed_bytes(it, options)).sum();
         n_bytes + n_bytes / 100 + 4096
     }
 

@@ -156,3 +156,13 @@ fn records_that_compress_to_fewer_than_eight_bytes_each_are_not_stored_whole() {
     let sample = Sample::of(&vec![record; 200], Some(BatchCodec::Zstd), None);
     assert!(sample.compressed.is_none(), "a DENSE batch is stored");
 }
+
+#[test]
+fn a_bucket_counts_stored_batches_with_about_the_size_of_their_records() {
+    let random = &mut Random::new(1);
+    let samples = [(); 5].map(|()| Sample::random(random, 0, 110, Some(BatchCodec::Zstd)));
+    let Twins { mixed, plain, .. } = Twins::of(&samples, &LogConfig::default());
+    let [estimate, exact] =
+        [mixed, plain].map(|log| log.committed().frame_bytes(Offset(0)..Offset(550)).unwrap());
+    assert!((exact / 2..=exact).contains(&estimate), "{estimate} for {exact}");
+}

@@ -22,6 +22,13 @@ pub(in crate::log) fn rewrite(
     writer.note_time(source.head.first_timestamp_us);
     source.walk(|span| {
         let end = span.end().offset;
+        if let Span::Block(block) = &span
+            && let Some(stored) = block.stored_frame()
+            && stored.batch.offset >= offsets.start
+            && stored.expand().is_ok()
+        {
+            return writer.put_batch(&stored);
+        }
         if let Span::Block(block) = span
             && block.header.kind != BlockKind::Lost
         {

@@ -42,6 +42,8 @@ pub(super) async fn may_store(
     records.check_append(log.append_offset(), max_content_bytes).is_ok()
         && (records.has_all_keys() || !requires_keys)
         && time_rules::leave_alone(records, TimeRules { max_ahead, ..rules }, now_us())
+        // An append that is about to be rejected must not end the rollback.
+        && log.info().refusal.is_none()
         && mark_catalog(call).await
 }
 
