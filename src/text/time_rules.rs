@@ -23,6 +23,7 @@ pub(crate) struct TooFarAhead {
 
 impl NewRecord {
     /// Rejects a timestamp that is more than `max_ahead` after `now_us`.
+    #[inline]
     pub(crate) fn check_time(&self, max_ahead: Duration, now_us: u64) -> Result<(), TooFarAhead> {
         let max_ahead_us = u64::try_from(max_ahead.as_micros()).unwrap_or(u64::MAX);
         let latest_us = now_us.saturating_add(max_ahead_us);
@@ -32,6 +33,7 @@ impl NewRecord {
 
     /// Like [`NewRecord::check_time`]. An accepted timestamp that is more than an hour ahead is kept as the producer's
     /// timestamp, and the log gives the record the time of its append.
+    #[inline]
     pub(crate) fn limit_time(
         &mut self,
         max_ahead: Duration,

@@ -46,6 +46,7 @@ impl TimestampLimit {
     }
 
     /// Like [`TimestampLimit::admit`], for one of many records. They share `now`, so the clock is read at most once.
+    #[inline]
     pub(super) fn admit_at(
         self,
         record: &mut NewRecord,

@@ -206,27 +206,18 @@ impl RecordBatch {
         if *n_headers > MAX_HEADERS || count > fields.0.len() {
             return Err("has too many headers");
         }
-        let is_value_null = value.is_none();
-        let null_headers = Vec::new();
         let is_exact = u64::try_from(created_ms).is_ok_and(|ms| ms.checked_mul(1000).is_some());
-        let in_header = (!is_exact).then_some(created_ms);
-        let mut reserved = Reserved { null_headers, is_value_null, created_ms: in_header };
-        let mut headers = Vec::with_capacity(count);
-        for position in 0..count {
-            let name = str::from_utf8(fields.bytes()?.ok_or(MALFORMED)?);
-            let name = name.map_err(|_| "has a header whose name isn't UTF-8")?;
-            let value = fields.bytes()?;
-            if Reserved::is_reserved(name) {
-                return Err("has a header whose name is reserved for proglog");
-            }
-            reserved.null_headers.extend(value.is_none().then_some(position));
-            headers
-                .push(Header { name: name.to_owned(), value: value.unwrap_or_default().to_vec() });
-        }
+        let headers = if count == 0 && is_exact && value.is_some() {
+            Vec::new()
+        } else {
+            let created_ms = (!is_exact).then_some(created_ms);
+            let reserved =
+                Reserved { is_value_null: value.is_none(), created_ms, ..Reserved::default() };
+            decode_headers(&mut fields, count, reserved)?
+        };
         if !fields.0.is_empty() {
             return Err(MALFORMED);
         }
-        reserved.append_to(&mut headers);
         Ok(NewRecord {
             value: self.records.slice_ref(value.unwrap_or_default()),
             key: key.map(|key| self.records.slice_ref(key)),
@@ -235,4 +226,26 @@ impl RecordBatch {
             ..NewRecord::default()
         })
     }
+}
+
+/// Decodes the headers of a record, and adds the reserved ones. Most records have none, so this isn't inlined.
+#[inline(never)]
+fn decode_headers(
+    fields: &mut Fields<'_>,
+    count: usize,
+    mut reserved: Reserved,
+) -> Parsed<Vec<Header>> {
+    let mut headers = Vec::with_capacity(count);
+    for position in 0..count {
+        let name = str::from_utf8(fields.bytes()?.ok_or(MALFORMED)?);
+        let name = name.map_err(|_| "has a header whose name isn't UTF-8")?;
+        let value = fields.bytes()?;
+        if Reserved::is_reserved(name) {
+            return Err("has a header whose name is reserved for proglog");
+        }
+        reserved.null_headers.extend(value.is_none().then_some(position));
+        headers.push(Header { name: name.to_owned(), value: value.unwrap_or_default().to_vec() });
+    }
+    reserved.append_to(&mut headers);
+    Ok(headers)
 }

@@ -286,9 +286,12 @@ async fn decode(
         // The log would do this too, but on a copy of the records.
         batch.records.iter_mut().for_each(NewRecord::forget_times);
     }
-    count_times_near_limit(&mut batch.records, max_record_bytes);
+    let size = batch.size();
+    if size.content_bytes + MAX_CREATED_BYTES > max_record_bytes {
+        count_times_near_limit(&mut batch.records, max_record_bytes);
+    }
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
-    let _ = budget.resize(&mut memory, batch.size().memory_bytes as usize);
+    let _ = budget.resize(&mut memory, size.memory_bytes as usize);
     let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
     check_records(&mut batch.records, max_record_bytes, timestamps).map_err(of_record)?;
     if is_compacted(call, name) {
