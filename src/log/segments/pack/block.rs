@@ -32,7 +32,8 @@ impl Block {
             BlockKind::Zstd => compression::decompress(data, header.decoded_bytes as usize)?,
             BlockKind::Lost => Vec::new(),
             BlockKind::Batch => {
-                let batch = StoredFrame::decode(data).ok_or(MALFORMED_PACK)?.batch;
+                // The block's checksum covers that of the batch.
+                let batch = StoredFrame::decode_verified(data).ok_or(MALFORMED_PACK)?.batch;
                 if header.offsets != (batch.offset..batch.end()) || !header.is_dense() {
                     return Err(MALFORMED_PACK);
                 }
