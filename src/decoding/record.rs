@@ -65,14 +65,14 @@ impl Found {
 /// What has become of a key or a value.
 #[derive(Debug, Default)]
 pub(crate) enum Part {
-    /// It is null, or names no schema.
+    /// The key or value is null, or names no schema.
     #[default]
     Plain,
-    /// Its JSON, and its schema unless that came from a file.
+    /// The decoded JSON, and its schema unless that came from a file.
     Json(Vec<u8>, Option<Arc<Registered>>),
-    /// Why its schema is missing or can't be used. That holds for all records with the same id.
+    /// Why the schema is missing or can't be used. That holds for all records with the same id.
     NoSchema(String),
-    /// Why it doesn't fit its schema.
+    /// Why the bytes don't fit their schema.
     Broken(String),
 }
 

@@ -22,7 +22,7 @@ const SCAN_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Schemas {
     logs: Arc<LogRegistry>,
-    /// Its lock is held while a schema is compiled, so only threads that may block take it.
+    /// This lock is held while a schema is compiled, so only threads that may block take it.
     index: Mutex<SchemaIndex>,
     /// The log that the index has come from, and how far that was read. Only the reader with this lock adds to it.
     read_to: Arc<tokio::sync::Mutex<Option<(LogId, Offset)>>>,

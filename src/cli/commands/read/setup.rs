@@ -31,7 +31,7 @@ pub(super) fn printer<'a, W: Write>(
 ) -> Printer<'a, W> {
     let filter = args.filter.to_filter();
     // The bar counts the records that are scanned.
-    let count = args.count.filter(|_| filter.is_none() && !args.filters_decoded());
+    let count = if filter.is_none() && !args.filters_decoded() { args.count } else { None };
     Printer {
         filter,
         decoder: args.decoder.clone(),
