@@ -1,8 +1,8 @@
 //! The transactions that the harnesses run amid their faults, and the checker of their guarantees.
 //!
 //! Each worker consumes a topic of its own. In one transaction it writes a result for each input record, updates a key
-//! of a compacted topic, and moves its group's offset. Plain appends go to the same two topics. Some batches
-//! are stored as they came. The checker holds that
+//! of a compacted topic, and moves its group's offset. Some of its batches are stored as they came, and plain appends
+//! go to the same two topics. The checker holds that
 //!
 //! - no reader sees a record of a transaction that is aborted or still undecided;
 //! - no reader misses a record of a committed transaction, or sees it twice;
