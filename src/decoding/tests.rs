@@ -192,6 +192,14 @@ fn protobuf_is_bounded_in_memory_and_stack() {
 }
 
 #[test]
+fn many_values_of_a_large_oneof_are_rejected() {
+    let fields = String::from_iter((1..=5000).map(|n| format!("bool f{n} = {n};")));
+    let body = format!("message M {{ oneof one {{ {fields} }} }}");
+    assert_eq!(proto(&body, &[8, 1]).as_deref(), Ok(r#"{"f1":true}"#));
+    assert_rejected(proto(&body, &[8, 1].repeat(20_000)), "over 64 MiB");
+}
+
+#[test]
 fn json_becomes_one_line_and_keeps_its_numbers() {
     let text =
         b"{\n \"a b\": [123456789012345678901234567890, 1.50], \"M\\u00fcller\": \"\\\\\\\"\" }";
@@ -258,6 +266,18 @@ fn the_topic_is_read_as_each_registry_writes_it() {
     assert_eq!(decode(&mut index, 1, &[2]).as_deref(), Ok("1"));
     register(&mut index, "a-value", 1, &Value::Null);
     assert_rejected(decode(&mut index, 1, &[2]), "is unknown");
+}
+
+#[test]
+fn the_default_context_wins_if_two_have_the_topics_subject() {
+    for subjects in [["t-value", ":.other:t-value"], [":.other:t-value", "t-value"]] {
+        let mut index = SchemaIndex::default();
+        for subject in subjects {
+            let schema = if subject == "t-value" { "\"boolean\"" } else { "\"int\"" };
+            register(&mut index, subject, 1, &json!({"id": 1, "schema": schema}));
+        }
+        assert_eq!(decode(&mut index, 1, &[1]).as_deref(), Ok("true"), "{subjects:?}");
+    }
 }
 
 #[test]

@@ -80,6 +80,21 @@ fn the_server_follows_its_topic_of_schemas() {
 }
 
 #[test]
+fn records_stay_readable_while_the_topic_of_schemas_is_not() {
+    let place = Place::new();
+    fill(&place, "");
+    let folders = std::fs::read_dir(place.log().join("logs")).expect("a directory");
+    let mut folders = folders.map(|entry| entry.expect("an entry").path());
+    let schemas = folders.find(|path| path.to_string_lossy().contains("_schemas@"));
+    std::fs::remove_file(schemas.expect("a folder").join("0.store")).expect("removed");
+    let server = place.serve();
+    let record = get(&server, "logs/orders/records/1?decode=true");
+    assert_eq!(record["value"], framed(1, &[0xCE, 0x49]));
+    let cause = "schema 1 is unknown, since the topic _schemas can't be read now";
+    assert_eq!(record["decoded"]["value_error"], cause);
+}
+
+#[test]
 fn decoded_json_counts_towards_the_size_of_a_page() {
     let place = Place::new();
     place.run("topics create _schemas").success();
