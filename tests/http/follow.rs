@@ -94,7 +94,10 @@ fn a_long_poll_that_times_out_is_empty() {
 fn a_shutdown_completes_long_polls_at_once() {
     let (_dir, server) = started();
     let mut waiting = server.connect();
-    waiting.write(request_with("GET", "/v1/records?wait=5m", &[("Accept", JSON)], b""));
+    // The response to the first request shows that the server has read both.
+    let long_poll = request_with("GET", "/v1/records?wait=5m", &[("Accept", JSON)], b"");
+    waiting.write([request_with("GET", "/livez", &[], b""), long_poll].concat());
+    assert_eq!(waiting.response("GET").status, 200);
     assert!(waiting.is_silent());
     server.trigger.request();
     assert_eq!(waiting.response("GET").text(), "{\"records\":[],\"next_offset\":0}\n");
