@@ -9,8 +9,6 @@ mod removal;
 mod replica_access;
 mod reset;
 mod server_access;
-#[cfg(all(test, feature = "program", not(feature = "shuttle")))]
-mod stored_batch_tests;
 mod tailing_readers;
 
 use std::path::Path;

@@ -107,6 +107,18 @@ fn a_batch_with_a_time_far_ahead_is_stored_record_by_record() {
 }
 
 #[test]
+fn a_batch_that_only_the_listener_can_decompress_is_stored_record_by_record() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    let mut batch = batch_of(&compressible(20), ZSTD);
+    // The C library of zstd rejects this reserved bit of a frame's header, and the listener's second decoder ignores it.
+    batch.records[4] |= 0x08;
+    producer.produce(TOPIC, &batch.encode()).expect("stored");
+    assert!(!has_stored_batches(&broker.0.log_dir(0)), "an UNREADABLE batch is stored");
+}
+
+#[test]
 fn a_stored_batch_is_expanded_for_a_consumer_that_gets_another_codec() {
     let broker = Broker::start();
     let mut producer = broker.connect();

@@ -46,7 +46,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
 ];
 
 /// The crates that `log` may use.
-const CRATES_OF_LOG: [&str; 9] = [
+const CRATES_OF_LOG: [&str; 12] = [
     "thiserror",
     "tracing",
     "crc_fast",
@@ -56,6 +56,9 @@ const CRATES_OF_LOG: [&str; 9] = [
     "memchr",
     "rpds",
     "ruzstd",
+    "flate2",
+    "lz4_flex",
+    "snap",
 ];
 
 pub(crate) fn upward_imports(source: &Source) -> Vec<String> {

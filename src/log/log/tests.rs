@@ -1,5 +1,8 @@
 //! Tests of the log as a whole, on real files: append, reopen, kill, truncate, wait.
 
+#[cfg(all(feature = "program", not(feature = "shuttle")))]
+mod stored_batches;
+
 use std::fs;
 use std::time::Instant;
 

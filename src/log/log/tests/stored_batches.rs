@@ -4,19 +4,21 @@
 //! - `damage`: flipped bits, and indexes that are cut
 //! - `crashes`: kills and power cuts
 //! - `golden`: the bytes
+//! - `producer`: encodes and compresses records, without the product's code
 
 #![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
 
 mod crashes;
 mod damage;
-#[path = "../../../tests/support/disk_call.rs"]
+#[path = "../../../../tests/support/disk_call.rs"]
 #[allow(dead_code, reason = "shared with other tests")]
 mod disk_call;
 mod golden;
-#[path = "../../../tests/support/memory_disk.rs"]
+#[path = "../../../../tests/support/memory_disk.rs"]
 #[allow(dead_code, reason = "shared with other tests")]
 mod memory_disk;
-#[path = "../../../tests/support/random.rs"]
+mod producer;
+#[path = "../../../../tests/support/random.rs"]
 mod random;
 mod twins;
 
@@ -25,16 +27,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use self::memory_disk::MemoryDisk;
+use self::producer::Produced;
 use self::random::Random;
+use crate::log::format::record::NewRecord;
 use crate::log::producers::Content;
 use crate::log::{
-    Appended, BatchCodec, CompressedRecords, Header, Log, LogConfig, LogError, LogReader, Offset,
-    Origin, ProducerStamp, Record, Reserved, Scan, Verdict, WriteBuffer, verify_on,
+    Appended, BatchCodec, CompressedRecords, Log, LogConfig, LogError, LogReader, Offset, Origin,
+    ProducerStamp, Record, Scan, Verdict, WriteBuffer, verify_on,
 };
-use crate::text::NewRecord;
-use crate::wire::kafka::batch::RecordBatch;
-use crate::wire::kafka::compressor::compress_batches;
-use crate::wire::kafka::fetched::{BatchOptions, BatchWriter};
 
 const DIR: &str = "/log";
 
@@ -42,7 +42,7 @@ const FIRST_TIME_MS: u64 = 1_700_000_000_000;
 
 /// A batch as the listener hands it to a log.
 struct Sample {
-    records: Vec<NewRecord>,
+    records: Vec<Record>,
     /// `None` if it is appended record by record.
     compressed: Option<CompressedRecords>,
     producer: Option<ProducerStamp>,
@@ -66,29 +66,19 @@ impl Sample {
         }
     }
 
-    /// Encodes records as a producer does, and decodes them as the listener does.
     fn of(
-        records: &[Record],
+        produced: &[Produced],
         codec: Option<BatchCodec>,
         producer: Option<ProducerStamp>,
     ) -> Sample {
-        let mut writer =
-            BatchWriter::new(BatchOptions { max_bytes: usize::MAX, ..<_>::default() }, 0);
-        for (offset, record) in (0..).map(Offset).zip(records) {
-            writer
-                .push(&crate::service::Record::from(Record { offset, ..record.clone() }).borrowed())
-                .unwrap();
-        }
-        let plain = writer.finish().bytes;
-        let bytes = codec.map_or(plain.clone(), |codec| compress_batches(codec, &plain));
-        let batch = RecordBatch::check(&bytes.into()).unwrap();
-        let compressed =
-            batch.clone().prepare(|_| true).and_then(|batch| batch.storable).map(|it| *it);
-        let batch = if batch.is_compressed() { batch.decompress(2 << 20).unwrap() } else { batch };
-        let records = batch.decode().unwrap();
+        let records = Vec::from_iter(produced.iter().map(Produced::to_record));
+        let compressed = codec.and_then(|codec| {
+            let plain = producer::encode(produced);
+            let compressed = producer::compress(codec, &plain);
+            CompressedRecords::check(codec, &compressed, &plain, produced[0].timestamp_ms)
+        });
         if let Some(compressed) = &compressed {
-            assert_eq!(NewRecord::all_of(compressed), records);
-            assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
+            assert_eq!(compressed.content(), Content::of(records.iter().map(borrowed)));
         }
         Sample { records, compressed, producer }
     }
@@ -102,7 +92,7 @@ impl Sample {
         log: &Log,
         compressed: Option<&CompressedRecords>,
     ) -> Result<Appended, LogError> {
-        let records = self.records.iter().map(NewRecord::borrowed);
+        let records = self.records.iter().map(borrowed);
         let origin = Origin { producer: self.producer, transaction: 0, keeps_times: true };
         let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
             match compressed {
@@ -114,28 +104,29 @@ impl Sample {
     }
 }
 
-/// A record whose key, value and headers may be null or empty. Fewer records get longer values.
-fn record(random: &mut Random, number: u64, n_records: u64) -> Record {
-    let mut reserved =
-        Reserved { is_value_null: n_records > 2 && random.happens(10), ..Reserved::default() };
-    let mut headers = Vec::new();
-    for position in 0..random.within(0..=2) as usize {
-        let is_null = random.happens(30);
-        reserved.null_headers.extend(is_null.then_some(position));
-        headers.push(Header {
-            name: "h".repeat(position),
-            value: if is_null { vec![] } else { vec![1; position] },
-        });
+fn borrowed(record: &Record) -> NewRecord<'_> {
+    NewRecord {
+        key: record.key.as_deref(),
+        headers: &record.headers,
+        timestamp_us: record.timestamp_us,
+        record_type: 0,
+        value: &record.value,
     }
-    reserved.append_to(&mut headers);
+}
+
+/// A record whose key, value and headers may be null or empty. Fewer records get longer values.
+fn record(random: &mut Random, number: u64, n_records: u64) -> Produced {
+    let is_value_null = n_records > 2 && random.happens(10);
+    let n_headers = random.within(0..=2) as usize;
+    let header = |position| ("h".repeat(position), random.happens(70).then(|| vec![1; position]));
+    let headers = (0..n_headers).map(header).collect();
     let padding = "order ".repeat(8 + 100 / n_records as usize);
     let value = format!("{:x}{padding}{:x}", random.number(), random.number());
-    Record {
-        value: if reserved.is_value_null { Vec::new() } else { value.into_bytes() },
+    Produced {
+        value: (!is_value_null).then(|| value.into_bytes()),
         key: random.happens(80).then(|| "k".repeat(random.within(0..=5) as usize).into_bytes()),
         headers,
-        timestamp_us: Some(1000 * (FIRST_TIME_MS + 100 * number + random.within(0..=150))),
-        ..Record::default()
+        timestamp_ms: FIRST_TIME_MS + 100 * number + random.within(0..=150),
     }
 }
 

@@ -152,7 +152,7 @@ fn a_batch_beyond_a_limit_is_not_read() {
 
 #[test]
 fn records_that_compress_to_fewer_than_eight_bytes_each_are_not_stored_whole() {
-    let record = Record { timestamp_us: Some(1000), ..Record::default() };
+    let record = Produced { value: Some(Vec::new()), ..Produced::default() };
     let sample = Sample::of(&vec![record; 200], Some(BatchCodec::Zstd), None);
     assert!(sample.compressed.is_none(), "a DENSE batch is stored");
 }
