@@ -99,16 +99,12 @@ impl<'a> ReceivedBatch<'a> {
             let received = Received::decode(bytes, source).map_err(|reason| {
                 rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
             })?;
-            let (offset, timestamp_us, batch) = match &received {
-                Received::Record(record) => (record.offset, record.timestamp_us, record.batch()),
-                Received::Batch(stored) if kind == Kind::Round => {
-                    (stored.batch.offset, Some(stored.batch.timestamp_us), BatchFields::default())
-                }
-                Received::Batch(stored) => {
-                    return Err(rejected(format!(
-                        "record {} is in a stored batch",
-                        stored.batch.offset
-                    )));
+            let offset = received.offset();
+            let batch = match &received {
+                Received::Record(record) => record.batch(),
+                Received::Batch(_) if kind == Kind::Round => BatchFields::default(),
+                Received::Batch(_) => {
+                    return Err(rejected(format!("record {offset} is in a stored batch")));
                 }
             };
             let is_named = is_one_batch && batch.raft_index != 0;
@@ -117,41 +113,28 @@ impl<'a> ReceivedBatch<'a> {
             {
                 return Err(rejected(format!("the record after {last} is missing")));
             }
-            if let Some(time) = timestamp_us {
-                if time < last_timestamp_us {
-                    return Err(rejected(format!(
-                        "record {offset} is older than the one before it"
-                    )));
+            if let Some((first_us, last_us)) = received.timestamps_us() {
+                if first_us < last_timestamp_us {
+                    let reason = format!("record {offset} is older than the one before it");
+                    return Err(rejected(reason));
                 }
-                first_timestamp_us.get_or_insert(time);
-                last_timestamp_us = time;
+                first_timestamp_us.get_or_insert(first_us);
+                last_timestamp_us = last_us;
+            }
+            if let Received::Record(record) = &received
+                && is_named
+                && entry != Some(EntryId { index: batch.raft_index, term: record.term })
+            {
+                return Err(rejected(format!("record {offset} belongs to another entry")));
             }
             let begins_batch = last.is_none_or(|(_, its_batch)| !its_batch.has_more);
-            let n_records = match &received {
-                Received::Record(record) => {
-                    if is_named
-                        && entry != Some(EntryId { index: batch.raft_index, term: record.term })
-                    {
-                        return Err(rejected(format!("record {offset} belongs to another entry")));
-                    }
-                    has_producers |= begins_batch && record.producer().is_some();
-                    1
-                }
-                Received::Batch(stored) => {
-                    has_producers |= stored.batch.producer.is_some();
-                    last_timestamp_us = stored.batch.last_timestamp_us();
-                    size.n_compressed += stored.batch.summary.n_records;
-                    stored.batch.summary.n_records
-                }
+            has_producers |= match &received {
+                Received::Record(record) => begins_batch && record.producer().is_some(),
+                Received::Batch(stored) => stored.batch.producer.is_some(),
             };
-            // The whole frame counts as content. That is a little too much, which only makes the
-            // bounds safer.
-            let content_bytes = bytes.len() as u64;
-            size.n_records += n_records;
-            size.content_bytes += content_bytes;
-            size.max_content_bytes = size.max_content_bytes.max(content_bytes);
+            received.add_to(&mut size, bytes.len() as u64);
             first_offset.get_or_insert(offset);
-            last = Some((offset.plus(n_records - 1), batch));
+            last = Some((offset.plus(received.n_records() - 1), batch));
         }
         let Some((first_offset, (_, last_batch))) = first_offset.zip(last) else {
             return Err(rejected("it holds no record".to_owned()));
@@ -194,6 +177,41 @@ impl<'a> Received<'a> {
             Some(stored) => Ok(Received::Batch(stored)),
             None => frame::decode_with(bytes, source == FrameSource::Own).map(Received::Record),
         }
+    }
+
+    /// The offset of its first record.
+    const fn offset(&self) -> Offset {
+        match self {
+            Received::Record(record) => record.offset,
+            Received::Batch(stored) => stored.batch.offset,
+        }
+    }
+
+    /// The times of its first and its last record, if they have times.
+    fn timestamps_us(&self) -> Option<(u64, u64)> {
+        match self {
+            Received::Record(record) => record.timestamp_us.map(|time| (time, time)),
+            Received::Batch(stored) => {
+                Some((stored.batch.timestamp_us, stored.batch.last_timestamp_us()))
+            }
+        }
+    }
+
+    const fn n_records(&self) -> u64 {
+        match self {
+            Received::Record(_) => 1,
+            Received::Batch(stored) => stored.batch.summary.n_records,
+        }
+    }
+
+    /// The whole frame counts as content. That is a little too much, which only makes the bounds safer.
+    fn add_to(&self, size: &mut BatchSize, frame_bytes: u64) {
+        size.n_records += self.n_records();
+        if matches!(self, Received::Batch(_)) {
+            size.n_compressed += self.n_records();
+        }
+        size.content_bytes += frame_bytes;
+        size.max_content_bytes = size.max_content_bytes.max(frame_bytes);
     }
 }
 
