@@ -43,6 +43,18 @@ fn begin_upload(address: &str) -> TcpStream {
 }
 
 #[test]
+fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected() {
+    let (servers, leader) = start_cluster(&[]);
+    let mut producer = Connection::to(&servers.kafka[(leader + 1) % 3]);
+    let batch = Batch::of(&[Record::of(b"a")]).encode();
+    for _ in 0..2 {
+        assert_eq!(producer.produce(TOPIC, &batch), Err(code::NOT_LEADER_OR_FOLLOWER));
+        send_metadata(&mut producer);
+        assert_eq!(named_leader(&mut producer), servers.kafka[leader]);
+    }
+}
+
+#[test]
 fn a_leader_hands_over_and_names_its_successor_before_it_drains() {
     let (servers, old) = start_cluster(&["--grace=5m", "--body-timeout=5m"]);
     let mut upload = begin_upload(&servers.http[old]);

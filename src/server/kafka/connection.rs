@@ -14,7 +14,8 @@
 //! it has sent in the meantime could be stored ahead of the retry. After such an error the connection therefore reads
 //! no more requests. It sends the responses that are still due and closes, and the client sends the remaining batches
 //! again on a new connection. [`Unacknowledged`] keeps the order of an idempotent producer's batches that were read
-//! already.
+//! already. If a batch arrives while the node isn't the leader, the connection stays open, and all its later batches
+//! are rejected instead.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -117,6 +118,8 @@ struct Connection<'a, S> {
     /// True once no more requests are to be read. The usual cause is that the client will retry a batch, which the
     /// batches that it has sent since then must not overtake.
     is_ending: bool,
+    /// Whether a batch was rejected because this node wasn't the leader. No later one is appended then.
+    is_redirected: bool,
     /// The cluster protocol whose API versions were offered to this client. `None` until it sends ApiVersions.
     offered_protocol: Option<u32>,
     codecs: ClientCodecs,
@@ -140,6 +143,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         login: Login::new(&broker.admission, client, broker.config.header_read_timeout),
         header: Header::default(),
         is_ending: false,
+        is_redirected: false,
         offered_protocol: None,
         codecs: ClientCodecs::default(),
         opened: broker.open_connection(),
@@ -318,7 +322,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 let wants_response = request.acks != 0;
                 let call =
                     call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
-                let request = produce::submit(&call, request, &self.unacknowledged, out).await;
+                let request = produce::submit(
+                    &call,
+                    request,
+                    &self.unacknowledged,
+                    &mut self.is_redirected,
+                    out,
+                )
+                .await;
                 self.is_ending |= !request.may_continue;
                 self.in_flight.push_back(InFlight { open, request, wants_response });
                 return Ok(());

@@ -80,10 +80,13 @@ pub(in crate::server::kafka) struct Accepted {
 
 /// Hands the batches of a request to their logs in order, without waiting until they are stored. The returned future
 /// waits for that, and builds the response.
+///
+/// `is_redirected` says whether the connection has ever sent a batch while this node wasn't the leader.
 pub(in crate::server::kafka) async fn submit(
     call: &Call<'_>,
     request: Produce,
     unacknowledged: &Arc<Unacknowledged>,
+    is_redirected: &mut bool,
     mut out: Writer,
 ) -> Accepted {
     let mut topics = Vec::with_capacity(request.topics.len());
@@ -94,7 +97,11 @@ pub(in crate::server::kafka) async fn submit(
         _ => Err(code::INVALID_REQUIRED_ACKS.because("use acks=all, 1 or 0")),
     };
     for (name, batches) in request.topics {
-        let topic = checked.clone().and_then(|()| call.led_topic(&name, Action::Produce));
+        let topic = checked.clone().and_then(|()| {
+            let topic = call.existing_topic(&name, Action::Produce)?;
+            check_leader(call.set.backend.leading_term().is_some(), is_redirected)?;
+            Ok(topic)
+        });
         let mut partitions = Vec::with_capacity(batches.len());
         let permitted = if topic.is_ok() { &batches[..] } else { &[] };
         let is_compressed = permitted.iter().any(|(_, bytes)| RecordBatch::is_compressed_in(bytes));
@@ -142,6 +149,19 @@ pub(in crate::server::kafka) async fn submit(
         out
     };
     Accepted { response: Box::pin(respond), may_continue }
+}
+
+/// Fails unless this node is the leader, and has been for all earlier batches of the connection. Otherwise this batch
+/// could overtake one that is being retried.
+///
+/// The failure closes the connection only once this node leads. Until then it stays open, because kafkajs asks for the
+/// new leader on any of its connections, and uses up a retry if that one is closed.
+fn check_leader(is_leader: bool, is_redirected: &mut bool) -> Result<(), Failure> {
+    *is_redirected |= !is_leader;
+    if *is_redirected {
+        return Err(Failure { is_transient: is_leader, ..code::NOT_LEADER_OR_FOLLOWER.into() });
+    }
+    Ok(())
 }
 
 /// Gives the failure of a transactional batch the code that this version of Produce has for it.
@@ -369,4 +389,20 @@ fn producer_of(
     let sequence = i64::from(sequence).cast_unsigned();
     Ok(Producer::new(call.caller.producer_owner(), &id.to_be_bytes(), epoch, sequence)
         .map_err(LogError::from)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_connection_that_was_redirected_never_appends_again() {
+        let mut is_redirected = false;
+        let outcomes = [true, false, false, true].map(|is_leader| {
+            let failure = check_leader(is_leader, &mut is_redirected).err()?;
+            assert_eq!(failure.code, code::NOT_LEADER_OR_FOLLOWER);
+            Some(if failure.is_transient { "closes" } else { "stays open" })
+        });
+        assert_eq!(outcomes, [None, Some("stays open"), Some("stays open"), Some("closes")]);
+    }
 }
