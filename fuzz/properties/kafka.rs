@@ -132,3 +132,13 @@ fn check_stored(compressed: &CompressedRecords, records: &[NewRecord]) {
     assert!(RecordBatch::check(&fetched).is_ok_and(|it| !it.is_transactional));
     assert_eq!(decode(&fetched).as_deref(), Some(records), "a stored batch keeps them");
 }
+
+/// Mutations keep few batches within the limits of stored batches, so each codec needs a seed that is.
+#[test]
+fn a_seed_of_each_codec_is_stored_as_it_came() {
+    for codec in ["gzip", "snappy", "lz4", "zstd"] {
+        let path = format!("{}/fuzz/seeds/kafka/batch-stored-{codec}", env!("CARGO_MANIFEST_DIR"));
+        let batch = RecordBatch::check(&std::fs::read(path).unwrap().into()).unwrap();
+        assert!(batch.prepare(|_| true).unwrap().storable.is_some(), "{codec}");
+    }
+}
