@@ -81,3 +81,24 @@ fn a_crash_leaves_whole_batches_and_all_that_were_durable() {
         crash_at_each_call(seed, SyncPolicy::Never);
     }
 }
+
+#[test]
+fn after_a_restart_the_time_continues_from_the_last_record_of_a_batch() {
+    let random = &mut Random::new(1);
+    let at =
+        |timestamp_ms| Produced { timestamp_ms, ..record(&mut Random::new(timestamp_ms), 0, 20) };
+    let batch = Sample::of(&Vec::from_iter((100..120).map(at)), Some(BatchCodec::Zstd), None);
+    assert!(batch.compressed.is_some());
+    for is_closed in [true, false] {
+        let disk = MemoryDisk::new(true);
+        let log = open(&disk, LogConfig::default()).unwrap();
+        batch.append_to(&log).unwrap();
+        if is_closed {
+            log.close().unwrap();
+        }
+        let disk = disk.after(End::Killed, random);
+        let log = open(&disk, LogConfig::default()).unwrap();
+        let offset = Sample::of(&[at(1)], None, None).append_to(&log).unwrap().first_offset;
+        assert_eq!(log.read(offset).unwrap().timestamp_us, Some(119_000), "ANOTHER TIME");
+    }
+}
