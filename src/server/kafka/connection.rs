@@ -403,9 +403,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             Other::Fetch(_) | Other::ListOffsets(_) | Other::JoinGroup(..) | Other::SyncGroup(..)
         );
         // On a node that is cut off from its cluster, these requests would wait for a leader that the node can't find.
-        // Closing the connection makes the client ask another node.
-        let needs_leader =
-            matches!(request, Other::Metadata { .. } | Other::Fetch(_) | Other::ListOffsets(_));
+        // Closing the connection makes the client ask another node. A fetch isn't among them, because it notices the
+        // change itself and responds with an error.
+        let needs_leader = matches!(request, Other::Metadata { .. } | Other::ListOffsets(_));
         let call = call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
         let call = Call { codecs: self.codecs, ..call };
         let mut node = call.set.backend.watch_state();
