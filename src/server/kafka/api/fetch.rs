@@ -108,7 +108,12 @@ pub(super) async fn fetch(
     }
     let mut may_wait = true;
     loop {
-        let (attempt, memory) = attempt(call, request, &topics, out.version).await?;
+        let (attempt, memory) = tokio::select! {
+            biased;
+            attempted = attempt(call, request, &topics, out.version) => attempted?,
+            // An attempt may be waiting for other nodes. The next one tells the client if this node no longer leads.
+            _ = node.changed() => continue,
+        };
         let is_due = attempt.is_enough() || !may_wait;
         let Attempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
         if is_due {
