@@ -11,6 +11,7 @@ use proglog::service::{Batch, NewRecord};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
+use crate::servers::own_address;
 use crate::serving::Serving;
 use crate::telemetry::collector::Collector;
 use crate::telemetry::support::send_with;
@@ -92,8 +93,7 @@ async fn a_call_of_grpc_is_traced_until_its_end() {
 
 /// Starts a cluster of two nodes. The first is the follower.
 async fn serve_together(dir: &TempDir, collector: SocketAddr) -> [Serving; 2] {
-    let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").expect("a port"));
-    let [a, b] = free.map(|listener| listener.local_addr().expect("an address"));
+    let [a, b] = [own_address(), own_address()];
     let starting = ["a", "b"].map(|name| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
         command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]);
@@ -217,9 +217,7 @@ async fn a_protocol_that_is_not_there_is_rejected_at_the_start() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_collector_that_is_not_there_holds_nothing_up() {
-    let gone = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = gone.local_addr().expect("an address");
-    drop(gone);
+    let address = own_address().parse().expect("an address");
     let dir = tempfile::tempdir().expect("a directory");
     let serving = serve(&dir, address);
     assert_eq!(send_with(serving.http, "POST", "/v1/records", "").await.status, 201);

@@ -41,7 +41,8 @@ impl Serving {
             rest.split([',', '\n']).next()?.parse().ok()
         };
         let (Some(http), Some(grpc)) = (address("http"), address("grpc")) else {
-            panic!("not ready: {line:?}, {child:?}")
+            let _ = child.kill();
+            panic!("not ready: {line:?}, {:?}", child.wait_with_output())
         };
         let health = address("health");
         let peers = address("peers");
