@@ -3,11 +3,12 @@
 //! A fetch is served in these steps:
 //!
 //! 1. The logs of its partitions are looked up in [`Watched`], which remembers them from the connection's last fetch.
-//! 2. All partitions are read, and memory for the response is reserved. This is called an attempt.
+//! 2. All partitions are read, and memory for the response is reserved. This is called an attempt. If the node's state
+//!    changes meanwhile, as when it stops leading, the attempt begins again.
 //! 3. The attempt is compressed and sent if it has at least `min_bytes` of records, if the wait is over, or if waiting
 //!    can't improve it because a partition has an error or a size limit has left records out.
 //! 4. Otherwise the attempt releases its memory, and the fetch waits until the stable offset of one of its logs grows,
-//!    the node's role changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
+//!    the node's state changes or `max_wait_ms` has passed. If the attempt had some records, the fetch first pauses for
 //!    [`ACCUMULATION`], so that the same records aren't read again after every append.
 //! 5. The fetch goes back to step 2. As a shortcut, an attempt without records is kept during the wait, and is sent as
 //!    it is if the wait times out.
