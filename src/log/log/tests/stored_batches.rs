@@ -49,7 +49,8 @@ struct Sample {
 }
 
 impl Sample {
-    /// Its timestamps begin near `FIRST_TIME_MS + 100 * number`, and may go back. It is a stored batch if it has a codec.
+    /// Makes a sample of random records. Their timestamps begin near `FIRST_TIME_MS + 100 * number`, and may go back.
+    /// With a codec, the sample is a stored batch.
     fn random(
         random: &mut Random,
         number: u64,
