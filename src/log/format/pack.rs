@@ -54,8 +54,8 @@ pub(in crate::log) struct PackHead {
     pub(in crate::log) last_timestamp_us: u64,
     pub(in crate::log) n_records: u64,
     pub(in crate::log) frame_bytes: u64,
-    /// The offset of the oldest delete marker; `end` if there is none. A stored batch counts as one.
-    pub(in crate::log) oldest_marker: Offset,
+    /// The offset of the first delete marker or stored batch, which may hold one; `end` if there is neither.
+    pub(in crate::log) first_marker_or_batch: Offset,
     /// Where the blocks end, and the table begins.
     pub(in crate::log) table_position: u64,
     pub(in crate::log) written_us: u64,
@@ -80,7 +80,7 @@ impl PackHead {
     }
 
     pub(in crate::log) fn has_marker_below(&self, offset: Offset) -> bool {
-        self.oldest_marker < offset.min(self.end)
+        self.first_marker_or_batch < offset.min(self.end)
     }
 
     pub(in crate::log) fn encode(&self) -> Vec<u8> {
@@ -93,7 +93,7 @@ impl PackHead {
             self.last_timestamp_us,
             self.n_records,
             self.frame_bytes,
-            self.oldest_marker.0,
+            self.first_marker_or_batch.0,
             self.table_position,
             self.written_us,
             self.compacted_to.0,
@@ -119,7 +119,7 @@ impl PackHead {
                 last_timestamp_us: message.fixed_64(5)?,
                 n_records: message.fixed_64(6)?,
                 frame_bytes: message.fixed_64(7)?,
-                oldest_marker: Offset(message.fixed_64(8)?),
+                first_marker_or_batch: Offset(message.fixed_64(8)?),
                 table_position: message.fixed_64(9)?,
                 written_us: message.fixed_64(10)?,
                 compacted_to: Offset(message.fixed_64(11)?),

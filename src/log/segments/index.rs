@@ -22,7 +22,8 @@ use crate::log::format::frame::MIN_FRAME_BYTES;
 use crate::log::system::fs::StorageFile;
 use crate::log::types::Position;
 
-pub(in crate::log) use entry::{ENTRY_BYTES, Entry, EntryBytes, count_entries, read_entry};
+pub(crate) use entry::ENTRY_BYTES;
+pub(in crate::log) use entry::{Entry, EntryBytes, count_entries, read_entry};
 pub(in crate::log) use mapped::{MappedIndex, says_synced};
 pub(in crate::log) use sparse::SparseIndex;
 pub(in crate::log) use stream::{EntryReader, EntryWriter};

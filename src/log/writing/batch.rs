@@ -71,14 +71,14 @@ pub(crate) struct BatchSize {
     pub(in crate::log) n_records: u64,
     /// How many of the records are in stored batches, and so have no frame of their own.
     pub(in crate::log) n_compressed: u64,
-    /// Bytes of values, keys and encoded headers of all records. A stored batch counts with its frame.
+    /// Bytes of values, keys and encoded headers of all records. A stored batch counts with about its frame's size.
     pub(in crate::log) content_bytes: u64,
     /// Bytes of value, key and encoded headers of the largest record.
     pub(in crate::log) max_content_bytes: u64,
 }
 
 impl BatchSize {
-    /// About the size of a stored batch.
+    /// The size of a stored batch, without the fields that its frame adds.
     pub(in crate::log) const fn of_compressed(summary: &BatchSummary) -> BatchSize {
         let n_bytes = summary.compressed_bytes as u64;
         let n_records = summary.n_records;
@@ -104,7 +104,7 @@ impl BatchSize {
         self.content_bytes + (self.n_records - self.n_compressed) * frame::MIN_FRAME_BYTES
     }
 
-    /// An upper bound of the bytes that the batch takes in a store.
+    /// An upper bound of the bytes that the batch takes in a store. For a stored batch, it is only an estimate.
     pub(crate) fn max_store_bytes(self) -> u64 {
         self.content_bytes + (self.n_records - self.n_compressed) * frame::MAX_OVERHEAD_BYTES
     }

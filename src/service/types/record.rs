@@ -14,8 +14,6 @@ use crate::text::time_rules;
 /// The memory that a record takes in addition to its bytes. Counting it bounds the number of empty records, too.
 pub(in crate::service) const BYTES_PER_RECORD: u64 = 64;
 
-const BYTES_PER_INDEX_ENTRY: u64 = 12;
-
 impl NewRecord {
     /// Rejects a record that a log with this limit would reject.
     pub(crate) fn check(&self, max_record_bytes: u64) -> Result<(), log::LogError> {
@@ -72,7 +70,7 @@ impl AppendOptions {
             return batch.size();
         };
         let memory_bytes =
-            summary.compressed_bytes as u64 + summary.n_records * BYTES_PER_INDEX_ENTRY;
+            summary.compressed_bytes as u64 + summary.n_records * log::INDEX_ENTRY_BYTES;
         BatchSize { content_bytes: summary.content_bytes, memory_bytes }
     }
 

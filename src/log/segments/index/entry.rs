@@ -6,7 +6,7 @@ use crate::log::system::fs::{StorageFile, read_full};
 use crate::log::types::{Position, RelativeOffset};
 
 /// Bytes of an entry: relative offset (4) and position (8), both big-endian.
-pub(in crate::log) const ENTRY_BYTES: u64 = 12;
+pub(crate) const ENTRY_BYTES: u64 = 12;
 
 /// Bytes of the relative offset, which comes first in an entry.
 pub(super) const RELATIVE_BYTES: usize = 4;

@@ -25,7 +25,7 @@ pub(in crate::log) struct PackWriter {
     file: Arc<dyn StorageFile>,
     /// The head so far. Its `table_position` is where the next block will begin.
     pub(in crate::log) head: PackHead,
-    oldest_marker: Option<Offset>,
+    first_marker_or_batch: Option<Offset>,
     table: Table,
     /// The block that is being collected: its first offset, and its records.
     block_start: Offset,
@@ -55,7 +55,7 @@ impl PackWriter {
         PackWriter {
             file,
             head,
-            oldest_marker: None,
+            first_marker_or_batch: None,
             table: Table::default(),
             block_start: head.base,
             n_block_records: 0,
@@ -82,8 +82,8 @@ impl PackWriter {
         self.head.frame_bytes += frame.len() as u64;
         self.head.end = record.offset.next();
         self.note_time(record.timestamp_us.unwrap_or(0));
-        if self.oldest_marker.is_none() && record.is_delete_marker() {
-            self.oldest_marker = Some(record.offset);
+        if self.first_marker_or_batch.is_none() && record.is_delete_marker() {
+            self.first_marker_or_batch = Some(record.offset);
         }
         if self.frames.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
     }
@@ -101,7 +101,7 @@ impl PackWriter {
         self.note_time(batch.timestamp_us);
         self.note_time(batch.last_timestamp_us());
         // Only the expansion could tell whether the batch has a delete marker.
-        self.oldest_marker.get_or_insert(batch.offset);
+        self.first_marker_or_batch.get_or_insert(batch.offset);
         self.put_block(BlockKind::Batch, None)
     }
 
@@ -198,7 +198,7 @@ impl PackWriter {
     /// Writes the rest, without a sync.
     pub(in crate::log) fn finish(&mut self) -> io::Result<Pack> {
         self.end_block()?;
-        self.head.oldest_marker = self.oldest_marker.unwrap_or(self.head.end);
+        self.head.first_marker_or_batch = self.first_marker_or_batch.unwrap_or(self.head.end);
         let head = self.head.encode();
         self.unwritten.extend_from_slice(&self.table.encode());
         self.unwritten.extend_from_slice(&head);

@@ -16,8 +16,7 @@ impl Segment {
     ) -> Result<Option<StoredBatch>, LogError> {
         let files = self.files()?;
         if let Some(pack) = &files.pack {
-            // A pack counts each stored batch as a delete marker, so it has none before the first of those.
-            if offset < pack.head.oldest_marker {
+            if offset < pack.head.first_marker_or_batch {
                 return Ok(None);
             }
             return Ok(match pack.span_holding(offset).map_err(|error| self.io(error))? {
