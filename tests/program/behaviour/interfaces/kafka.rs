@@ -71,7 +71,7 @@ impl Interface for Kafka {
         &[
             (Feature::ExpectedOffsets, "Produce has no expected offset"),
             (Feature::SingleReads, "a fetch at the next offset is empty"),
-            (Feature::CoarseTruncation, "DeleteRecords is exact; see tests/broker"),
+            (Feature::CoarseTruncation, "DeleteRecords is exact; see tests/program/broker"),
             (Feature::Paging, "Metadata has all topics"),
             (Feature::ChangingSettings, "AlterConfigs isn't offered"),
             (Feature::LogIds, "the versions that are offered have no topic ids"),
@@ -80,11 +80,14 @@ impl Interface for Kafka {
             (Feature::SettingHolds, "a commit has no hold"),
             (
                 Feature::Groups,
-                "the rules use it for their consumers; see tests/broker and tests/kafka",
+                "the rules use it for their consumers; see tests/program/broker and tests/kafka",
             ),
             (Feature::RetryExtensions, "Kafka has only numbered batches"),
             (Feature::CheckedFirstSequences, "as in Kafka, an unknown producer may start anywhere"),
-            (Feature::CheckedRecordLimits, "the limit is accepted and capped; see tests/broker"),
+            (
+                Feature::CheckedRecordLimits,
+                "the limit is accepted and capped; see tests/program/broker",
+            ),
         ]
     }
 

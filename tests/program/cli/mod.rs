@@ -79,7 +79,8 @@ mod users;
 #[test]
 fn cases() {
     // trycmd passes if it finds no file, and skips the commands of a program that it doesn't know.
-    let files = std::fs::read_dir("tests/cli").expect("a folder").flatten().map(|file| file.path());
+    let files =
+        std::fs::read_dir("tests/program/cli").expect("a folder").flatten().map(|file| file.path());
     let cases = files.filter(|path| path.extension().is_some_and(|it| it == "trycmd"));
     let text = String::from_iter(cases.map(|path| std::fs::read_to_string(path).expect("a case")));
     let commands = Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("$ ")));
@@ -91,5 +92,5 @@ fn cases() {
             "{command}"
         );
     }
-    trycmd::TestCases::new().env("NO_COLOR", "1").case("tests/cli/*.trycmd");
+    trycmd::TestCases::new().env("NO_COLOR", "1").case("tests/program/cli/*.trycmd");
 }

@@ -2,8 +2,8 @@
 
 use crate::cli::support::{Place, RunOutput};
 
-const MODEL: &str = include_str!("../../deploy/acl/model.conf");
-const POLICY: &str = include_str!("../../deploy/acl/policy.csv");
+const MODEL: &str = include_str!("../../../deploy/acl/model.conf");
+const POLICY: &str = include_str!("../../../deploy/acl/policy.csv");
 const MATCH: &str = "keyMatch(r.obj, p.obj)";
 
 fn run(model: &str, policy: &str, command: &str) -> RunOutput {

@@ -19,31 +19,31 @@ mod security;
 mod telemetry;
 
 // These modules are shared by several suites.
-#[path = "support/bucket_checks/mod.rs"]
+#[path = "../support/bucket_checks/mod.rs"]
 mod bucket_checks;
-#[path = "support/callers.rs"]
+#[path = "../support/callers.rs"]
 mod callers;
-#[path = "support/interruptions.rs"]
+#[path = "../support/interruptions.rs"]
 mod interruptions;
-#[path = "support/kafka/mod.rs"]
+#[path = "../support/kafka/mod.rs"]
 mod kafka;
-#[path = "support/key_lines.rs"]
+#[path = "../support/key_lines.rs"]
 mod key_lines;
-#[path = "support/key_updates.rs"]
+#[path = "../support/key_updates.rs"]
 mod key_updates;
-#[path = "support/nodes.rs"]
+#[path = "../support/nodes.rs"]
 mod nodes;
-#[path = "support/random.rs"]
+#[path = "../support/random.rs"]
 mod random;
-#[path = "support/serving/raw.rs"]
+#[path = "../support/serving/raw.rs"]
 mod raw;
-#[path = "support/s3.rs"]
+#[path = "../support/s3.rs"]
 mod s3;
-#[path = "support/servers.rs"]
+#[path = "../support/servers.rs"]
 mod servers;
-#[path = "support/serving/mod.rs"]
+#[path = "../support/serving/mod.rs"]
 mod serving;
-#[path = "support/topic_export.rs"]
+#[path = "../support/topic_export.rs"]
 mod topic_export;
-#[path = "support/transactions/mod.rs"]
+#[path = "../support/transactions/mod.rs"]
 mod transactions;

@@ -33,9 +33,12 @@ impl Interface for RustClient {
             (Feature::Truncation, "the client has no public method for it"),
             (Feature::Paging, "the client returns all pages"),
             (Feature::ChangingSettings, "the client replaces all settings at once"),
-            (Feature::LogIds, "the client chooses the id itself; see tests/client"),
+            (Feature::LogIds, "the client chooses the id itself; see tests/program/client"),
             (Feature::AtomicCursors, "the client sets one cursor in a call"),
-            (Feature::Producers, "the client chooses its producers itself; see tests/client"),
+            (
+                Feature::Producers,
+                "the client chooses its producers itself; see tests/program/client",
+            ),
         ]
     }
 

@@ -143,7 +143,7 @@ const METHODS: [(&str, Permission); 51] = [
     ("/log.v1.Logs/DeleteTopic", Permission::Admin),
     ("/log.v1.Logs/GetTopic", Permission::Consume),
     ("/log.v1.Logs/ListTopics", Permission::Authenticated),
-    // The message names no cursor, and so no log; tests/cli has those that do.
+    // The message names no cursor, and so no log; tests/program/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),
     ("/log.v1.Logs/ListGroups", Permission::Authenticated),
     ("/log.v1.Logs/GetGroup", Permission::Group),

@@ -7,11 +7,11 @@ use rustix::process::Signal;
 
 use crate::cli::support::Place;
 
-const CONFIGURATION: &str = include_str!("../../deploy/proglog.toml");
-const DOCKERFILE: &str = include_str!("../../deploy/docker/Dockerfile");
-const DOCKERIGNORE: &str = include_str!("../../.dockerignore");
-const TOOLCHAIN: &str = include_str!("../../rust-toolchain.toml");
-const UNIT: &str = include_str!("../../deploy/systemd/proglog.service");
+const CONFIGURATION: &str = include_str!("../../../deploy/proglog.toml");
+const DOCKERFILE: &str = include_str!("../../../deploy/docker/Dockerfile");
+const DOCKERIGNORE: &str = include_str!("../../../.dockerignore");
+const TOOLCHAIN: &str = include_str!("../../../rust-toolchain.toml");
+const UNIT: &str = include_str!("../../../deploy/systemd/proglog.service");
 
 /// Returns the sample configuration with its commented-out settings switched on.
 fn with_proposals() -> String {

@@ -105,7 +105,7 @@ fn later_deletions_change_a_logs_folder_only_when_it_is_closed() {
     let file = || fs::read(folder.join("outcomes")).expect("a file");
     assert_eq!(kafka.delete_records(TOPIC, 3), Ok(3));
     assert_eq!(kafka.delete_records(TOPIC, -1), Ok(10));
-    assert_eq!(file(), include_bytes!("../data/outcomes-with-deletion"));
+    assert_eq!(file(), include_bytes!("../../data/outcomes-with-deletion"));
     assert!(!folder.join("10.store").exists());
     fill(&mut kafka, TOPIC, 10..12);
     assert!(broker.0.end(0, Signal::TERM));

@@ -6,7 +6,8 @@
 //! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; Kafka's APIs and their
 //!   versions; metrics
 //!
-//! The `.txt` files list it, one thing a line. After a release, delete them, and write them again from its commit with
+//! The `.txt` files in `tests/released` list it, one thing a line. After a release, delete them, and write them again
+//! from its commit with
 //! `tests/released/document && PROGLOG_BLESS=1 cargo test --test program released:: -- --include-ignored`.
 
 mod command_line;

@@ -200,8 +200,8 @@ fn transient_errors_get_a_status_that_shippers_retry() {
 /// The number that stands after a setting of the manual.
 fn setting(name: &str) -> usize {
     let settings = concat!(
-        include_str!("../../examples/shippers/vector.toml"),
-        include_str!("../../examples/shippers/fluentd.conf")
+        include_str!("../../../examples/shippers/vector.toml"),
+        include_str!("../../../examples/shippers/fluentd.conf")
     );
     let (_, rest) = settings.split_once(name).expect(name);
     let mut numbers = rest.split(|c: char| !c.is_ascii_digit()).filter(|word| !word.is_empty());

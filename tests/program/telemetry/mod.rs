@@ -22,9 +22,9 @@ use crate::nodes::Nodes;
 use names::{mentioned_in, shown_in};
 use support::{Server, scrape};
 
-const ALERTS: &str = include_str!("../../deploy/helm/proglog/files/alerts.yml");
-const DASHBOARD: &str = include_str!("../../deploy/helm/proglog/files/dashboard.json");
-const DOCUMENTATION: &str = include_str!("../../docs/reference/metrics.md");
+const ALERTS: &str = include_str!("../../../deploy/helm/proglog/files/alerts.yml");
+const DASHBOARD: &str = include_str!("../../../deploy/helm/proglog/files/dashboard.json");
+const DOCUMENTATION: &str = include_str!("../../../docs/reference/metrics.md");
 
 /// Returns all metrics of a server after one request of each kind, those of a server with transactions or a
 /// bucket, and those of a cluster node.

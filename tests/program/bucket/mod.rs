@@ -1,5 +1,5 @@
-//! The program with a bucket, which is the S3 server of `tests/support/s3.rs`. `tests/behaviour` runs its rules on
-//! evicted logs, too.
+//! The program with a bucket, which is the S3 server of `tests/support/s3.rs`. `tests/program/behaviour` runs its
+//! rules on evicted logs, too.
 //!
 //! - `cold_reads`: evicted records through HTTP, gRPC and `read --server`
 //! - `consumers`: Fetch, ListOffsets and the settings of Kafka's protocol

@@ -1,4 +1,5 @@
-//! Resets, deletions and lists of consumer groups, in a directory and on a server. `tests/behaviour` has their rules.
+//! Resets, deletions and lists of consumer groups, in a directory and on a server. `tests/program/behaviour` has
+//! their rules.
 
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::http::support::Server;
 
-const RECORDED: &str = include_str!("../data/http/original.jsonl");
+const RECORDED: &str = include_str!("../../data/http/original.jsonl");
 
 /// Requests that the original accepted and proglog rejects: each would append something that nobody meant, or ignore a
 /// part of the body.
