@@ -55,6 +55,23 @@ fn the_readme_lists_every_page() {
 }
 
 #[test]
+fn the_map_of_the_tests_lists_every_folder() {
+    let map = Page::read("tests/README.md");
+    for (folder, chapters) in [
+        ("tests", &["Rust tests", "Harnesses", "Shared files"][..]),
+        ("tests/program", &["The suites of the program"]),
+    ] {
+        let rows: Vec<_> = chapters.iter().flat_map(|chapter| map.rows(chapter)).collect();
+        let listed: BTreeSet<_> = rows.iter().flat_map(|row| row[0].split(", ")).collect();
+        for entry in std::fs::read_dir(root().join(folder)).expect("a folder").flatten() {
+            let name = entry.file_name().into_string().expect("a name");
+            let is_suite = entry.path().is_dir() && name.starts_with(char::is_alphabetic);
+            assert!(!is_suite || listed.contains(&*name), "tests/README.md lacks {folder}/{name}");
+        }
+    }
+}
+
+#[test]
 fn the_readme_has_the_example_that_compiles() {
     let (_, example) = include_str!("library_example.rs").split_once("\n\n").expect("code");
     assert!(Page::read("README.md").text.contains(&format!("```rust\n{example}```\n")));

@@ -25,7 +25,8 @@ impl Page {
 
     /// Returns all pages that users and contributors read.
     pub(crate) fn all() -> Vec<Page> {
-        let top = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "deploy/README.md"];
+        let top =
+            ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "deploy/README.md", "tests/README.md"];
         top.into_iter().map(PathBuf::from).chain(Page::in_docs()).map(Page::read).collect()
     }
 
