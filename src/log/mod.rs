@@ -85,9 +85,10 @@ pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
 pub(crate) use catalog::{
     BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition,
     DefinitionChange, Destination, Edit, Eviction, GroupChange, GroupReader, MAX_PARTITIONS,
-    ObjectId, OffsetUpdate, PREVIOUS_RELEASE, PendingCursor, ProducerEpoch, ResetPlan, SettingKey,
-    SettingsChange, TimeRules, TopicAction, TopicChange, TopicCompression, TransactionChange,
-    TransactionState, count_partitions, describe_hole, held_before, max_segment_bytes,
+    ObjectId, OffsetUpdate, PendingCursor, ProducerEpoch, Release, ResetPlan, SettingKey,
+    SettingsChange, StoredFeature, TimeRules, TopicAction, TopicChange, TopicCompression,
+    TransactionChange, TransactionState, count_partitions, describe_hole, held_before,
+    max_segment_bytes,
 };
 pub(crate) use format::batch_codec::BatchCodec;
 pub(crate) use format::checksum::extend as extend_checksum;

@@ -67,13 +67,13 @@ impl LocalLogSet {
         }
         let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
-        let LocalLogSetConfig { retention, packing, hold_bytes, stays_compatible, .. } = config;
+        let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
         let directory = Arc::new(Directory::new(logs, log_config, config)?);
         report(&directory);
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
-        start_retention(Arc::clone(&slots) as _, retention, stays_compatible, &storage.background)?;
+        start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
         let temporary = storage.temporary.clone();
         start_packer(Arc::clone(&slots) as _, packing, hold_bytes, temporary, &storage.background)?;
         if let SyncPolicy::Interval(pause) = sync {

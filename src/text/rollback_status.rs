@@ -1,10 +1,10 @@
-//! Whether a rollback to the previous release is possible, as `info` and `cluster status` show it.
+//! Whether a rollback to an older release is possible, as `info` and `cluster status` show it.
 
 use std::fmt;
 
 use serde::Serialize;
 
-use crate::log::{Catalog, PREVIOUS_RELEASE};
+use crate::log::{Catalog, Release};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct RollbackStatus {
@@ -22,10 +22,11 @@ pub(crate) struct RollbackStatus {
 }
 
 impl RollbackStatus {
-    pub(crate) fn of(catalog: &Catalog) -> RollbackStatus {
-        let obstacles = Vec::from_iter(catalog.rollback_obstacles().into_iter().map(str::to_owned));
+    pub(crate) fn of(catalog: &Catalog, release: Release) -> RollbackStatus {
+        let obstacles =
+            Vec::from_iter(catalog.rollback_obstacles(release).into_iter().map(str::to_owned));
         RollbackStatus {
-            version: PREVIOUS_RELEASE.to_owned(),
+            version: release.name().to_owned(),
             possible: obstacles.is_empty(),
             obstacles,
             new_formats: None,

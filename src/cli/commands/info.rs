@@ -16,7 +16,7 @@ use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::named_log;
-use crate::log::{CatalogReader, LogError, LogName};
+use crate::log::{CatalogReader, LogError, LogName, Release};
 use crate::text::rollback_status::RollbackStatus;
 
 const DETAILS: &str = "\
@@ -108,7 +108,7 @@ fn rollback(context: &Context) -> Option<RollbackStatus> {
     let reader = CatalogReader::open(&context.root).ok()?;
     let catalog = reader.load().ok()?;
     let unconfirmed = reader.check_standalone().is_err();
-    Some(RollbackStatus { unconfirmed, ..RollbackStatus::of(&catalog) })
+    Some(RollbackStatus { unconfirmed, ..RollbackStatus::of(&catalog, Release::PREVIOUS) })
 }
 
 fn n_others(context: &Context) -> u64 {

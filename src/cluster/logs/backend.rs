@@ -12,7 +12,6 @@ use crate::cluster::health::rejection;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
-use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::log::{
@@ -66,14 +65,6 @@ impl Backend for Frontend {
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
         Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
-    }
-
-    fn may_write_new_formats(&self) -> bool {
-        let consensus = &self.member.consensus;
-        let members = consensus.status().members;
-        // A node that has just joined isn't among the members that it knows.
-        let mut ids = members.iter().map(|member| member.id).chain([consensus.id()]);
-        ids.all(|id| consensus.speaks(id, *PROTOCOLS.end()))
     }
 
     fn default_retention(&self) -> Retention {

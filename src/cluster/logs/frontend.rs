@@ -97,8 +97,7 @@ impl Frontend {
         if let Some(max_bytes) = max_bytes {
             self.member.consensus.replica().set_size_limit(max_bytes);
         }
-        let stays_compatible = self.state.limits.stays_compatible;
-        start_retention(Arc::clone(&self.table) as _, retention, stays_compatible, &self.threads)
+        start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
     }
 
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {

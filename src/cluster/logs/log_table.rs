@@ -10,13 +10,14 @@ use tokio::sync::watch;
 
 use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
+use crate::cluster::peers::protocol::protocol_of;
 use crate::cluster::runtime::machine::now_us;
 use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
     Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, SegmentInfo, SegmentSize,
+    PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
 };
 use crate::service::{
     LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError, timestamps_of_open,
@@ -82,6 +83,18 @@ impl LogTable for NodeLogs {
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
         self.bucket.as_ref()
+    }
+
+    fn compatible_with(&self) -> Option<Release> {
+        self.member.links.peer_table.compatible_with
+    }
+
+    fn may_write_formats_of(&self, release: Release) -> bool {
+        let consensus = &self.member.consensus;
+        let members = consensus.status().members;
+        // A node that has just joined isn't among the members that it knows.
+        let mut ids = members.iter().map(|member| member.id).chain([consensus.id()]);
+        ids.all(|id| consensus.speaks(id, protocol_of(release)))
     }
 
     fn n_open(&self) -> usize {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::Timing;
-use crate::log::LogConfig;
+use crate::log::{LogConfig, Release};
 use crate::security::tls::{ClientTls, ServerTls};
 use crate::service::{LocalLogSetConfig, ProgressNote, Watermarks};
 
@@ -59,8 +59,8 @@ pub struct NodeLimits {
     pub dedup_bytes: u64,
     /// The smallest round that the leader tries to compress.
     pub(crate) min_compressed_bytes: usize,
-    /// Whether the cluster may write only what the previous release can read.
-    pub(crate) stays_compatible: bool,
+    /// If set, the cluster may write only what this release can read.
+    pub(crate) compatible_with: Option<Release>,
 }
 
 /// A smaller round saves too few bytes to pay for handing it to another thread.
@@ -77,7 +77,7 @@ impl NodeLimits {
             hold_bytes,
             dedup_bytes,
             min_compressed_bytes,
-            stays_compatible: config.stays_compatible,
+            compatible_with: config.compatible_with,
         }
     }
 }

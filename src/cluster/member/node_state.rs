@@ -74,7 +74,7 @@ impl NodeState {
         NodeState {
             config,
             limits,
-            peer_table: Arc::new(PeerTable::new(limits.stays_compatible)),
+            peer_table: Arc::new(PeerTable::new(limits.compatible_with)),
             channels,
             thread,
             member: OnceCell::new(),

@@ -13,6 +13,7 @@ use super::leader_causes::LeaderCauses;
 use super::peer_file::{self, Release, Remembered};
 use super::protocol::{INCOMPATIBLE, WAL_PROTOCOL, is_compatible, reported_protocol};
 use crate::locks::Mutex;
+use crate::log;
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
@@ -41,8 +42,8 @@ pub(crate) struct PeerTable {
     all: Mutex<BTreeMap<u64, PeerState>>,
     saved: Mutex<Saved>,
     pub(crate) leader_causes: LeaderCauses,
-    /// Whether this node runs with `--compatible-with`.
-    stays_compatible: bool,
+    /// This node's `--compatible-with`.
+    pub(crate) compatible_with: Option<log::Release>,
 }
 
 /// The content of the peer table's file, and whether the file can be written.
@@ -131,13 +132,13 @@ impl PeerState {
 }
 
 impl PeerTable {
-    pub(crate) fn new(stays_compatible: bool) -> PeerTable {
-        PeerTable { stays_compatible, ..PeerTable::default() }
+    pub(crate) fn new(compatible_with: Option<log::Release>) -> PeerTable {
+        PeerTable { compatible_with, ..PeerTable::default() }
     }
 
     /// The highest protocol that this node reports to its peers, and uses itself.
-    pub(crate) const fn own_protocol(&self) -> u32 {
-        reported_protocol(self.stays_compatible)
+    pub(crate) fn own_protocol(&self) -> u32 {
+        reported_protocol(self.compatible_with)
     }
 
     /// Records a peer's gossip. Fences the peer if its incarnation is stale, and adopts the fences that it reports.

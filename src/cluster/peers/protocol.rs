@@ -2,9 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use crate::log::Release;
+
 /// A change of the messages or entries that an older node wouldn't understand needs a new version. So does a new
 /// version of one of Kafka's APIs, which is offered only once all nodes have it.
-pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=LOG_START_PROTOCOL;
+pub(crate) const PROTOCOLS: RangeInclusive<u32> = 1..=protocol_of(Release::CURRENT);
 
 /// The first version with rounds, checkpoints and named logs.
 pub(crate) const WAL_PROTOCOL: u32 = 2;
@@ -24,16 +26,19 @@ pub(crate) const TRANSACTIONS_PROTOCOL: u32 = 6;
 /// The first version with a bucket's state and evicted records in the catalog.
 pub(crate) const BUCKET_PROTOCOL: u32 = 7;
 
-/// The first version with an exact log start offset, and with stored batches.
-pub(crate) const LOG_START_PROTOCOL: u32 = 8;
+/// The highest version of a release. `StoredFeature` lists what the releases after 0.1.3 have added.
+pub(crate) const fn protocol_of(release: Release) -> u32 {
+    match release {
+        Release::V0_1_3 => BUCKET_PROTOCOL,
+        Release::V0_1_4 => 8,
+        Release::V0_1_5 => 9,
+    }
+}
 
-/// The highest version of the previous release.
-const PREVIOUS_RELEASE_PROTOCOL: u32 = BUCKET_PROTOCOL;
-
-/// The highest version that a node reports. A node that has to stay compatible with the previous release reports that
+/// The highest version that a node reports. A node that has to stay compatible with an older release reports that
 /// release's version, so the rule for mixed clusters keeps all newer features off.
-pub(crate) const fn reported_protocol(stays_compatible: bool) -> u32 {
-    if stays_compatible { PREVIOUS_RELEASE_PROTOCOL } else { *PROTOCOLS.end() }
+pub(crate) fn reported_protocol(compatible_with: Option<Release>) -> u32 {
+    protocol_of(compatible_with.unwrap_or(Release::CURRENT))
 }
 
 /// Why two nodes without a common protocol version reject each other.
@@ -52,6 +57,6 @@ mod tests {
     #[test]
     fn two_versions_need_one_protocol_in_common() {
         assert!(is_compatible(1, 1) && is_compatible(1, 9) && is_compatible(0, 0));
-        assert!(!is_compatible(9, 10));
+        assert!(!is_compatible(10, 11));
     }
 }

@@ -63,7 +63,7 @@ pub use group_status::{
 };
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
-pub(crate) use rollback::PREVIOUS_RELEASE;
+pub(crate) use rollback::{Release, StoredFeature};
 pub use settings::LogSettings;
 pub(crate) use settings::{SettingKey, SettingsChange, max_segment_bytes};
 pub use state::Catalog;

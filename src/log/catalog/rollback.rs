@@ -1,25 +1,77 @@
-//! Finds what the previous release can't read, and what therefore prevents a rollback to it.
+//! Says which release each stored feature needs, and what therefore prevents a rollback.
 //!
-//! Invariant: each use of a newer format shows in the catalog, so no other file has to be read to decide this.
+//! Invariant: each use of such a feature shows in the catalog, so no other file has to be read to decide this.
 
 use super::state::Catalog;
 
-/// The release to which a rollback is supported.
-pub(crate) const PREVIOUS_RELEASE: &str = "0.1.3";
+/// A release with which a server can stay compatible, or this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Release {
+    V0_1_3,
+    V0_1_4,
+    V0_1_5,
+}
+
+impl Release {
+    pub(crate) const CURRENT: Release = Release::V0_1_5;
+
+    /// The release to which a rollback returns, unless `--compatible-with` names another one.
+    pub(crate) const PREVIOUS: Release = Release::V0_1_4;
+
+    /// The releases that `--compatible-with` accepts.
+    pub(crate) const OLDER: [Release; 2] = [Release::V0_1_3, Release::V0_1_4];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Release::V0_1_3 => "0.1.3",
+            Release::V0_1_4 => "0.1.4",
+            Release::V0_1_5 => "0.1.5",
+        }
+    }
+}
+
+/// Something on a disk or in a bucket that older releases can't read.
+pub(crate) struct StoredFeature {
+    /// The first release that can read it.
+    pub(crate) since: Release,
+    is_used: fn(&Catalog) -> bool,
+    /// Describes its use. The text names no log, because every caller may see it.
+    obstacle: &'static str,
+}
+
+impl StoredFeature {
+    pub(crate) const EXACT_LOG_START: StoredFeature = StoredFeature {
+        since: Release::V0_1_4,
+        is_used: |catalog| catalog.has_deleted_records,
+        obstacle: "DeleteRecords has set an exact log start offset",
+    };
+    pub(crate) const FOREIGN_CURSORS: StoredFeature = StoredFeature {
+        since: Release::V0_1_4,
+        is_used: |catalog| catalog.had_foreign_cursors,
+        obstacle: "a cursor was set by a caller who may not use the group of its name",
+    };
+    pub(crate) const STORED_BATCHES: StoredFeature = StoredFeature {
+        since: Release::V0_1_4,
+        is_used: |catalog| catalog.has_stored_batches,
+        obstacle: "compressed batches are stored as their producers have sent them",
+    };
+
+    const ALL: &[StoredFeature] = &[
+        StoredFeature::EXACT_LOG_START,
+        StoredFeature::FOREIGN_CURSORS,
+        StoredFeature::STORED_BATCHES,
+    ];
+}
 
 impl Catalog {
-    /// Describes each newer feature that is in use. The texts name no log, because every caller may see them.
-    pub(crate) fn rollback_obstacles(&self) -> Vec<&'static str> {
-        let mut obstacles = Vec::new();
-        if self.has_deleted_records {
-            obstacles.push("DeleteRecords has set an exact log start offset");
-        }
-        if self.had_foreign_cursors {
-            obstacles.push("a cursor was set by a caller who may not use the group of its name");
-        }
-        if self.has_stored_batches {
-            obstacles.push("compressed batches are stored as their producers have sent them");
-        }
-        obstacles
+    /// Describes each feature in use that `release` can't read.
+    pub(crate) fn rollback_obstacles(&self, release: Release) -> Vec<&'static str> {
+        let newer = StoredFeature::ALL.iter().filter(|feature| feature.since > release);
+        newer.filter(|feature| (feature.is_used)(self)).map(|feature| feature.obstacle).collect()
+    }
+
+    /// Whether a stored feature is in use that an `earlier` state of this catalog didn't have.
+    pub(crate) fn has_new_feature(&self, earlier: &Catalog) -> bool {
+        StoredFeature::ALL.iter().any(|it| (it.is_used)(self) && !(it.is_used)(earlier))
     }
 }

@@ -58,8 +58,7 @@ impl Replica {
             let durable = Arc::clone(&state.durable);
             (durable, state.next_index(), state.reshaped_before, state.saved_bytes)
         };
-        let has_new_format =
-            || self.state().catalog.rollback_obstacles() != durable.catalog.rollback_obstacles();
+        let has_new_format = || self.state().catalog.has_new_feature(&durable.catalog);
         let is_behind = || {
             let start = self.wal.start_of(durable.next_index());
             start.and_then(|start| self.wal.lag_from(start)).map_or(true, |lag| {

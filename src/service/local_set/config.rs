@@ -1,7 +1,7 @@
 //! The limits of a server's logs.
 
 use crate::log::producers::DEFAULT_DEDUP_BYTES;
-use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS};
+use crate::log::{DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Release};
 use crate::service::{LocalLogConfig, Packing, Retention};
 
 /// The limits of a [`LocalLogSet`](super::LocalLogSet).
@@ -22,8 +22,8 @@ pub struct LocalLogSetConfig {
     pub hold_bytes: u64,
     /// How much of a log's end is read to recognize retries, if no saved producer table covers it. Default 64 MiB.
     pub dedup_bytes: u64,
-    /// Whether the server may write only what the previous release can read.
-    pub(crate) stays_compatible: bool,
+    /// If set, the server may write only what this release can read.
+    pub(crate) compatible_with: Option<Release>,
 }
 
 impl Default for LocalLogSetConfig {
@@ -36,7 +36,7 @@ impl Default for LocalLogSetConfig {
             max_open_logs: 1024,
             hold_bytes: DEFAULT_HOLD_BYTES,
             dedup_bytes: DEFAULT_DEDUP_BYTES,
-            stays_compatible: false,
+            compatible_with: None,
         }
     }
 }

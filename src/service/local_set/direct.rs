@@ -9,7 +9,7 @@ use tokio::sync::{RwLock, Semaphore};
 use super::slots::Slots;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
-    ProducerEpoch, TopicChange, TransactionChange,
+    ProducerEpoch, StoredFeature, TopicChange, TransactionChange,
 };
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
@@ -127,10 +127,6 @@ impl Backend for Direct {
         Limits { max_record_bytes, max_logs: directory.config.max_logs }
     }
 
-    fn may_write_new_formats(&self) -> bool {
-        !self.slots.directory.config.stays_compatible
-    }
-
     fn default_retention(&self) -> Retention {
         self.slots.directory.config.retention
     }
@@ -215,7 +211,7 @@ impl Backend for Direct {
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
             let slot = self.slot(&log.0, log.1).await?;
-            if self.may_write_new_formats() {
+            if self.may_store(StoredFeature::EXACT_LOG_START) {
                 self.with_slots(move |_| slot.delete_records(before)).await
             } else {
                 self.with_slots(move |_| slot.trim(before)).await

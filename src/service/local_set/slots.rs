@@ -11,7 +11,8 @@ use tokio::sync::watch;
 use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
-    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, TopicChange,
+    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, Release,
+    TopicChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::{DiskLevel, LogTable, ServedBucket, ServedLog};
@@ -233,6 +234,10 @@ impl LogTable for Slots {
 
     fn lacks_space(&self) -> bool {
         !self.accepts_appends()
+    }
+
+    fn compatible_with(&self) -> Option<Release> {
+        self.directory.config.compatible_with
     }
 
     fn compresses(&self) -> bool {

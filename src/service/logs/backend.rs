@@ -10,8 +10,8 @@ use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, SegmentSize, TopicChange,
-    TransactionChange,
+    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
+    StoredFeature, TopicChange, TransactionChange,
 };
 use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
@@ -31,9 +31,10 @@ pub(crate) trait Backend: Send + Sync {
 
     fn limits(&self) -> Limits;
 
-    /// Whether data may be written that the previous release can't read. It may not while this server or another member
-    /// of its cluster runs with `--compatible-with`, or while a member may run that release. Never waits.
-    fn may_write_new_formats(&self) -> bool;
+    /// Whether a feature may be stored; see [`LogTable::may_write_formats_of`].
+    fn may_store(&self, feature: StoredFeature) -> bool {
+        self.table().may_write_formats_of(feature.since)
+    }
 
     /// The retention of logs without settings of their own.
     fn default_retention(&self) -> Retention;
@@ -81,7 +82,7 @@ pub(crate) trait Backend: Send + Sync {
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()>;
 
     /// Raises a log's start offset to `before` durably, as far as holds and open transactions allow, and returns the
-    /// new one. While no new formats may be written, it only removes whole segments. Needs this server to lead.
+    /// new one. While an exact start may not be stored, it only removes whole segments. Needs this server to lead.
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset>;
 
     /// Evicts the segments that lie wholly below an offset, whatever cursors hold. The catalog gets the log's start
@@ -146,6 +147,15 @@ pub(crate) trait LogTable: Send + Sync {
 
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;
+
+    /// This server's `--compatible-with`.
+    fn compatible_with(&self) -> Option<Release>;
+
+    /// Whether data may be written that needs this release. It may not while this server or another member of its
+    /// cluster stays compatible with an older release, or while a member may run one. Never blocks.
+    fn may_write_formats_of(&self, release: Release) -> bool {
+        self.compatible_with().is_none_or(|older| release <= older)
+    }
 
     /// The number of named logs whose files are open.
     fn n_open(&self) -> usize;

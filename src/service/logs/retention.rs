@@ -20,12 +20,11 @@ use crate::service::{Background, Retention};
 pub(crate) fn start_retention(
     table: Arc<dyn LogTable>,
     default: Retention,
-    stays_compatible: bool,
     background: &Background,
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeCheck)>::new();
     let mut space = SpaceWarning::default();
-    let mut rollback = RollbackWarning::start(Arc::clone(&table), stays_compatible);
+    let mut rollback = RollbackWarning::start(Arc::clone(&table));
     let summary = Summary::default();
     background.start("proglog-retain", TICK, move || {
         // Without the catalog, holds are unknown. A part of a change could have a size limit without its floor.

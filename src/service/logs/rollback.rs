@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::backend::LogTable;
 use super::service::Logs;
+use crate::log::{Catalog, Release};
 use crate::service::ServiceError;
 use crate::text::rollback_status::RollbackStatus;
 
@@ -14,8 +15,9 @@ impl Logs {
             Some(catalog) => catalog,
             None => self.backend.read_barrier().await?,
         };
-        let new_formats = Some(self.backend.may_write_new_formats());
-        Ok(RollbackStatus { new_formats, ..RollbackStatus::of(&catalog) })
+        let table = self.backend.table();
+        let new_formats = Some(table.may_write_formats_of(Release::CURRENT));
+        Ok(RollbackStatus { new_formats, ..status_of(&*table, &catalog) })
     }
 }
 
@@ -27,9 +29,11 @@ pub(super) struct RollbackWarning {
 
 impl RollbackWarning {
     /// Warns at once if the server has `--compatible-with`, although it is too late for a rollback.
-    pub(super) fn start(table: Arc<dyn LogTable>, stays_compatible: bool) -> RollbackWarning {
+    pub(super) fn start(table: Arc<dyn LogTable>) -> RollbackWarning {
         let ended = ended_rollback(&*table);
-        if stays_compatible && let Some(status) = &ended {
+        if table.compatible_with().is_some()
+            && let Some(status) = &ended
+        {
             tracing::warn!("despite --compatible-with, a rollback {status}");
         }
         RollbackWarning { table, has_ended: ended.is_some() }
@@ -45,15 +49,19 @@ impl RollbackWarning {
     }
 }
 
-/// A server may stop before its next check, and its next start takes the end for announced.
+/// Checks once more at shutdown, because the next start assumes that the warning was logged.
 impl Drop for RollbackWarning {
     fn drop(&mut self) {
         self.check();
     }
 }
 
+fn status_of(table: &dyn LogTable, catalog: &Catalog) -> RollbackStatus {
+    RollbackStatus::of(catalog, table.compatible_with().unwrap_or(Release::PREVIOUS))
+}
+
 /// The status, if a rollback is known to be impossible.
 fn ended_rollback(table: &dyn LogTable) -> Option<RollbackStatus> {
     let catalog = table.catalog().ok()?;
-    Some(RollbackStatus::of(&catalog)).filter(|status| !status.possible)
+    Some(status_of(table, &catalog)).filter(|status| !status.possible)
 }

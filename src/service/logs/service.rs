@@ -8,7 +8,8 @@ use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
-    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, describe_hole,
+    LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, StoredFeature,
+    describe_hole,
 };
 use crate::service::{NO_LEADER, ServiceError};
 
@@ -176,7 +177,7 @@ impl Logs {
         for (name, id, mut update) in updates {
             if update.is_foreign && !catalog.had_foreign_cursors {
                 // The first foreign cursor rules out a rollback.
-                update.is_foreign = self.backend.may_write_new_formats();
+                update.is_foreign = self.backend.may_store(StoredFeature::FOREIGN_CURSORS);
             }
             let id = find(&catalog, &name, id)?.id;
             bound.push((name, id, update));

@@ -1,1 +1,1 @@
-compatibleWith: "0.1.3"
+compatibleWith: "0.1.4"

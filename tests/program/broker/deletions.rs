@@ -173,18 +173,24 @@ fn a_log_that_has_lost_its_end_hides_no_new_record() {
 
 #[test]
 fn only_an_exact_start_ends_a_rollback_and_that_outlasts_its_topic() {
-    let is_possible =
-        |broker: &Broker| !run_in(&broker.0.log_dir(0), "info").success().contains("DeleteRecords");
-    let (compatible, mut kafka) = filled(&["--compatible-with=0.1.3"]);
+    let is_possible = |broker: &mut Broker| {
+        broker.0.flags[0].retain(|flag| !flag.starts_with("--compatible-with"));
+        broker.0.flags[0].push("--compatible-with=0.1.3".to_owned());
+        broker.kill_and_restart();
+        !block_on(broker.0.run(0, "info")).expect("a status").contains("DeleteRecords")
+    };
+    let (mut compatible, mut kafka) = filled(&["--compatible-with=0.1.3"]);
     assert_eq!([5, 10].map(|before| kafka.delete_records(TOPIC, before)), [Ok(0), Ok(10)]);
-    assert!(is_possible(&compatible) && !topic_dir(&compatible.0, 0).join("outcomes").exists());
+    assert!(is_possible(&mut compatible) && !topic_dir(&compatible.0, 0).join("outcomes").exists());
 
-    let (broker, mut kafka) = filled(&[]);
+    let (mut broker, mut kafka) = filled(&[]);
     assert_eq!(kafka.delete_records(TOPIC, 0), Ok(0));
-    assert!(is_possible(&broker));
+    assert!(is_possible(&mut broker));
+
+    let (mut broker, mut kafka) = filled(&["--compatible-with=0.1.4"]);
     assert_eq!(kafka.delete_records(TOPIC, 5), Ok(5));
     kafka.delete_topic(TOPIC).expect("deleted");
-    assert!(!is_possible(&broker));
+    assert!(!is_possible(&mut broker));
 }
 
 #[test]

@@ -15,13 +15,13 @@ use crate::servers::{Servers, proglog};
 
 const ZSTD: Codec = (4, zstd);
 
-fn run_in(dir: &Path, command: &str) -> String {
+pub(super) fn run_in(dir: &Path, command: &str) -> String {
     let args = ["-d", dir.to_str().expect("a path")].into_iter().chain(command.split(' '));
     block_on(proglog(&Vec::from_iter(args))).expect(command)
 }
 
 /// The files of [`TOPIC`] in a server's directory or a backup.
-fn files_in(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn files_in(dir: &Path) -> Vec<PathBuf> {
     let list = |dir: &Path| {
         std::fs::read_dir(dir).expect("a directory").map(|it| it.expect("an entry").path())
     };
@@ -54,19 +54,21 @@ fn batches(seed: u64) -> Vec<Vec<Record>> {
 
 #[test]
 fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches() {
-    let views = [&[][..], &["--compatible-with=0.1.3"]].map(|flags| {
-        let broker = Broker::start_with(flags);
+    let views = ["0.1.4", "0.1.3"].map(|release| {
+        let broker = Broker::start_with(&["--compatible-with", release]);
+        let stores_batches = release == "0.1.4";
         let mut producer = broker.connect();
         producer.create_topic(TOPIC, 1, &[]).expect("created");
         for records in batches(1) {
             producer.produce(TOPIC, &batch_of(&records, ZSTD).encode()).expect("stored");
         }
         let dir = broker.0.log_dir(0);
-        assert_eq!(has_stored_batches(&dir), flags.is_empty());
+        assert_eq!(has_stored_batches(&dir), stores_batches);
         let info = block_on(broker.0.run(0, "info --output json")).expect("a status");
         let info: Value = serde_json::from_str(&info).expect("JSON");
-        assert_eq!(info["rollback"]["possible"], !flags.is_empty());
-        if flags.is_empty() {
+        assert_eq!(info["rollback"]["version"], release);
+        assert_eq!(info["rollback"]["possible"], true);
+        if stores_batches {
             assert_eq!(producer.delete_records(TOPIC, 5), Ok(5));
             assert!(
                 Fetcher::new(broker.address(), "kgo").fetch(0).is_err(),

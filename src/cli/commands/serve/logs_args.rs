@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::log::PREVIOUS_RELEASE;
+use crate::log::Release;
 use crate::service::{LocalLogSetConfig, Retention};
 use crate::text::time::parse_duration;
 use crate::text::values::{parse_bytes, parse_positive};
@@ -50,10 +50,9 @@ pub(super) struct LogSetArgs {
 
     /// Write nothing that this release can't read, so that a rollback to it stays possible
     ///
-    /// Only the previous release can be named. One node with this flag is enough for a whole cluster. Newer features
-    /// are off until the flag is removed.
+    /// One node with this flag is enough for a whole cluster. Newer features are off until the flag is removed.
     #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
-    #[arg(value_parser = [PREVIOUS_RELEASE])]
+    #[arg(value_parser = Release::OLDER.map(Release::name))]
     compatible_with: Option<String>,
 }
 
@@ -80,7 +79,9 @@ impl LogSetArgs {
             max_open_logs: usize::try_from(max_open_logs).unwrap_or(usize::MAX),
             hold_bytes: self.hold_bytes,
             dedup_bytes: self.dedup_bytes,
-            stays_compatible: self.compatible_with.is_some(),
+            compatible_with: Release::OLDER
+                .into_iter()
+                .find(|release| self.compatible_with.as_deref() == Some(release.name())),
             ..LocalLogSetConfig::default()
         }
     }

@@ -2,9 +2,10 @@
 
 use super::Decider;
 use crate::cluster::peers::protocol::{
-    BUCKET_PROTOCOL, COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, LOG_START_PROTOCOL,
-    TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
+    BUCKET_PROTOCOL, COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL,
+    TRANSACTIONS_PROTOCOL, protocol_of,
 };
+use crate::log::StoredFeature;
 
 impl Decider {
     /// Whether cursors may be marked as a group's. A node of protocol 2, also a learner, would stop at such a round.
@@ -47,12 +48,18 @@ impl Decider {
 
     /// Whether a log may get a start offset of its own, at which a node of protocol 7 would stop.
     pub(super) fn may_delete_exactly(&mut self) -> bool {
-        self.do_all_speak(LOG_START_PROTOCOL, "DeleteRecords removes only whole segments")
+        self.do_all_speak(
+            protocol_of(StoredFeature::EXACT_LOG_START.since),
+            "DeleteRecords removes only whole segments",
+        )
     }
 
     /// Whether logs may get stored batches, at which a node of protocol 7 would stop.
     pub(super) fn may_store_batches(&mut self) -> bool {
-        self.do_all_speak(LOG_START_PROTOCOL, "compressed batches are stored record by record")
+        self.do_all_speak(
+            protocol_of(StoredFeature::STORED_BATCHES.since),
+            "compressed batches are stored record by record",
+        )
     }
 
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.

@@ -1,7 +1,7 @@
 //! Decides whether a produced batch is stored as its producer has compressed it. Any other is stored record by record,
 //! and readers can't tell the difference.
 
-use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, TimeRules};
+use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, StoredFeature, TimeRules};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::decompressor::StoredCodecs;
 use crate::service::{LogHandle, time_rules};
@@ -22,7 +22,7 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     };
     let may_store = call.broker.topics.compresses_fetches
         && !first.definition.time_rules().is_append_time
-        && backend.may_write_new_formats();
+        && backend.may_store(StoredFeature::STORED_BATCHES);
     if may_store { codecs } else { StoredCodecs::None }
 }
 

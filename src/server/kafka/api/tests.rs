@@ -50,10 +50,6 @@ impl Backend for Counting {
         true
     }
 
-    fn may_write_new_formats(&self) -> bool {
-        self.backend.may_write_new_formats()
-    }
-
     fn default_retention(&self) -> Retention {
         self.backend.default_retention()
     }

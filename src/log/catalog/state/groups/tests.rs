@@ -95,7 +95,7 @@ fn a_foreign_cursor_is_read_and_written_as_ever_and_is_remembered_when_it_is_gon
     assert_eq!(catalog.offsets_of_group(GROUP).count(), 0);
     catalog.remove_cursor(&LogName::new("orders").expect("a name"), GROUP);
     let rewritten = replay(&encode(&catalog).expect("bytes")).expect("a catalog").catalog;
-    assert_eq!(rewritten.rollback_obstacles().len(), 1);
+    assert_eq!(rewritten.rollback_obstacles(crate::log::Release::V0_1_3).len(), 1);
 }
 
 #[test]
