@@ -184,6 +184,9 @@ impl<'a> BackupPass<'a> {
             self.note_left_out(&excluded);
         }
         let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
+        if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
+            self.own(self.backup.add_baselines(baselines))?;
+        }
         let finished = self.copy_all(checked, is_first, outcome)?;
         if let (None, Some(log)) = (&cut, finished.iter().find(|log| log.has_stopped)) {
             return Err(BackupError::NoCatalog { log: log.entry.name.clone() });

@@ -7,7 +7,7 @@ use super::error::BackupError;
 use crate::log::backup::cut::Decided;
 use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::{Frames, LogEntry, LogId, LogName, Offset};
+use crate::log::{Baselines, Frames, LogEntry, LogId, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 
 /// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
@@ -59,11 +59,17 @@ pub(crate) struct Cut {
     logs: BTreeMap<LogId, (LogEntry, Offset)>,
     /// `None` from a server that is too old to send its transactional ids.
     pub(super) ids: Option<KeptIds>,
+    /// `None` unless the source's packs have counts.
+    pub(super) baselines: Option<Baselines>,
 }
 
 impl Cut {
-    pub(crate) fn new(logs: Vec<(LogEntry, Offset)>, ids: Option<KeptIds>) -> Cut {
-        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids }
+    pub(crate) fn new(
+        logs: Vec<(LogEntry, Offset)>,
+        ids: Option<KeptIds>,
+        baselines: Option<Baselines>,
+    ) -> Cut {
+        Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids, baselines }
     }
 
     /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.

@@ -143,6 +143,10 @@ impl Restore {
         let takes_over = self.scope == Scope::TakeOver;
         let confirmed = if takes_over { Some(self.take_over(is_resumed).await?) } else { None };
         target.put_bucket(self.mark(confirmed.unwrap_or(self.manifest.id)))?;
+        let catalog = download::catalog(&self.bucket, &self.manifest)?;
+        if let Some(baselines) = &catalog.baselines {
+            target.add_baselines(baselines)?;
+        }
         let mut ends = BTreeMap::new();
         for log in &self.logs {
             ends.insert(log.id, self.copy_packs(&target, log, progress).await?);
@@ -165,7 +169,6 @@ impl Restore {
             attempts: Vec::new(),
             evicts,
         });
-        let catalog = download::catalog(&self.bucket, &self.manifest)?;
         target.finish_restore(&self.logs, &KeptIds::of(&catalog).renewed(now_us()), state)?;
         target.mark_complete()?;
         target.settle()?;
@@ -248,7 +251,7 @@ impl Restore {
         while let Some(pack) = packs.next().await {
             pack?.for_each(copy.offsets().end..Offset(u64::MAX), |frames| {
                 progress(frames.end().since(copy.offsets().end));
-                copy.append_downloaded(frames)
+                copy.append(&frames)
             })?;
         }
         Ok(copy.finish()?.end)
@@ -300,7 +303,7 @@ impl Restore {
             for pack in packs {
                 pack.reader.for_each(copy.offsets().end..self.copy_of(log).end, |frames| {
                     progress(frames.end().since(copy.offsets().end));
-                    copy.append_downloaded(Frames { starts_segment: false, ..frames })
+                    copy.append(&Frames { starts_segment: false, ..frames })
                 })?;
             }
             copy.finish()?;

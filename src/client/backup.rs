@@ -8,10 +8,17 @@ use super::{Client, ClientError};
 use crate::log::backup::kept_ids::{KeptId, KeptIds};
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{
-    CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset, TransactionChange,
-    TransactionOutcome,
+    Baselines, CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset,
+    TransactionChange, TransactionOutcome,
 };
 use crate::wire::{extended, v1};
+
+/// One version of a server's catalog.
+pub(crate) struct CatalogVersion {
+    pub(crate) logs: Vec<(LogEntry, Offset)>,
+    pub(crate) ids: Option<KeptIds>,
+    pub(crate) baselines: Option<Baselines>,
+}
 
 impl Client {
     /// The cursors and the numbers of the logs that the caller may consume, or of those that `only` covers, at one
@@ -20,7 +27,7 @@ impl Client {
     pub(crate) async fn catalog(
         &self,
         only: Option<&LogName>,
-    ) -> Result<(Vec<(LogEntry, Offset)>, Option<KeptIds>), ClientError> {
+    ) -> Result<CatalogVersion, ClientError> {
         // A retry begins anew, because the parts have to be of one version.
         let call = |mut connection: Connection| async move {
             let only = only.map(ToString::to_string).unwrap_or_default();
@@ -43,14 +50,20 @@ impl Client {
             Ok(Response::new((logs, pages)))
         };
         let (logs, pages) = self.unbound().call_with_retries(call).await?;
-        let logs: Option<_> = logs.into_iter().map(parse).collect();
         let invalid =
             |what: &str| self.error(AttemptFailure::Protocol(format!("it has an invalid {what}")));
+        let mut baselines: Option<Baselines> = None;
+        for bytes in logs.iter().filter_map(|log| log.baselines.as_ref()) {
+            let of_log = Baselines::decode(bytes).ok_or_else(|| invalid("baseline"))?;
+            baselines.get_or_insert_default().add_all(&of_log);
+        }
+        let logs: Option<_> = logs.into_iter().map(parse).collect();
         let logs = logs.ok_or_else(|| invalid("log"))?;
         if pages.is_empty() {
-            return Ok((logs, None));
+            return Ok(CatalogVersion { logs, ids: None, baselines });
         }
-        Ok((logs, Some(parse_ids(pages).ok_or_else(|| invalid("transactional id"))?)))
+        let ids = parse_ids(pages).ok_or_else(|| invalid("transactional id"))?;
+        Ok(CatalogVersion { logs, ids: Some(ids), baselines })
     }
 
     /// The outcomes of the client's log, which is `log` of a catalog, and has reported `end` since.

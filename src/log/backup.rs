@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use self::kept_ids::KeptIds;
-use crate::log::catalog::{Catalog, LogEntry};
+use crate::log::catalog::{Baselines, Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
@@ -75,6 +75,9 @@ pub(crate) struct LogCopy {
     marked_at: Option<Offset>,
     /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
     last_tag: Option<u64>,
+    /// The base offset of the source's segment from which the last frames came, if they went into a pack. Each run adds
+    /// a pack, so those from here on are merged. Older ones stay apart, so that pruning can follow the source.
+    merge_from: Option<Offset>,
     /// The copy's file `outcomes`, with all aborts of its catalog. The open log has those of when it was opened.
     outcomes: Outcomes,
     /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
@@ -189,17 +192,30 @@ impl BackupDir {
         Ok(self.catalog()?.is_compressed(entry, self.compresses))
     }
 
-    /// Stores the definition of a topic ahead of its records, if the codec of its producers has changed. The copies of
+    /// Stores the definition of a topic ahead of its records, if its codec has changed. The copies of
     /// its other partitions are compressed according to it.
     pub(crate) fn update_codec(&self, first: &LogEntry) -> Result<(), LogError> {
-        let stored = self.catalog()?.get(&first.name)?.definition.producer_codec;
-        if stored == first.definition.producer_codec {
+        let stored = self.catalog()?.get(&first.name)?.definition.clone();
+        if stored.producer_codec == first.definition.producer_codec
+            && stored.codec() == first.definition.codec()
+        {
             return Ok(());
         }
         self.logs.catalog().file.update(|catalog| {
             catalog.put_settings(&first.name, first.settings);
             catalog.put_definition(&first.name, first.definition.clone());
         })
+    }
+
+    /// Takes over the baselines of a source whose packs have counts, so that the backup's new packs get counts, too.
+    pub(crate) fn add_baselines(&self, of_source: &Baselines) -> Result<(), LogError> {
+        let catalog = self.catalog()?;
+        let mut baselines = catalog.baselines.clone();
+        baselines.get_or_insert_default().add_all(of_source);
+        if baselines == catalog.baselines {
+            return Ok(());
+        }
+        self.logs.catalog().file.update(|catalog| catalog.baselines = baselines)
     }
 
     /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error.
@@ -223,12 +239,14 @@ impl BackupDir {
         let mut receiver = Receiver::new(log);
         receiver.is_standalone = true;
         receiver.compresses = self.is_compressed(&entry)?;
+        receiver.layout = self.catalog()?.pack_layout(&entry);
         Ok(LogCopy {
             receiver,
             root: self.default.dir().clone(),
             is_default,
             marked_at: None,
             last_tag: None,
+            merge_from: None,
             outcomes,
             numbers: entry.numbers,
         })
@@ -370,6 +388,7 @@ impl LogCopy {
             self.marked_at = Some(self.receiver.next());
         }
         self.last_tag = frames.last_tag();
+        self.merge_from = frames.count.and(frames.segment);
         self.receiver.append(frames)
     }
 
@@ -413,9 +432,17 @@ impl LogCopy {
     ) -> Result<(), LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
+        // `finish` may have to cut the log at `marked_at`, so a segment has to begin there.
+        if let Some(start) = self.merge_from {
+            log.merge_small_segments(
+                start.max(self.marked_at.unwrap_or_default()),
+                self.receiver.layout,
+            )?;
+        }
         let settings = entry.settings;
         let mut options =
             settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
+        options.layout = self.receiver.layout;
         options.compact &= may_compact && self.is_whole();
         let status = log.pack_status();
         if options.compact {

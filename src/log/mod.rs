@@ -83,12 +83,12 @@ pub(crate) mod fuzzing_stored_batch;
 
 pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
 pub(crate) use catalog::{
-    BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES, DEFAULT_MAX_LOGS, Definition,
-    DefinitionChange, Destination, Edit, Eviction, GroupChange, GroupReader, MAX_PARTITIONS,
-    ObjectId, OffsetUpdate, PendingCursor, ProducerEpoch, Release, ResetPlan, SettingKey,
-    SettingsChange, StoredFeature, TimeRules, TopicAction, TopicChange, TopicCompression,
-    TransactionChange, TransactionState, count_partitions, describe_hole, held_before,
-    max_segment_bytes,
+    Baseline, Baselines, BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES,
+    DEFAULT_MAX_LOGS, Definition, DefinitionChange, Destination, Edit, Eviction, GroupChange,
+    GroupReader, MAX_PARTITIONS, ObjectId, OffsetUpdate, PendingCursor, ProducerEpoch, Release,
+    ResetPlan, SettingKey, SettingsChange, StoredFeature, TimeRules, TopicAction, TopicChange,
+    TopicCompression, TransactionChange, TransactionState, count_partitions, counted_for_hold,
+    describe_hole, held_before, max_segment_bytes,
 };
 pub(crate) use format::batch_codec::BatchCodec;
 pub(crate) use format::checksum::extend as extend_checksum;
@@ -136,7 +136,7 @@ pub use reading::frames::Frames;
 pub use reading::pack_status::PackStatus;
 pub use reading::scan::Scan;
 pub(crate) use reading::scan::ScanItem;
-pub(crate) use reading::segment_size::SegmentSize;
+pub(crate) use reading::segment_size::{SegmentSize, share};
 pub use reading::view::SegmentInfo;
 pub(crate) use reading::visibility::ReadStop;
 pub use system::fs;

@@ -2,10 +2,23 @@
 
 use std::time::Duration;
 
-use crate::log::catalog::{LogEntry, LogSettings};
+use crate::log::catalog::{Catalog, LogEntry, LogSettings};
 use crate::log::log::Log;
 use crate::log::packing::options::PackOptions;
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
+
+impl Catalog {
+    /// How the new packs of a log are written. Only partition 0 has to be in this catalog, unless it is `log` itself.
+    pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
+        let has_codec = |log: &LogEntry| log.definition.codec().is_some();
+        PackLayout {
+            has_counts: self.baselines.is_some(),
+            has_large_blocks: has_codec(log)
+                || self.get(&log.name.topic_name()).is_ok_and(has_codec),
+        }
+    }
+}
 
 impl LogEntry {
     /// Whether a pass has to stop that was planned for an `earlier` state of this log, and may remove the records below

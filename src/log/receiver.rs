@@ -1,7 +1,8 @@
 //! Appends the frames of another log to a copy: a backup, or that of a snapshot.
 //!
 //! Frames that the source has compacted or compressed are written straight into packs. They never lie unpacked on the
-//! disk, so a copy needs about the space of its source, however many logs there are.
+//! disk, so a copy needs about the space of its source, however many logs there are. Those packs inherit the count of
+//! the frames, so a size limit keeps as much of the copy as of its source.
 //!
 //! Two rules hold for each response, since a source goes on packing and may be replaced by a peer:
 //! 1. A copy continues only if the source has purged no delete marker beyond the copy's `clean_to`. Otherwise it is
@@ -18,6 +19,8 @@ use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::PackOptions;
 use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
+use crate::log::reading::segment_size::share;
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::WriteBuffer;
@@ -55,7 +58,9 @@ impl Frames {
             {
                 self.next = record.offset;
                 self.lost_to = Offset(0);
-                self.bytes.truncate(self.bytes.len() - rest.len());
+                let n_kept = self.bytes.len() - rest.len();
+                self.count = self.count.map(|it| share(it, n_kept as u64, self.bytes.len() as u64));
+                self.bytes.truncate(n_kept);
                 return true;
             }
             rest = after;
@@ -73,6 +78,7 @@ pub(in crate::log) struct Receiver {
     buffer: WriteBuffer,
     /// Whether all sealed segments are compressed, including those that the source hasn't compressed.
     pub(in crate::log) compresses: bool,
+    pub(in crate::log) layout: PackLayout,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
     /// Foreign frames are verified, and their packs are read back and decoded before the log gets them.
@@ -87,6 +93,7 @@ impl Receiver {
             log,
             buffer,
             compresses: false,
+            layout: PackLayout::default(),
             is_standalone: false,
             source: FrameSource::Foreign,
         }
@@ -118,7 +125,7 @@ impl Receiver {
 
     /// Verifies frames that continue the copy, and appends them. The caller has checked rule 1.
     pub(in crate::log) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        if frames.is_compressed || frames.compacted_to > Offset(0) {
+        if frames.count.is_some() || frames.is_compressed || frames.compacted_to > Offset(0) {
             self.append_packed(frames)
         } else {
             self.append_plain(frames)
@@ -140,7 +147,7 @@ impl Receiver {
         }
         let mut pack = match self.pack.take() {
             Some(pack) => pack,
-            None => self.log.begin_pack(compresses, frames.compacted_to)?,
+            None => self.log.begin_pack(compresses, frames.compacted_to, self.layout)?,
         };
         pack.source = self.source;
         // A pack that has taken only some of the frames is dropped.
@@ -161,7 +168,11 @@ impl Receiver {
         self.log.append_received(&batch, &mut self.buffer)?;
         if self.compresses && active(&self.log) > before {
             self.log.commit(self.log.next_offset());
-            self.log.pack(&PackOptions { compress: true, ..PackOptions::default() })?;
+            self.log.pack(&PackOptions {
+                compress: true,
+                layout: self.layout,
+                ..PackOptions::default()
+            })?;
         }
         Ok(())
     }
@@ -210,7 +221,7 @@ mod tests {
         let [source, copy] =
             dirs.each_ref().map(|dir| Log::open(dir.path(), LogConfig::default()).unwrap());
         let end = Offset(5_000_000_000);
-        let mut pack = source.begin_pack(false, end).unwrap();
+        let mut pack = source.begin_pack(false, end, PackLayout::default()).unwrap();
         pack.put_copied(&Frames { lost_to: end, ..Frames::default() }, true).unwrap();
         source.append_pack(pack).unwrap();
 

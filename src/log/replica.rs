@@ -117,6 +117,8 @@ struct State {
     /// While a round that creates, configures or deletes logs is being executed: the catalog as it was before that
     /// round.
     catalog_before_round: Option<Arc<Catalog>>,
+    /// The last term that is known to have begun without any record.
+    empty_in_term: Option<u64>,
     logs: BTreeMap<LogId, Arc<AppliedLog>>,
     /// Deleted logs whose directories still exist. They are removed once a checkpoint without them is durable.
     deleted: Vec<Arc<AppliedLog>>,

@@ -30,9 +30,7 @@ use super::{
     PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
 };
 use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{
-    CommittedLog, Frames, Log, LogError, Offset, SegmentSize, TimeRules, max_segment_bytes,
-};
+use crate::log::{CommittedLog, Frames, Log, LogError, Offset, TimeRules, max_segment_bytes};
 use crate::service::AppendOptions;
 use crate::service::Evicted;
 use crate::telemetry::Metrics;
@@ -106,8 +104,8 @@ impl LocalLog {
         slot.if_open(|log| log.lower_segment_bytes(max_segment_bytes(retention.max_bytes)));
         let rule = retention.max_bytes.map(SizeRule::at_most);
         self.storage.background.start("proglog-retain", TICK, move || {
-            let sizes = Vec::from_iter(slot.segments().iter().map(SegmentSize::of_plain));
-            let for_size = rule.map_or(Offset(0), |rule| rule.keep_from(&sizes));
+            let sizes = slot.if_open(Log::segment_sizes).unwrap_or_default();
+            let for_size = rule.as_ref().map_or(Offset(0), |rule| rule.keep_from(&sizes));
             let keep_from = KeepFrom { for_size, stable: slot.info().next };
             enforcer.tick(&slot, retention, keep_from);
         })

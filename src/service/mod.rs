@@ -38,6 +38,7 @@ pub(crate) use error::{ANSWER_LOST, NO_LEADER, TAKES_NO_PART, UPGRADE_NEEDED};
 pub use local::LocalLog;
 pub use local_set::{LocalLogSet, LocalLogSetConfig};
 pub(crate) use logs::backend::{Backend, Limits, LogRef, LogTable, Reply, ServedLog};
+pub(crate) use logs::backlog::Backlogs;
 pub(crate) use logs::broker_state::{BrokerState, BrokerWatch};
 pub(crate) use logs::bucket::evicted::{Attempt as ColdAttempt, Evicted};
 pub(crate) use logs::bucket::operator::serve_bucket_request;

@@ -10,6 +10,7 @@
 
 mod clock;
 pub(super) mod enforcer;
+pub(super) mod legacy;
 pub(super) mod size;
 
 use std::time::Duration;

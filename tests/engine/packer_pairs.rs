@@ -3,6 +3,7 @@
 //! A pass is held when it syncs its temporary file. The watermarks see a disk of [`DISK_BYTES`].
 
 use std::fs;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -168,6 +169,14 @@ impl Server {
             .await;
     }
 
+    fn damage_first_record(&self) {
+        let folders = fs::read_dir(self.dir.path().join("logs")).expect("a folder").flatten();
+        let store =
+            folders.map(|it| it.path().join("0.store")).find(|it| it.exists()).expect("a store");
+        let file = fs::OpenOptions::new().write(true).open(store).expect("a file");
+        file.write_all_at(b"damage", 500).expect("written");
+    }
+
     async fn accepts_appends(&self) -> bool {
         self.log(TABLE).await.info().refusal.is_none()
     }
@@ -188,16 +197,34 @@ impl Server {
 #[tokio::test]
 async fn the_seal_of_the_packer_gives_retention_nothing_to_remove() {
     let mut settings = compacted();
-    settings.retain_bytes = Some(1000);
+    settings.retain_bytes = Some(8000);
+    settings.segment_bytes = Some(1024);
     settings.compact_max_lag = Some(Duration::from_millis(1));
     let server = Server::start(settings, (0..20).map(|n| n % 4), Duration::ZERO).await;
-    server.gate.open();
-    server.wait_for_offsets(&[16, 17, 18, 19]).await;
-    // With this record the pack is no longer the newest segment.
-    server.append(TABLE, 0..1).await.expect("appended");
-    until("a second pass", async || !server.offsets(TABLE).await.contains(&16)).await;
+    // These records exceed the limit, too, for as long as they wait for the packer.
+    server.append(TABLE, [0; 20].into_iter()).await.expect("appended");
     server.wait_for_retention().await;
-    assert_eq!(server.offsets(TABLE).await, [17, 18, 19, 20], "LOST");
+    assert_eq!(server.offsets(TABLE).await.len(), 40, "LOST");
+    server.gate.open();
+    server.wait_for_offsets(&[17, 18, 19, 39]).await;
+}
+
+#[tokio::test]
+async fn a_backlog_that_can_not_be_packed_counts_only_once_the_disk_is_full() {
+    let mut settings = compacted();
+    settings.retain_bytes = Some(20_000);
+    settings.segment_bytes = Some(1024);
+    let server = Server::start(settings, 0..10, Duration::from_secs(3600)).await;
+    server.gate.open();
+    for _ in 0..20 {
+        server.append(TABLE, 0..10).await.expect("appended");
+    }
+    server.damage_first_record();
+    server.wait_for_retention().await;
+    assert_eq!(server.log(TABLE).await.info().lowest, Offset(0), "LOST");
+    server.fill_disk(96).await;
+    until("the backlog is cut", async || server.log(TABLE).await.info().lowest > Offset(0)).await;
+    until("appends are accepted again", async || server.accepts_appends().await).await;
 }
 
 #[tokio::test]

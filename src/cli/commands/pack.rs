@@ -139,7 +139,8 @@ impl Packer<'_> {
     fn options(&self, catalog: &Catalog, log: &LogEntry) -> PackOptions {
         let PackingArgs { compress, retain_deletes, compact_memory } = *self.flags;
         let compress = catalog.is_compressed(log, compress);
-        log.settings.pack_options(compress, retain_deletes, compact_memory)
+        let options = log.settings.pack_options(compress, retain_deletes, compact_memory);
+        PackOptions { layout: catalog.pack_layout(log), ..options }
     }
 
     /// Seals the log, and runs passes until one finds nothing to do.

@@ -33,7 +33,7 @@ impl Source for Target {
             Target::Directory(dir) => dir.cut(only).map(Some).map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
-                Ok((logs, ids)) => Ok(Some(Cut::new(logs, ids))),
+                Ok(catalog) => Ok(Some(Cut::new(catalog.logs, catalog.ids, catalog.baselines))),
                 Err(failure) if failure.code == "upgrade_needed" => Ok(None),
                 Err(failure) => Err(failure.into()),
             },
@@ -137,6 +137,6 @@ impl Directory {
         let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
         let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog))))
+        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines.clone()))
     }
 }

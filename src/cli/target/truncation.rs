@@ -11,7 +11,7 @@ use crate::cli::system::named_log;
 use crate::log::replica::Ballast;
 use crate::log::{
     Change, Eviction, LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo,
-    held_before,
+    counted_for_hold, held_before,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time_point::TimePoint;
@@ -158,7 +158,9 @@ impl Truncation {
     ) -> Result<Offset, LogError> {
         let entry = dir.entry(name)?;
         let hold = entry.hold();
-        let held = held_before(segments, self.before, hold, self.hold_bytes);
+        let sizes = || Ok(dir.reader(&entry)?.segment_sizes());
+        let counted = counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?;
+        let held = held_before(&counted, self.before, hold, self.hold_bytes);
         let end = entry.numbers.stable_limit().map_or(held, |stable| stable.min(held));
         let last_removed =
             segments.iter().rfind(|it| it.base_offset < end && it.next_offset <= end);

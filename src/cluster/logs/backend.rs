@@ -106,12 +106,7 @@ impl Backend for Frontend {
     }
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
-        Box::pin(async move {
-            match self.decide_here(Request::AsLeader { term, change }).await {
-                Outcome::Changed(_) => Ok(()),
-                other => Err(other.into_error()),
-            }
-        })
+        Box::pin(self.member.commit_as_leader(term, change))
     }
 
     fn change_transaction(
@@ -143,7 +138,10 @@ impl Backend for Frontend {
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;
-            let segments = Frontend::blocking(move || Ok(applied.segments())).await?;
+            let consensus = self.member.consensus.clone();
+            let segments =
+                Frontend::blocking(move || consensus.replica().segments_for_removal(&applied))
+                    .await?;
             let request = Request::DeleteRecords { log: log.clone(), before, segments };
             match self.decide_here(request).await {
                 Outcome::Trimmed(start) => Ok(start),

@@ -16,11 +16,12 @@ use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    Catalog, CatalogError, Change, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
 };
 use crate::service::{
-    LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError, timestamps_of_open,
+    Backlogs, LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError,
+    timestamps_of_open,
 };
 
 pub(super) struct NodeLogs {
@@ -28,6 +29,7 @@ pub(super) struct NodeLogs {
     health: watch::Receiver<Health>,
     runtime: Handle,
     bucket: Option<Arc<ServedBucket>>,
+    backlogs: Backlogs,
     default_meter: Meter,
     /// The meters of the named logs that have been used.
     meters: Mutex<BTreeMap<LogId, Meter>>,
@@ -41,7 +43,15 @@ impl NodeLogs {
         bucket: Option<Arc<ServedBucket>>,
     ) -> NodeLogs {
         let runtime = Handle::current();
-        NodeLogs { member, health, runtime, bucket, default_meter: meter, meters: Mutex::default() }
+        NodeLogs {
+            member,
+            health,
+            runtime,
+            bucket,
+            backlogs: Backlogs::default(),
+            default_meter: meter,
+            meters: Mutex::default(),
+        }
     }
 
     fn replica(&self) -> &Replica {
@@ -122,8 +132,20 @@ impl LogTable for NodeLogs {
         self.replica().segment_bytes(settings)
     }
 
-    fn enforces_retention(&self) -> bool {
-        self.member.consensus.leader() == Some(self.member.id())
+    fn backlogs(&self) -> &Backlogs {
+        &self.backlogs
+    }
+
+    fn leading_term(&self) -> Option<u64> {
+        self.member.consensus.leading_term()
+    }
+
+    fn was_empty_in(&self, term: u64) -> bool {
+        self.replica().was_empty_in(term)
+    }
+
+    fn commit_as_leader(&self, term: u64, change: Change) -> Result<(), ServiceError> {
+        self.runtime.block_on(self.member.commit_as_leader(term, change))
     }
 }
 

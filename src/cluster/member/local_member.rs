@@ -90,14 +90,31 @@ impl Member {
         before: Offset,
     ) -> Result<Offset, ServiceError> {
         let applied = self.consensus.replica().log(log.1);
-        let segments = spawn_blocking(move || applied.map(|log| log.segments())).await;
-        let segments = segments.ok().flatten().unwrap_or_default();
+        let consensus = self.consensus.clone();
+        let segments = spawn_blocking(move || {
+            applied.map(|log| consensus.replica().segments_for_removal(&log))
+        })
+        .await;
+        let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
         let trimmed = self.sequencer.submit(Arc::new(Request::Trim { log, before, segments }));
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),
             // A truncation is idempotent, so the caller can safely retry.
             _ => Err(no_leader()),
+        }
+    }
+
+    /// Changes the catalog on all nodes, if this node still leads in `term`.
+    pub(crate) async fn commit_as_leader(
+        &self,
+        term: u64,
+        change: crate::log::Change,
+    ) -> Result<(), ServiceError> {
+        let decided = self.sequencer.submit(Arc::new(Request::AsLeader { term, change }));
+        match timeout(COMMIT_TIMEOUT, decided).await.unwrap_or(Outcome::Unknown) {
+            Outcome::Changed(_) => Ok(()),
+            other => Err(other.into_error()),
         }
     }
 

@@ -227,6 +227,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
         | Change::MarkStoredBatches
+        | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,
     })
 }

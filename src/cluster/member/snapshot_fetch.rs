@@ -56,6 +56,7 @@ impl From<Frames> for peers::Frames {
             starts_pack: frames.starts_segment && frames.compacted_to > Offset(0),
             lost_to: frames.lost_to.0,
             compressed: frames.is_compressed,
+            counted_bytes: frames.count,
             producers: Default::default(),
         }
     }
@@ -72,6 +73,7 @@ impl From<peers::Frames> for Frames {
             purged_to: Offset(frames.purged_to),
             lost_to: Offset(frames.lost_to),
             is_compressed: frames.compressed,
+            count: frames.counted_bytes,
             ..Frames::default()
         }
     }

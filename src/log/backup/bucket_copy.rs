@@ -1,11 +1,10 @@
-//! What a restore from a bucket writes: records, the outcomes of a manifest, and the state of the bucket.
+//! What a restore from a bucket writes besides records: the outcomes of a manifest, and the state of the bucket.
 
 use std::sync::Arc;
 
 use super::kept_ids::KeptIds;
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::{BucketState, LogEntry};
-use crate::log::reading::frames::Frames;
 use crate::log::transactions::{Numbers, Outcomes};
 use crate::log::types::LogError;
 
@@ -35,11 +34,6 @@ impl BackupDir {
 }
 
 impl LogCopy {
-    /// Appends frames from a bucket. A bucket compresses all logs, so the log's setting decides how they are stored.
-    pub(crate) fn append_downloaded(&mut self, frames: Frames) -> Result<(), LogError> {
-        self.append(&Frames { is_compressed: self.receiver.compresses, ..frames })
-    }
-
     /// Saves the outcomes of a manifest as a backup's, for a log with these `numbers` in the cut. No abort is dropped,
     /// because the log's older records may stay in the bucket.
     pub(crate) fn put_outcomes(

@@ -107,6 +107,7 @@ impl KafkaCopy {
             self.copy.receiver.compresses = true;
             self.writes_packs = true;
         }
+        self.copy.receiver.layout.has_large_blocks = true;
         Ok(())
     }
 
@@ -182,7 +183,7 @@ impl KafkaCopy {
     /// Removes all offsets below `offset`. Unlike [`KafkaCopy::prune`], this may rewrite a segment.
     pub(crate) fn prune_exactly(&mut self, offset: Offset) -> Result<(), LogError> {
         self.end_pack()?;
-        self.copy.log().rewrite_from(offset.min(self.frames.next))
+        self.copy.log().rewrite_from(offset.min(self.frames.next), self.copy.receiver.layout)
     }
 
     /// Merges small packs, and then compresses the copy as its settings say. With `may_compact`, it also compacts a
@@ -195,7 +196,7 @@ impl KafkaCopy {
     ) -> Result<(), LogError> {
         self.end_pack()?;
         if self.copy.log().pack_status().n_packs > 0 {
-            self.copy.log().merge_small_segments()?;
+            self.copy.log().merge_small_segments(Offset(0), self.copy.receiver.layout)?;
         }
         self.copy.pack(entry, may_compact && self.copy.is_dirty(), unix_micros(), is_stopped)
     }

@@ -12,7 +12,7 @@ use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::PackHead;
 use crate::log::packing::new_pack::{copy_frames, verify};
 use crate::log::reading::frames::Frames;
-use crate::log::segments::pack::writer::PackWriter;
+use crate::log::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::types::{LogError, Offset};
 
 /// What messages call the pack.
@@ -27,7 +27,7 @@ pub(crate) struct PackBuilder {
 }
 
 impl PackBuilder {
-    pub(crate) fn new(base: Offset, now_us: u64) -> PackBuilder {
+    pub(crate) fn new(base: Offset, layout: PackLayout, now_us: u64) -> PackBuilder {
         let bytes = Arc::default();
         let head = PackHead {
             is_compressed: CAN_COMPRESS,
@@ -35,7 +35,8 @@ impl PackBuilder {
             written_us: now_us,
             ..PackHead::default()
         };
-        let writer = PackWriter::new(Arc::new(MemoryFile::Written(Arc::clone(&bytes))), head);
+        let writer =
+            PackWriter::new(Arc::new(MemoryFile::Written(Arc::clone(&bytes))), head, layout);
         PackBuilder { writer, bytes, ends_batch: true }
     }
 

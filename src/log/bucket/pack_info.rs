@@ -6,6 +6,7 @@ use super::key::Key;
 use crate::log::catalog::ObjectId;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::pack::PackHead;
+use crate::log::reading::segment_size::SegmentSize;
 use crate::log::types::{LogId, Offset};
 
 /// The description of a pack.
@@ -18,6 +19,8 @@ pub(crate) struct PackInfo {
     pub(crate) frame_bytes: u64,
     pub(crate) first_timestamp_us: u64,
     pub(crate) last_timestamp_us: u64,
+    /// What the pack counts towards a size limit. `None` stands for its size.
+    pub(crate) count: Option<u64>,
 }
 
 /// A pack that is an object of its own.
@@ -29,12 +32,25 @@ pub(crate) struct StoredPack {
 
 impl PackInfo {
     pub(super) const fn of(head: &PackHead, n_bytes: u64) -> PackInfo {
-        let &PackHead { base, end, frame_bytes, first_timestamp_us, last_timestamp_us, .. } = head;
-        PackInfo { base, end, n_bytes, frame_bytes, first_timestamp_us, last_timestamp_us }
+        let &PackHead {
+            base, end, frame_bytes, first_timestamp_us, last_timestamp_us, count, ..
+        } = head;
+        PackInfo { base, end, n_bytes, frame_bytes, first_timestamp_us, last_timestamp_us, count }
     }
 
     pub(crate) const fn offsets(&self) -> Range<Offset> {
         self.base..self.end
+    }
+
+    /// The size of the pack once its records are evicted. They then wait for no pass.
+    pub(crate) fn size(&self) -> SegmentSize {
+        SegmentSize {
+            offsets: self.offsets(),
+            count: self.count.unwrap_or(self.n_bytes),
+            frame_bytes: self.frame_bytes,
+            is_compressed: true,
+            is_compacted: true,
+        }
     }
 
     /// Writes the fields from 3 on.
@@ -45,6 +61,7 @@ impl PackInfo {
         message.number(6, self.frame_bytes);
         message.number(7, self.first_timestamp_us);
         message.number(8, self.last_timestamp_us - self.first_timestamp_us);
+        message.optional_number(9, self.count);
     }
 
     pub(super) fn read(message: &mut MessageReader<'_>) -> Result<PackInfo, DecodeError> {
@@ -63,6 +80,7 @@ impl PackInfo {
             frame_bytes,
             first_timestamp_us,
             last_timestamp_us,
+            count: message.optional_number(9)?,
         })
     }
 }

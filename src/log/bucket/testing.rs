@@ -25,7 +25,7 @@ pub(crate) fn frames(base: u64, values: &[&[u8]], time_us: u64) -> Frames {
 }
 
 pub(crate) fn pack_of_frames(base: u64, frames: &Frames) -> (PackInfo, Vec<u8>) {
-    let mut builder = PackBuilder::new(Offset(base), TIME_US);
+    let mut builder = PackBuilder::new(Offset(base), Default::default(), TIME_US);
     builder.add(frames).expect("valid frames");
     builder.finish().expect("a pack")
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
 use super::definition::{Definition, DefinitionChange};
@@ -64,6 +65,8 @@ pub(crate) enum Change {
     DeleteRecords(LogName, LogId, Offset),
     /// Notes that logs may have stored batches from now on, so that an older version doesn't open them.
     MarkStoredBatches,
+    /// Replaces the baselines of all logs. Packs have counts from the first such change on.
+    SetBaselines(Baselines),
 }
 
 /// The new state of a group's cursor in a log; `None` deletes it.
@@ -119,6 +122,7 @@ pub(crate) enum Edit {
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
     MarkStoredBatches,
+    SetBaselines(Baselines),
 }
 
 impl Edit {
@@ -138,6 +142,7 @@ impl Edit {
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
             | Edit::MarkStoredBatches
+            | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
         }
     }
@@ -185,6 +190,7 @@ impl Change {
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
             | Change::MarkStoredBatches
+            | Change::SetBaselines(_)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),
             Change::Transaction(id, _) => Ok(TransactionChange::check_id(id)?),

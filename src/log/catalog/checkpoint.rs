@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::baseline::Baselines;
 use super::codec::{self, repeated};
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
@@ -107,6 +108,7 @@ impl Checkpoint {
             message.number(13, self.catalog.has_deleted_records.into());
             message.number(14, self.catalog.had_foreign_cursors.into());
             message.number(15, self.catalog.has_stored_batches.into());
+            codec::write_baselines(message, 16, &self.catalog);
         })
     }
 
@@ -170,6 +172,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             catalog.has_deleted_records = message.flag(13)?;
             let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
             catalog.has_stored_batches = message.flag(15)?;
+            catalog.baselines = message.message(16, Baselines::read)?;
             Arc::new(catalog)
         },
     })

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use self::fields::text;
 pub(in crate::log) use self::fields::{read_name, repeated};
 use self::transactions::{read_states, write_states};
+use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::cursor::Cursor;
 use super::definition::Definition;
@@ -48,6 +49,9 @@ const HAD_FOREIGN_FIELD: u8 = 11;
 
 /// The field that says whether any log may have stored batches.
 const HAS_BATCHES_FIELD: u8 = 12;
+
+/// The field with the baselines, which also says that packs may have counts.
+const BASELINES_FIELD: u8 = 13;
 
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
@@ -90,7 +94,14 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.number(HAS_DELETED_FIELD, catalog.has_deleted_records.into());
         message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
         message.number(HAS_BATCHES_FIELD, catalog.has_stored_batches.into());
+        write_baselines(message, BASELINES_FIELD, catalog);
     })
+}
+
+pub(super) fn write_baselines(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    if let Some(baselines) = &catalog.baselines {
+        message.bytes(field, &baselines.encode());
+    }
 }
 
 pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -249,6 +260,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.has_deleted_records = message.flag(HAS_DELETED_FIELD)?;
         let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
         catalog.has_stored_batches = message.flag(HAS_BATCHES_FIELD)?;
+        catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
         Ok(catalog)
     })
 }

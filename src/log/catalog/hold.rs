@@ -1,10 +1,29 @@
 //! A hold: retention and truncation keep the records that a holding cursor hasn't read, up to a limit.
 
+use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::view::SegmentInfo;
-use crate::log::types::Offset;
+use crate::log::types::{LogError, Offset};
 
 /// The default limit on what holds keep of a log, so that a dead consumer can't fill the disk.
 pub(crate) const DEFAULT_HOLD_BYTES: u64 = 10 << 30;
+
+/// Gives packs their counts in place of their sizes, so that a hold keeps as much of a copy as of its source. `sizes`
+/// may read files, so it is called only if the segments exceed `hold_bytes`.
+pub(crate) fn counted_for_hold(
+    mut segments: Vec<SegmentInfo>,
+    hold_bytes: u64,
+    sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
+) -> Result<Vec<SegmentInfo>, LogError> {
+    if segments.iter().map(|it| it.store_bytes + it.index_bytes).sum::<u64>() <= hold_bytes {
+        return Ok(segments);
+    }
+    for size in sizes()? {
+        if let Ok(at) = segments.binary_search_by_key(&size.offsets.start, |it| it.base_offset) {
+            segments[at].store_bytes = segments[at].store_bytes.min(size.count);
+        }
+    }
+    Ok(segments)
+}
 
 /// Lowers the offset `before` which segments are to be removed, so that those from `hold` on stay: the newest of them
 /// that fit into `hold_bytes`.

@@ -19,6 +19,7 @@
 //! - A listed log has a directory with a segment: that is created first, and removed last.
 //! - A directory is removed only if the catalog marks its id as deleted.
 
+mod baseline;
 mod bucket;
 mod change;
 mod checkpoint;
@@ -46,6 +47,7 @@ mod topic_summary;
 mod transaction;
 mod version;
 
+pub(crate) use baseline::{Baseline, Baselines};
 pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
@@ -61,7 +63,7 @@ pub use group_status::{
     GroupMember, GroupPartition, GroupReset, GroupStatus, GroupSummary, PartitionReset,
     ResetOptions, ResetTo, TopicLag,
 };
-pub(crate) use hold::{DEFAULT_HOLD_BYTES, held_before};
+pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
 pub(crate) use rollback::{Release, StoredFeature};
 pub use settings::LogSettings;

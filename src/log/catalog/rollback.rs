@@ -55,11 +55,17 @@ impl StoredFeature {
         is_used: |catalog| catalog.has_stored_batches,
         obstacle: "compressed batches are stored as their producers have sent them",
     };
+    pub(crate) const COUNTS: StoredFeature = StoredFeature {
+        since: Release::V0_1_5,
+        is_used: |catalog| catalog.baselines.is_some(),
+        obstacle: "compressed, compacted and evicted records store what they count towards size limits",
+    };
 
     const ALL: &[StoredFeature] = &[
         StoredFeature::EXACT_LOG_START,
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
+        StoredFeature::COUNTS,
     ];
 }
 

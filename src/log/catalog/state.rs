@@ -16,6 +16,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use self::marks::Marks;
 use self::transaction_table::TransactionTable;
+use super::baseline::Baselines;
 use super::bucket::BucketState;
 use super::change::{Change, Edit};
 use super::cursor::{Cursor, CursorUpdate};
@@ -55,6 +56,8 @@ pub struct Catalog {
     pub(crate) had_foreign_cursors: bool,
     /// Whether any log may have stored batches. It is durable before the first one is written.
     pub(crate) has_stored_batches: bool,
+    /// Set once packs may have counts, and never unset.
+    pub(crate) baselines: Option<Baselines>,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -89,6 +92,7 @@ impl Catalog {
             has_deleted_records: false,
             had_foreign_cursors: false,
             has_stored_batches: false,
+            baselines: None,
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -250,6 +254,7 @@ impl Catalog {
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
             Change::MarkStoredBatches => Edit::MarkStoredBatches,
+            Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {
                 let log = self.find(name, Some(*id))?;
@@ -443,6 +448,7 @@ impl Catalog {
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
             Edit::MarkStoredBatches => self.has_stored_batches = true,
+            Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),
             Edit::DeleteRecords(log, before) => self.put_deleted_to(&log, before),

@@ -44,6 +44,8 @@ pub struct LogSummary {
     pub(crate) purged_to: Offset,
     /// Why the packs can't be read. Their figures are then 0.
     pub(crate) packs_error: Option<String>,
+    /// How much waits for a server's packer and why, if that is much beside the log's size limit.
+    pub(crate) backlog: Option<String>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
 }

@@ -8,6 +8,7 @@ mod transaction_tests;
 
 use std::sync::Arc;
 
+use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::change::Edit;
 use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
@@ -20,6 +21,8 @@ use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The field with an edit of a transactional id, or of the numbers of the log that the change names.
 const TRANSACTION_FIELD: u8 = 15;
+
+const BASELINES_FIELD: u8 = 16;
 
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
@@ -47,6 +50,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
         Edit::MarkStoredBatches => message.number(6, 1),
+        Edit::SetBaselines(baselines) => message.bytes(BASELINES_FIELD, &baselines.encode()),
         Edit::SetCursor(_, cursor) => message.message(7, |it| codec::write_cursor(it, cursor)),
         Edit::DeleteCursor(_, cursor) => message.bytes(8, cursor.as_bytes()),
         Edit::SetGroup(name, state) => {
@@ -77,6 +81,9 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;
     let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
+    if let Some(baselines) = message.message(BASELINES_FIELD, Baselines::read)? {
+        return if log.is_none() { Ok(Edit::SetBaselines(baselines)) } else { Err(MALFORMED) };
+    }
     if let Some(edit) = read_bucket_edit(log.as_ref(), message)? {
         return Ok(edit);
     }

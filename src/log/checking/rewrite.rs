@@ -14,7 +14,7 @@ use crate::log::opening::segment_state::{Files, SegmentReport, State};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::Index;
-use crate::log::segments::pack::writer::PackWriter;
+use crate::log::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::segments::pack::{self, Pack};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, write_full};
@@ -117,7 +117,7 @@ fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
         let file = Arc::clone(file);
         if let Some(compacted_to) = compacted_to {
             let head = PackHead { base: offsets.start, compacted_to, ..PackHead::default() };
-            let mut output = PackWriter::new(file, head);
+            let mut output = PackWriter::new(file, head, PackLayout::default());
             output.note_time(previous.timestamp_us);
             copy_records(segment, files.as_ref(), offsets, &mut output)?;
             return output.finish().map(drop);

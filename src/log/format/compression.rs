@@ -6,8 +6,10 @@
 #[cfg(all(test, feature = "zstd"))]
 mod tests;
 
+#[cfg(not(feature = "zstd"))]
+pub(in crate::log) use compress as compress_large;
 #[cfg(feature = "zstd")]
-pub(in crate::log) use with_c_library::{compress, decompress};
+pub(in crate::log) use with_c_library::{compress, compress_large, decompress};
 #[cfg(not(feature = "zstd"))]
 pub(in crate::log) use with_ruzstd::decompress;
 
@@ -37,6 +39,9 @@ mod with_c_library {
     /// Higher levels save a few percent of a 32 KiB block, at half the speed.
     const LEVEL: i32 = 1;
 
+    /// A large block replaces batches that Kafka's producers compress at this level by default.
+    const LARGE_BLOCK_LEVEL: i32 = 3;
+
     thread_local! {
         static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
         static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
@@ -44,8 +49,17 @@ mod with_c_library {
 
     /// `None` if the result wouldn't be shorter.
     pub(in crate::log) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
+        compress_at(bytes, LEVEL)
+    }
+
+    /// Like [`compress`], but takes more time to find repetitions that lie far apart.
+    pub(in crate::log) fn compress_large(bytes: &[u8]) -> Option<Vec<u8>> {
+        compress_at(bytes, LARGE_BLOCK_LEVEL)
+    }
+
+    fn compress_at(bytes: &[u8], level: i32) -> Option<Vec<u8>> {
         let mut out = Vec::with_capacity(bytes.len());
-        COMPRESSOR.with_borrow_mut(|context| context.compress(&mut out, bytes, LEVEL)).ok()?;
+        COMPRESSOR.with_borrow_mut(|context| context.compress(&mut out, bytes, level)).ok()?;
         (out.len() < bytes.len()).then_some(out)
     }
 

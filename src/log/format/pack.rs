@@ -38,6 +38,11 @@ const KIND_RAW: u64 = 4;
 const KIND_ZSTD: u64 = 5;
 const KIND_LOST: u64 = 6;
 const KIND_BATCH: u64 = 7;
+const KIND_COUNTED_HEAD: u64 = 8;
+const KIND_COUNTED_COMPRESSED_HEAD: u64 = 9;
+
+/// Gives a head with a count the length of one without. Older versions would take another length for damage.
+const HEAD_PADDING: [u8; 3] = [0; 3];
 
 pub(in crate::log) const MALFORMED_PACK: CorruptReason =
     CorruptReason::Malformed("a pack's frame that isn't the expected one");
@@ -64,6 +69,9 @@ pub(in crate::log) struct PackHead {
     /// The offset after the last delete marker that was purged.
     pub(in crate::log) purged_to: Offset,
     pub(in crate::log) aging: Aging,
+    /// The bytes that the pack counts towards size limits: its size, or the counts of its inputs if those are less. So
+    /// no copy or rewrite makes records count more. `None` stands for the size, in a pack that version 0.1.4 can read.
+    pub(in crate::log) count: Option<u64>,
 }
 
 /// Delete markers below `offset` have been the only records of their keys since `since_us`.
@@ -85,7 +93,13 @@ impl PackHead {
 
     pub(in crate::log) fn encode(&self) -> Vec<u8> {
         let mut message = MessageWriter::default();
-        message.number(1, if self.is_compressed { KIND_COMPRESSED_HEAD } else { KIND_HEAD });
+        let kind = match (self.count, self.is_compressed) {
+            (None, false) => KIND_HEAD,
+            (None, true) => KIND_COMPRESSED_HEAD,
+            (Some(_), false) => KIND_COUNTED_HEAD,
+            (Some(_), true) => KIND_COUNTED_COMPRESSED_HEAD,
+        };
+        message.number(1, kind);
         let numbers = [
             self.base.0,
             self.end.0,
@@ -101,39 +115,63 @@ impl PackHead {
             self.aging.offset.0,
             self.aging.since_us,
         ];
-        (2..).zip(numbers).for_each(|(field, number)| message.fixed_64(field, number));
+        if let Some(count) = self.count {
+            let bytes = numbers.into_iter().chain([count]).flat_map(u64::to_le_bytes);
+            message.bytes(2, &Vec::from_iter(bytes.chain(HEAD_PADDING)));
+        } else {
+            (2..).zip(numbers).for_each(|(field, number)| message.fixed_64(field, number));
+        }
         to_frame(message)
     }
 
     pub(in crate::log) fn decode(frame: &[u8]) -> Result<PackHead, CorruptReason> {
         let head = decode(frame, |message| {
             let kind = message.number(1)?;
-            if kind != KIND_HEAD && kind != KIND_COMPRESSED_HEAD {
-                return Err(unexpected(kind));
-            }
+            let (numbers, count) = read_head_numbers(kind, message)?;
             Ok(PackHead {
-                is_compressed: kind == KIND_COMPRESSED_HEAD,
-                base: Offset(message.fixed_64(2)?),
-                end: Offset(message.fixed_64(3)?),
-                first_timestamp_us: message.fixed_64(4)?,
-                last_timestamp_us: message.fixed_64(5)?,
-                n_records: message.fixed_64(6)?,
-                frame_bytes: message.fixed_64(7)?,
-                first_marker_or_batch: Offset(message.fixed_64(8)?),
-                table_position: message.fixed_64(9)?,
-                written_us: message.fixed_64(10)?,
-                compacted_to: Offset(message.fixed_64(11)?),
-                purged_to: Offset(message.fixed_64(12)?),
-                aging: Aging {
-                    offset: Offset(message.fixed_64(13)?),
-                    since_us: message.fixed_64(14)?,
-                },
+                is_compressed: matches!(kind, KIND_COMPRESSED_HEAD | KIND_COUNTED_COMPRESSED_HEAD),
+                base: Offset(numbers[0]),
+                end: Offset(numbers[1]),
+                first_timestamp_us: numbers[2],
+                last_timestamp_us: numbers[3],
+                n_records: numbers[4],
+                frame_bytes: numbers[5],
+                first_marker_or_batch: Offset(numbers[6]),
+                table_position: numbers[7],
+                written_us: numbers[8],
+                compacted_to: Offset(numbers[9]),
+                purged_to: Offset(numbers[10]),
+                aging: Aging { offset: Offset(numbers[11]), since_us: numbers[12] },
+                count,
             })
         })?;
         let is_possible = head.base < head.end
             && head.n_records <= head.end.since(head.base)
             && (HEAD_BYTES..1 << 62).contains(&head.table_position);
         if is_possible { Ok(head) } else { Err(MALFORMED_PACK) }
+    }
+}
+
+/// Reads the numbers that every head has, and the count if this kind of head has one.
+fn read_head_numbers(
+    kind: u64,
+    message: &mut MessageReader<'_>,
+) -> Result<([u64; 13], Option<u64>), DecodeError> {
+    match kind {
+        KIND_HEAD | KIND_COMPRESSED_HEAD => {
+            let mut numbers = [0; 13];
+            for (field, number) in (2..).zip(&mut numbers) {
+                *number = message.fixed_64(field)?;
+            }
+            Ok((numbers, None))
+        }
+        KIND_COUNTED_HEAD | KIND_COUNTED_COMPRESSED_HEAD => {
+            let (numbers, padding) = message.bytes(2)?.ok_or(MALFORMED)?.as_chunks();
+            let numbers = <[[u8; 8]; 14]>::try_from(numbers).map_err(|_| MALFORMED)?;
+            let [numbers @ .., count] = numbers.map(u64::from_le_bytes);
+            if padding == HEAD_PADDING { Ok((numbers, Some(count))) } else { Err(MALFORMED) }
+        }
+        _ => Err(unexpected(kind)),
     }
 }
 
@@ -286,7 +324,7 @@ fn decode<'a, T>(
 }
 
 fn unexpected(kind: u64) -> DecodeError {
-    if kind > KIND_BATCH { DecodeError::Newer } else { MALFORMED }
+    if kind > KIND_COUNTED_COMPRESSED_HEAD { DecodeError::Newer } else { MALFORMED }
 }
 
 /// Splits the first record's frame off a decoded block.

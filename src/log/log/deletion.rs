@@ -10,6 +10,7 @@
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::log::Log;
 use crate::log::reading::frames::Frames;
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
 
 impl Log {
@@ -44,7 +45,7 @@ impl Log {
         if next <= self.next_offset() || self.refusal().is_some() {
             return Ok(());
         }
-        let mut gap = self.begin_pack(false, ONLY_GAPS)?;
+        let mut gap = self.begin_pack(false, ONLY_GAPS, PackLayout::default())?;
         gap.put_copied(&Frames { next, ..Frames::default() }, true)?;
         self.append_pack(gap)
     }

@@ -17,6 +17,7 @@ use crate::log::packing::{merge, new_start};
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::segments::segment::Segment;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::system::writer_lock::WriterLock;
@@ -140,6 +141,7 @@ impl Log {
         &self,
         compress: bool,
         compacted_to: Offset,
+        layout: PackLayout,
     ) -> Result<NewPack, LogError> {
         self.resume()?;
         self.seal()?;
@@ -150,19 +152,24 @@ impl Log {
             compacted_to,
             ..PackHead::default()
         };
-        let mut new = NewPack::create(&self.dir, head)?;
+        let mut new = NewPack::create(&self.dir, head, layout)?;
         new.note_time(self.last_timestamp_us().unwrap_or(0));
         Ok(new)
     }
 
-    /// Merges small sealed segments, until the log has only a few of them.
-    pub(in crate::log) fn merge_small_segments(&self) -> Result<(), LogError> {
+    /// Merges the small sealed segments from `start` on, until there are only a few of them.
+    pub(in crate::log) fn merge_small_segments(
+        &self,
+        start: Offset,
+        layout: PackLayout,
+    ) -> Result<(), LogError> {
         let _packing = self.packing.lock();
         loop {
             let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
             sealed.pop();
+            sealed.retain(|segment| segment.base >= start);
             let Some(inputs) = merge::choose(&sealed) else { return Ok(()) };
-            let mut new = merge::write(&self.dir, inputs, unix_micros())?;
+            let mut new = merge::write(&self.dir, inputs, layout, unix_micros())?;
             let pack = new.finish()?;
             if !self.swap(inputs, &new, &pack)? {
                 return Ok(());
@@ -174,7 +181,11 @@ impl Log {
     ///
     /// The rest of that segment is stored as a second pack. Recovery removes a segment that lies inside a pack, so
     /// the log begins at its old offset until the old pack is gone, and at `start` from then on.
-    pub(in crate::log) fn rewrite_from(&self, start: Offset) -> Result<(), LogError> {
+    pub(in crate::log) fn rewrite_from(
+        &self,
+        start: Offset,
+        layout: PackLayout,
+    ) -> Result<(), LogError> {
         let _packing = self.packing.lock();
         while self.truncate_before(start)? < start {
             self.permanent_rejection().map_or(Ok(()), Err)?;
@@ -184,11 +195,13 @@ impl Log {
                 self.seal()?;
             } else if first.pack.is_none() {
                 // Inside a plain segment, the second pack would count as damage.
-                let mut new = new_start::write(&self.dir, first, first.base, start, unix_micros())?;
+                let mut new =
+                    new_start::write(&self.dir, first, first.base, start, layout, unix_micros())?;
                 let pack = new.finish()?;
                 self.swap(std::slice::from_ref(first), &new, &pack)?;
             } else {
-                let mut new = new_start::write(&self.dir, first, start, start, unix_micros())?;
+                let mut new =
+                    new_start::write(&self.dir, first, start, start, layout, unix_micros())?;
                 let pack = new.finish()?;
                 // The old pack must not be removed in any other way while both exist, so a failure stops all writing.
                 let replaced = self.replace_oldest(first.base, &new, &pack);

@@ -1,4 +1,4 @@
-//! Merges the small packs of a copy that gets a pack with each step, as a copy of a transactional Kafka topic does.
+//! Merges the small packs of a copy that gets a pack with each step, as a copy of stored batches does.
 //!
 //! A merge removes no record. It takes only segments that were never compacted, because compaction merges the others.
 
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::new_pack::NewPack;
 use super::options::MAX_ACTIVE_BYTES;
 use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::types::LogError;
@@ -55,6 +56,7 @@ fn count_newest(run: &[Option<u64>], max_ratio: u64) -> usize {
 pub(in crate::log) fn write(
     dir: &LogDir,
     inputs: &[Arc<Segment>],
+    layout: PackLayout,
     written_us: u64,
 ) -> Result<NewPack, LogError> {
     let heads = || inputs.iter().filter_map(|input| input.pack.as_deref());
@@ -62,10 +64,10 @@ pub(in crate::log) fn write(
         is_compressed: heads().any(|head| head.is_compressed),
         base: inputs.first().map(|first| first.base).unwrap_or_default(),
         written_us,
-        compacted_to: ONLY_GAPS,
+        compacted_to: heads().map(|head| head.compacted_to).max().unwrap_or_default(),
         ..PackHead::default()
     };
-    let mut new = NewPack::create(dir, head)?;
+    let mut new = NewPack::create(dir, head, layout)?;
     for input in inputs {
         let old = input.pack.as_deref().copied().unwrap_or_default();
         new.note_time(old.first_timestamp_us);
@@ -81,6 +83,7 @@ pub(in crate::log) fn write(
                 written.map_err(|error| new.write_failed(error))
             },
         )?;
+        new.writer.inherit(input.count());
         new.writer.extend_to(input.next());
         new.note_time(old.last_timestamp_us);
     }

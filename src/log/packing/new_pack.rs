@@ -11,7 +11,7 @@ use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::reading::frames::Frames;
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::ENTRY_BYTES;
-use crate::log::segments::pack::writer::PackWriter;
+use crate::log::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::segments::pack::{Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
@@ -31,9 +31,13 @@ pub(in crate::log) struct NewPack {
 
 impl NewPack {
     /// See [`PackWriter::new`] for `head`.
-    pub(in crate::log) fn create(dir: &LogDir, head: PackHead) -> Result<NewPack, LogError> {
+    pub(in crate::log) fn create(
+        dir: &LogDir,
+        head: PackHead,
+        layout: PackLayout,
+    ) -> Result<NewPack, LogError> {
         let (store_path, file) = dir.create_successor(&dir.store_path(head.base))?;
-        let writer = PackWriter::new(file, head);
+        let writer = PackWriter::new(file, head, layout);
         Ok(NewPack {
             dir: dir.clone(),
             store_path,
@@ -154,6 +158,7 @@ pub(in crate::log) fn copy_frames(
         ends_batch = !record.batch().has_more;
         rest = after;
     }
+    writer.inherit(frames.count.unwrap_or(frames.bytes.len() as u64));
     writer.extend_to(frames.next);
     writer
         .put_lost(frames.next..frames.end())

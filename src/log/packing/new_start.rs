@@ -2,6 +2,7 @@
 
 use super::new_pack::NewPack;
 use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::segments::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
@@ -13,12 +14,15 @@ pub(in crate::log) fn write(
     input: &Segment,
     base: Offset,
     start: Offset,
+    layout: PackLayout,
     now_us: u64,
 ) -> Result<NewPack, LogError> {
     let old = input.pack.as_deref().copied().unwrap_or_default();
     let compacted_to = old.compacted_to.max(ONLY_GAPS);
-    let head = PackHead { base, written_us: now_us, compacted_to, ..old };
-    let mut new = NewPack::create(dir, head)?;
+    let head =
+        PackHead { base, written_us: now_us, compacted_to, count: old.count.and(Some(0)), ..old };
+    let mut new = NewPack::create(dir, head, layout)?;
+    new.writer.inherit(input.count());
     input.for_each_frame(
         &*input.files()?,
         |batch| batch.offset >= start,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::Offset;
 
 /// Default of [`PackOptions::memory_bytes`]: 100 MiB, which hold 3.6 million keys.
@@ -44,6 +45,7 @@ pub struct PackOptions {
     pub now_us: Option<u64>,
     /// A cluster has truncated the records below this offset, so a pack leaves them out.
     pub(crate) trimmed_to: Offset,
+    pub(crate) layout: PackLayout,
 }
 
 impl Default for PackOptions {
@@ -60,6 +62,7 @@ impl Default for PackOptions {
             free_bytes: u64::MAX,
             now_us: None,
             trimmed_to: Offset(0),
+            layout: PackLayout::default(),
         }
     }
 }

@@ -6,7 +6,9 @@
 //! - A delete marker is purged only below `clean_to`, where earlier passes have removed the older values of its key. So
 //!   the groups don't depend on each other, and the pass may skip one.
 //! - Only a record whose transaction has committed is a successor.
-//! - Damage ends the pass. A record that can't be read has an unknown key, so it could be the successor of any other.
+//! - A pass that only compresses skips a damaged segment, and fails once it has rewritten the others. Records that wait
+//!   for compression don't count towards a size limit, so that segment would otherwise stop retention forever.
+//! - Damage ends a compaction. A record that can't be read has an unknown key, so it could be the successor of any other.
 //!   If step 2 skipped it, an old value could stay in a pack whose `compacted_to` says that it has no successor. If
 //!   step 4 skipped it, the record would vanish without an error. A tombstone that a repair has left isn't damage.
 
@@ -115,7 +117,8 @@ impl<'a> PackPass<'a> {
 
     /// Runs steps 1 to 5 once. If a group doesn't fit on the disk, this rewrites the other groups before it fails.
     fn rewrite_all(&mut self, swap: &Swap<'_>) -> Result<(), Interruption> {
-        let inputs = self.inputs()?;
+        let mut skipped = Ok(());
+        let inputs = self.inputs(&mut skipped)?;
         let filter = if self.options.compact { self.map_keys(&inputs)? } else { None };
         // Merge less when the disk is nearly full. Several small packs may fit where one large pack doesn't, because
         // each frees its inputs before the next is written.
@@ -125,7 +128,6 @@ impl<'a> PackPass<'a> {
         let n_bytes: u64 =
             groups.iter().flat_map(MergeGroup::segments).map(|it| it.frame_bytes()).sum();
         self.progress.total_bytes = self.progress.done_bytes + n_bytes;
-        let mut skipped = Ok(());
         for group in groups {
             let rewritten =
                 self.rewrite(&group, filter.as_ref().filter(|_| group.is_compacted), swap);
@@ -134,16 +136,25 @@ impl<'a> PackPass<'a> {
             self.set_temporary_bytes(0);
             match rewritten {
                 Err(Interruption::Failed(ref error)) if error.is_full_disk() => skipped = rewritten,
+                Err(Interruption::Failed(ref error)) if self.skips(error) => {
+                    skipped = skipped.and(rewritten)
+                }
                 other => other?,
             }
         }
         skipped
     }
 
+    /// Whether the pass goes on with the other segments after this error in one of them.
+    const fn skips(&self, error: &LogError) -> bool {
+        !self.options.compact && matches!(error, LogError::Corrupt(_))
+    }
+
     /// Step 1: returns the sealed segments that end at or before `options.before`. A segment with frames of the Go
     /// original, which have no checksums, is skipped, and the segments after it are still returned. The skipped segment
     /// is never compacted. While it is in the log, `clean_to` can't pass its base offset, so no later marker is purged.
-    fn inputs(&self) -> Result<Vec<Input>, LogError> {
+    /// `skipped` gets the error of a damaged segment that is left out.
+    fn inputs(&self, skipped: &mut Result<(), Interruption>) -> Result<Vec<Input>, LogError> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);
         let end = active.min(self.options.before);
@@ -153,25 +164,33 @@ impl<'a> PackPass<'a> {
             if segment.next() > end {
                 break;
             }
-            if let Some((first_timestamp_us, last_timestamp_us)) = self.times_of(segment)? {
-                let has_trimmed = self.has_trimmed(segment)?;
-                let expanded_bytes = match segment.pack {
-                    Some(_) => segment.frame_bytes(),
-                    None => segment
-                        .expanded_bytes(segment.base..segment.next())
-                        .map_err(|error| self.view.unless_removed(segment.base, error))?,
-                };
-                let segment = Arc::clone(segment);
-                inputs.push(Input {
-                    segment,
-                    first_timestamp_us,
-                    last_timestamp_us,
-                    expanded_bytes,
-                    has_trimmed,
-                });
+            match self.input(segment) {
+                Err(error) if self.skips(&error) => *skipped = Err(error.into()),
+                input => inputs.extend(input?),
             }
         }
         Ok(inputs)
+    }
+
+    fn input(&self, segment: &Arc<Segment>) -> Result<Option<Input>, LogError> {
+        let Some((first_timestamp_us, last_timestamp_us)) = self.times_of(segment)? else {
+            return Ok(None);
+        };
+        let has_trimmed = self.has_trimmed(segment)?;
+        let expanded_bytes = match segment.pack {
+            Some(_) => segment.frame_bytes(),
+            None => segment
+                .expanded_bytes(segment.base..segment.next())
+                .map_err(|error| self.view.unless_removed(segment.base, error))?,
+        };
+        let segment = Arc::clone(segment);
+        Ok(Some(Input {
+            segment,
+            first_timestamp_us,
+            last_timestamp_us,
+            expanded_bytes,
+            has_trimmed,
+        }))
     }
 
     /// Whether the segment still stores a record that the cluster has truncated.
@@ -269,12 +288,16 @@ impl<'a> PackPass<'a> {
         filter: Option<&Filter>,
         output: Output,
     ) -> Result<(NewPack, u64), Interruption> {
-        let mut new = NewPack::create(self.dir, head)?;
+        let mut new = NewPack::create(self.dir, head, self.options.layout)?;
         new.writer.flushes_itself = false;
         let mut n_removed = 0;
         for input in &group.inputs {
             new.writer.note_time(input.first_timestamp_us);
+            let frames_before = new.head().frame_bytes;
             n_removed += self.copy(&input.segment, filter, &mut new, output)?;
+            // The count of an input's removed records must not go to the records of the other inputs.
+            let kept_bytes = new.head().frame_bytes - frames_before;
+            new.writer.inherit(input.segment.count().min(kept_bytes));
             new.writer.note_time(input.last_timestamp_us);
         }
         let file_bytes = new.writer.end_blocks().map_err(|error| new.write_failed(error))?;
@@ -294,6 +317,8 @@ impl<'a> PackPass<'a> {
             compacted_to: filter.map_or(old.compacted_to, |filter| filter.limits.limit),
             purged_to: heads().map(|head| head.purged_to).max().unwrap_or_default(),
             aging: filter.map_or(old.aging, |filter| filter.limits.aging),
+            // A library has no layout from the catalog, and must keep counts all the same.
+            count: heads().any(|head| head.count.is_some()).then_some(0),
             ..PackHead::default()
         }
     }

@@ -35,8 +35,13 @@ pub struct Frames {
     pub lost_to: Offset,
     /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
     pub(crate) highest_transaction: u64,
-    /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
+    /// Whether they come from a compressed pack or from stored batches. A copy then stores them compressed, too.
     pub(crate) is_compressed: bool,
+    /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
+    /// into a pack, which inherits this. Otherwise they count their size.
+    pub(crate) count: Option<u64>,
+    /// The base offset of their segment, if the source tells it.
+    pub(crate) segment: Option<Offset>,
 }
 
 impl Frames {
@@ -60,7 +65,9 @@ impl Frames {
         frames.is_compressed = pinned.is_compressed;
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
+        frames.segment = Some(pinned.offsets.start);
         let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end));
+        frames.is_compressed |= !pinned.is_pack && frames.count.is_some();
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
@@ -74,6 +81,7 @@ impl Frames {
     }
 
     fn fill(&mut self, scan: &mut Scan, end: Offset) -> Result<(), LogError> {
+        let mut count = 0.0;
         while self.next < end {
             let record = scan.next_record().transpose()?.filter(|record| record.offset < end);
             let Some(record) = record else {
@@ -89,6 +97,11 @@ impl Frames {
             self.next = record.offset.next();
             self.highest_transaction = self.highest_transaction.max(record.transaction());
             self.bytes.extend_from_slice(scan.last_frame(n_bytes));
+            let ratio = scan.last_count_ratio();
+            count += n_bytes as f64 * ratio.unwrap_or(1.0);
+            if ratio.is_some() || self.count.is_some() {
+                self.count = Some(count as u64);
+            }
             if self.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
                 break;
             }

@@ -47,6 +47,7 @@ pub(super) struct Pinned {
     pub(super) offsets: Range<Offset>,
     pub(super) compacted_to: Offset,
     pub(super) purged_to: Offset,
+    pub(super) is_pack: bool,
     pub(super) is_compressed: bool,
 }
 
@@ -116,6 +117,7 @@ impl Scan {
                 offsets: head.map_or(plain, |head| head.base..head.end),
                 compacted_to: head.unwrap_or_default().compacted_to,
                 purged_to: head.unwrap_or_default().purged_to,
+                is_pack: head.is_some(),
                 is_compressed: head.unwrap_or_default().is_compressed,
             }
         }))
@@ -192,6 +194,16 @@ impl Scan {
     /// The frame of the record that was returned last, which takes `n_bytes`.
     pub(in crate::log) fn last_frame(&self, n_bytes: u64) -> &[u8] {
         self.current.as_ref().map_or(&[], |current| current.cursor.last_frame(n_bytes))
+    }
+
+    /// What each byte of the last record's frame counts towards size limits. `None` for a frame of a plain segment.
+    pub(super) fn last_count_ratio(&self) -> Option<f64> {
+        let current = self.current.as_ref()?;
+        let of_batch = current.cursor.last_batch_ratio();
+        match &current.blocks {
+            Some(blocks) => Some(blocks.count_ratio() * of_batch.unwrap_or(1.0)),
+            None => of_batch,
+        }
     }
 
     /// Reads the next frame into memory, unless it is there. Returns `false` if the tail was truncated before it was

@@ -9,49 +9,54 @@ use crate::log::types::Offset;
 #[derive(Clone, Debug)]
 pub(crate) struct SegmentSize {
     pub(crate) offsets: Range<Offset>,
-    /// The size of its store and its index.
-    pub(crate) n_bytes: u64,
+    /// The count of a pack, or the size of a plain segment's store and index.
+    pub(crate) count: u64,
     /// The size of its frames before compression.
     pub(crate) frame_bytes: u64,
     pub(crate) is_compressed: bool,
+    /// Whether the whole log is compacted up to the end of this segment.
+    pub(crate) is_compacted: bool,
 }
 
 impl SegmentSize {
     /// The sizes of all segments at one moment, the oldest first.
     pub(in crate::log) fn of_all(view: &View) -> Vec<SegmentSize> {
         let segments = view.segments();
+        let clean_to = segments.clean_to();
         Vec::from_iter(segments.iter().map(|segment| SegmentSize {
             offsets: segment.base..segment.next(),
-            n_bytes: segment.extent().end + segment.index_bytes(),
+            count: segment.count() + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
             frame_bytes: segment.frame_bytes(),
             is_compressed: segment.pack.as_ref().is_some_and(|head| head.is_compressed),
+            is_compacted: segment.pack.is_some() && segment.next() <= clean_to,
         }))
     }
 
-    /// The size of a segment that isn't a pack.
+    /// The size of a segment that isn't a pack. For a pack, the count is an upper bound.
     pub(crate) const fn of_plain(segment: &SegmentInfo) -> SegmentSize {
         SegmentSize {
             offsets: segment.base_offset..segment.next_offset,
-            n_bytes: segment.store_bytes + segment.index_bytes,
+            count: segment.store_bytes + segment.index_bytes,
             frame_bytes: segment.store_bytes,
             is_compressed: false,
+            is_compacted: false,
         }
     }
 
-    /// Estimates the size of the records within `range` from their number. `None` if the segment has none of them.
-    pub(crate) fn within(&self, range: &Range<Offset>) -> Option<SegmentSize> {
+    /// The part of the segment within `range`, if there is one. Nobody knows the size of a part, so it counts nothing.
+    pub(crate) fn within(self, range: &Range<Offset>) -> Option<SegmentSize> {
         let offsets = self.offsets.start.max(range.start)..self.offsets.end.min(range.end);
         if offsets.is_empty() {
-            return None;
+            None
+        } else if offsets == self.offsets {
+            Some(self)
+        } else {
+            Some(SegmentSize { offsets, count: 0, frame_bytes: 0, ..self })
         }
-        let n_within = u128::from(offsets.end.since(offsets.start));
-        let n_offsets = u128::from(self.offsets.end.since(self.offsets.start));
-        let share = |n_bytes: u64| (u128::from(n_bytes) * n_within / n_offsets) as u64;
-        Some(SegmentSize {
-            offsets,
-            n_bytes: share(self.n_bytes),
-            frame_bytes: share(self.frame_bytes),
-            is_compressed: self.is_compressed,
-        })
     }
+}
+
+/// The share `part / whole` of `n_bytes`, rounded down. It is at most all of them.
+pub(crate) fn share(n_bytes: u64, part: u64, whole: u64) -> u64 {
+    (u128::from(n_bytes) * u128::from(part.min(whole)) / u128::from(whole.max(1))) as u64
 }

@@ -73,11 +73,21 @@ impl Replica {
         applier.n_executed = 0;
         let mut state = self.state();
         state.catalog_before_round = None;
+        if state.applied.is_none_or(|last| last.term != id.term)
+            && state.logs.values().all(|log| log.extent().next == Offset(0))
+        {
+            state.empty_in_term = Some(id.term);
+        }
         state.applied = Some(id);
         state.saved_bytes += entry.map_or(0, WalEntry::saved_bytes) as u64;
         state.last_round = round.map_or(last_round, |round| round.id);
         state.note_fingerprint();
         Ok(!is_skipped)
+    }
+
+    /// Whether no log had ever had a record when this term began.
+    pub(crate) fn was_empty_in(&self, term: u64) -> bool {
+        self.state().empty_in_term == Some(term)
     }
 
     pub(super) fn unreadable(&self, id: EntryId, flaw: DecodeError) -> LogError {
@@ -173,6 +183,7 @@ impl Replica {
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
             | Command::MarkStoredBatches
+            | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}
         }
         Ok(())

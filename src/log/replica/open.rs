@@ -239,6 +239,7 @@ impl State {
             n_appended: durable.n_appended,
             catalog: Arc::clone(&durable.catalog),
             catalog_before_round: None,
+            empty_in_term: None,
             logs,
             deleted: Vec::new(),
             reshaped_before: 0,

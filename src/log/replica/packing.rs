@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::catalog::LogSettings;
+use crate::log::catalog::{LogSettings, counted_for_hold};
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
+use crate::log::reading::view::SegmentInfo;
 use crate::log::types::{LogError, Offset};
 
 /// How long compaction of a log pauses after a peer has requested its frames. A peer that is still copying sends its
@@ -51,6 +52,20 @@ impl Replica {
     /// The segment size that is configured for a log with these settings. A size limit may make it roll earlier.
     pub(crate) fn segment_bytes(&self, settings: &LogSettings) -> u64 {
         settings.segment_bytes.unwrap_or(self.config.log.segment_bytes)
+    }
+
+    /// The segments of a log for a decision about their removal. If the log has a hold, packs have their counts.
+    pub(crate) fn segments_for_removal(
+        &self,
+        log: &Arc<AppliedLog>,
+    ) -> Result<Vec<SegmentInfo>, LogError> {
+        if self.catalog().get(&log.name).is_ok_and(|entry| entry.hold().is_some()) {
+            counted_for_hold(log.segments(), 0, || {
+                self.with_log(log, |open| Ok(open.segment_sizes()))
+            })
+        } else {
+            Ok(log.segments())
+        }
     }
 
     /// Returns the offset up to which a pass may rewrite the log: the checkpoint and the saved producer table both have

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
-    BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogSettings, TransactionState,
+    Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogSettings,
+    TransactionState,
 };
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
@@ -56,6 +57,8 @@ pub(crate) enum Command<'a> {
     DeleteRecords(Offset),
     /// Notes that appends may have stored batches from now on. It carries the default log's id.
     MarkStoredBatches,
+    /// Replaces the baselines of all logs. It carries the default log's id.
+    SetBaselines(Baselines),
 }
 
 impl<'a> Round<'a> {
@@ -86,6 +89,7 @@ impl<'a> Round<'a> {
             Edit::SetTransaction(id, state) => Command::SetTransaction(id, state),
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
+            Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
             Edit::MarkStoredBatches => Command::MarkStoredBatches,
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
         };
@@ -145,6 +149,7 @@ impl<'a> Command<'a> {
             Command::Number(edit) => Edit::Number(log.clone(), edit.clone()),
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
+            Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Command::MarkStoredBatches => Edit::MarkStoredBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
@@ -198,6 +203,7 @@ impl<'a> Command<'a> {
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::MarkStoredBatches => message.number(16, 1),
+            Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
         }
     }
 
@@ -228,6 +234,7 @@ impl<'a> Command<'a> {
             message.message(14, Eviction::read)?.map(Command::SetEviction),
             message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
             message.flag(16)?.then_some(Command::MarkStoredBatches),
+            message.message(17, Baselines::read)?.map(Command::SetBaselines),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

@@ -200,6 +200,7 @@ impl Replica {
         let log = open_unsynced(&dir, LogConfig { initial_offset, observer: None, ..config })?;
         let mut receiver = Receiver::new(Arc::new(log));
         receiver.compresses = compresses;
+        receiver.layout = catalog.pack_layout(entry);
         let offsets = extent.lowest..extent.next;
         let stable = extent.stable_offset(entry.numbers.stable_limit());
         Ok(LogCopy { receiver, offsets, stable })
@@ -309,6 +310,7 @@ impl Replica {
 
 fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), LogError> {
     let mut own = Receiver::new(Arc::new(open_unsynced(dir, config)?));
+    own.layout = copy.receiver.layout;
     while own.next() < copy.offsets.end {
         own.append(&copy.receiver.log.read_frames(own.next()..copy.offsets.end)?)?;
     }

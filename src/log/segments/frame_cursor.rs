@@ -288,6 +288,14 @@ impl FrameCursor {
         Ok(NextFrame::Batch)
     }
 
+    /// If the last record came from a stored batch: the size of that batch for each byte of its expansion.
+    pub(in crate::log) fn last_batch_ratio(&self) -> Option<f64> {
+        let entered = self.batch.as_ref()?;
+        let expanded_bytes = self.expansion()?.frames().len();
+        let has_last = entered.batch.offset < self.expected && self.expected <= entered.batch.end();
+        has_last.then(|| entered.n_bytes as f64 / expanded_bytes as f64)
+    }
+
     fn expansion(&self) -> Option<&Expansion> {
         self.batch.as_ref()?.expansion.as_deref()
     }

@@ -195,6 +195,11 @@ impl Segment {
         self.pack.as_ref().map_or_else(|| self.extent().end, |head| head.frame_bytes)
     }
 
+    /// See [`PackHead::count`]. A plain segment passes on the size of its store.
+    pub(in crate::log) fn count(&self) -> u64 {
+        self.pack.as_ref().and_then(|head| head.count).unwrap_or(self.extent().end)
+    }
+
     /// See [`PackHead::compacted_to`]; 0 for a plain segment.
     pub(in crate::log) fn compacted_to(&self) -> Offset {
         self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)

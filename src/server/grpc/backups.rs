@@ -12,7 +12,9 @@ use super::response_memory::ResponseMemory;
 use super::status::status;
 use super::target;
 use crate::log::backup::kept_ids::KeptId;
-use crate::log::{Catalog, CursorStatus, Frames, LogEntry, LogName, Offset, TransactionOutcome};
+use crate::log::{
+    Baselines, Catalog, CursorStatus, Frames, LogEntry, LogName, Offset, TransactionOutcome,
+};
 use crate::server::admission::{Action, Caller};
 use crate::service::LogHandle;
 use crate::wire::status::with_code;
@@ -41,18 +43,23 @@ pub(super) async fn catalog(
     let is_wanted = move |name: &LogName| {
         only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, Action::Consume)
     };
+    let baselines = catalog.baselines.clone();
     let mut last = None;
     let logs = iter::from_fn(move || {
         let log = catalog.logs_after(last.as_ref()).find(|log| is_wanted(&log.name))?.clone();
         last = Some(log.name.clone());
         Some(log)
     });
-    let parts = logs.flat_map(move |log| parts(stable.of(&log), log));
+    let parts = logs.flat_map(move |log| parts(stable.of(&log), log, baselines.as_ref()));
     Ok(Box::pin(stream::iter(parts.chain(ids.into_iter().flatten()).map(Ok))))
 }
 
 /// The messages for one log. The first has its numbers, and each has some of its cursors.
-fn parts(stable: Offset, log: LogEntry) -> impl Iterator<Item = extended::CatalogPart> {
+fn parts(
+    stable: Offset,
+    log: LogEntry,
+    baselines: Option<&Baselines>,
+) -> impl Iterator<Item = extended::CatalogPart> + use<> {
     let numbers = &log.numbers;
     let mut first = Some(extended::CatalogPart {
         log: log.name.to_string(),
@@ -65,6 +72,7 @@ fn parts(stable: Offset, log: LogEntry) -> impl Iterator<Item = extended::Catalo
         n_aborts: numbers.n_aborts(),
         cursors: Vec::new(),
         transactional_ids: None,
+        baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
     });
     let mut after = String::new();
     iter::from_fn(move || {
@@ -152,6 +160,8 @@ pub(super) async fn frames(
         producers: table.into(),
         highest_number: frames.highest_transaction,
         compressed: frames.is_compressed,
+        counted_bytes: frames.count,
+        segment_offset: frames.segment.map(|base| base.0),
     })
 }
 

@@ -34,7 +34,7 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     fn peek(&self, slot: &Slot) -> Result<LogReader, LogError>;
 
     /// Lowers an offset before which segments are to be removed, as far as cursors hold them.
-    fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError>;
+    fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError>;
 
     /// The catalog in memory; `None` if it can't be read. Never blocks.
     fn cached_catalog(&self) -> Option<Arc<Catalog>>;

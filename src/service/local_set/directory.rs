@@ -10,11 +10,11 @@ use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
     Catalog, CatalogError, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet,
-    LogSettings, Numbers, Offset, SyncPolicy, TimeRules,
+    LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
-use crate::service::{ServedBucket, kept_for_hold};
+use crate::service::{ServedBucket, ServedLog, kept_for_hold};
 
 /// The state of the directory that slots share. It doesn't own the slots.
 #[derive(Debug)]
@@ -113,9 +113,11 @@ impl SlotOwner for Directory {
         self.logs.catalog().read(self.catalog()?.find(&slot.name, Some(slot.id))?)
     }
 
-    fn held_before(&self, slot: &Slot, before: Offset) -> Result<Offset, LogError> {
+    fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError> {
         let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
-        Ok(kept_for_hold(&slot.name, &slot.segments(), before, hold, self.config.hold_bytes))
+        let segments =
+            counted_for_hold(slot.segments(), self.config.hold_bytes, || slot.segment_sizes())?;
+        Ok(kept_for_hold(&slot.name, &segments, before, hold, self.config.hold_bytes))
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {

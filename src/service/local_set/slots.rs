@@ -15,7 +15,7 @@ use crate::log::{
     TopicChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
-use crate::service::{DiskLevel, LogTable, ServedBucket, ServedLog};
+use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
 
 /// The slots of the default log, and of the named logs that have been used.
 #[derive(Debug)]
@@ -27,6 +27,9 @@ pub(super) struct Slots {
     named: Mutex<Option<HashMap<LogId, Arc<Slot>>>>,
     /// Set if a transaction was changed while the catalog couldn't be read, so that its logs couldn't follow.
     may_lag: AtomicBool,
+    backlogs: Backlogs,
+    /// Whether the directory had neither a record nor a named log at the start.
+    was_empty: bool,
 }
 
 impl Slots {
@@ -36,7 +39,17 @@ impl Slots {
         disk: watch::Receiver<DiskLevel>,
     ) -> Slots {
         let named = Mutex::new(Some(HashMap::new()));
-        Slots { directory, default, disk, named, may_lag: AtomicBool::new(false) }
+        let was_empty = default.offsets().is_empty()
+            && directory.cached().is_some_and(|catalog| catalog.n_named() == 0);
+        Slots {
+            directory,
+            default,
+            disk,
+            named,
+            backlogs: Backlogs::default(),
+            was_empty,
+            may_lag: AtomicBool::new(false),
+        }
     }
 
     /// The slot of a log, if it has one. Never blocks.
@@ -248,7 +261,19 @@ impl LogTable for Slots {
         settings.segment_bytes.unwrap_or(self.directory.log_config.segment_bytes)
     }
 
-    fn enforces_retention(&self) -> bool {
-        self.named.lock().is_some()
+    fn backlogs(&self) -> &Backlogs {
+        &self.backlogs
+    }
+
+    fn leading_term(&self) -> Option<u64> {
+        Some(0)
+    }
+
+    fn was_empty_in(&self, _term: u64) -> bool {
+        self.was_empty
+    }
+
+    fn commit_as_leader(&self, _term: u64, change: Change) -> Result<(), ServiceError> {
+        Ok(self.directory.commit(change)?)
     }
 }

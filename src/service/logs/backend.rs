@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
+use super::backlog::Backlogs;
 use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
@@ -177,8 +178,16 @@ pub(crate) trait LogTable: Send + Sync {
     /// The segment size that is configured for a log with these settings. A size limit may make it roll earlier.
     fn segment_bytes(&self, settings: &LogSettings) -> u64;
 
-    /// Whether this server decides now which segments are removed.
-    fn enforces_retention(&self) -> bool;
+    fn backlogs(&self) -> &Backlogs;
+
+    /// See [`Backend::leading_term`]. Only the leader decides which segments are removed.
+    fn leading_term(&self) -> Option<u64>;
+
+    /// Whether no log had any record when this term began. A standalone server's term begins at its start.
+    fn was_empty_in(&self, term: u64) -> bool;
+
+    /// Like [`Backend::commit_as_leader`], but blocks.
+    fn commit_as_leader(&self, term: u64, change: Change) -> Result<(), ServiceError>;
 }
 
 /// This server's copy of one log, open or not.

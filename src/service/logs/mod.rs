@@ -4,7 +4,7 @@
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `expiry`: warns of records that arrive older than the retention
 //! - `deletion`: how far Kafka's DeleteRecords goes
-//! - `packer`: compression and compaction
+//! - `packer`, `backlog`: compression and compaction, and the records that wait for them
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `cut`: one version of the catalog, for backups
 //! - `topics`: the calls about all logs of a topic
@@ -18,6 +18,7 @@
 //! - `registry`, `starting`: the logs while they are still being opened
 
 pub(super) mod backend;
+pub(super) mod backlog;
 pub(super) mod broker_state;
 pub(super) mod bucket;
 mod catalog_space;

@@ -6,8 +6,8 @@
 //! each pair, and `tests/disks/compaction.py` tests the pairs that involve the watermarks on a real, small disk.
 //!
 //! The packer and retention:
-//! - A size limit must not remove records that would fit once they are packed. So it never removes the newest
-//!   `segment_bytes` of a packed log's records, counted before compression. `retention/size.rs` has the whole rule.
+//! - A size limit must not remove records that would fit once they are packed. So the records that wait for a pass don't
+//!   count, and a log with a limit is compacted sooner. `retention/size.rs` has the whole rule.
 //! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
 //! - A pass leaves out the records that a cluster has truncated.
 //! - Retention removes only whole packs, so a pass merges segments only up to a small part of the log's limits.
@@ -31,7 +31,7 @@
 //! - No compaction begins while a cut or the new copy of a compacted log is being uploaded, unless the disk is full.
 //!
 //! The other pairs:
-//! - Retention continues on a full disk, but a full disk never makes it remove more.
+//! - Retention continues on a full disk, and removes more only from a log whose pass fails there.
 //! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
 //! - A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space.
 //!
@@ -48,9 +48,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use self::keep_from::KeepFrom;
-pub(in crate::service) use self::keep_from::compactable_to;
+pub(in crate::service) use self::keep_from::{KeepFrom, compactable_to};
 use self::run::PassRun;
+pub(super) use self::run::lacks_space;
+pub(super) use self::schedule::max_dirty_bytes;
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
 use super::backend::{LogTable, ServedLog};
 use crate::log::{
@@ -144,6 +145,7 @@ impl Packer {
             }
             states.extend(is_packed.then_some((entry.id, state)));
         }
+        table.backlogs().retain(|log| states.contains_key(log));
     }
 
     fn options(&self, settings: &LogSettings, compress: bool) -> PackOptions {
@@ -159,7 +161,15 @@ impl Packer {
         let max_lag = settings.max_lag(retain_deletes);
         let purges = retain_deletes.is_some();
         let delay = self.config.delay;
-        (compress || compact).then_some(Policy { compress, compact, purges, max_lag, delay })
+        let size_limit = settings.size_limit(None);
+        (compress || compact).then_some(Policy {
+            compress,
+            compact,
+            purges,
+            max_lag,
+            delay,
+            size_limit,
+        })
     }
 
     /// Seals or packs a log if that is due, and updates the log's packing metrics.
@@ -178,7 +188,11 @@ impl Packer {
                 LogError::Closed | LogError::Catalog(CatalogError::NoSuchLog { .. })
             );
             if !is_gone {
-                let pause = state.schedule.failed(error.is_full_disk(), Instant::now());
+                let mut pause = state.schedule.failed(error.is_full_disk(), Instant::now());
+                if !policy.compact && matches!(error, LogError::Corrupt(_)) {
+                    pause = state.schedule.skipped_damage(Instant::now());
+                }
+                self.note_pass(entry, Some(error.to_string()), state.schedule.lacked_space);
                 let log = entry.name.as_str();
                 tracing::error!(log, %error, ?pause, "packing failed, and will be retried");
             }
@@ -193,9 +207,19 @@ impl Packer {
                 },
                 saved_bytes: status.saved_bytes(),
                 last_pass_us: status.last_pass_us,
+                backlog_bytes: self.table.backlogs().get(entry.id).large_bytes,
                 n_failures: state.schedule.n_failures,
             }));
         }
+    }
+
+    /// Tells retention how a pass has ended.
+    fn note_pass(&self, entry: &LogEntry, failure: Option<String>, lacked_space: bool) {
+        self.table.backlogs().update(entry.id, |backlog| {
+            backlog.n_passes += 1;
+            backlog.is_stuck = failure.is_some() && lacked_space;
+            backlog.failure = failure;
+        });
     }
 
     fn step(
@@ -206,6 +230,9 @@ impl Packer {
         LogState { schedule, keep_from }: &mut LogState,
     ) -> Result<(), LogError> {
         let lacks_space = run::lacks_space(&*self.table, log);
+        if schedule.lacked_space && !lacks_space {
+            self.table.backlogs().update(entry.id, |backlog| backlog.is_stuck = false);
+        }
         if !schedule.may_try(lacks_space, Instant::now()) {
             return Ok(());
         }
@@ -274,8 +301,10 @@ impl Packer {
         if current.settings != entry.settings {
             return Ok(());
         }
+        options.layout = catalog.pack_layout(current);
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
         let mut packed = run.run(&mut options, stable_before, self.hold_bytes)?;
+        self.note_pass(entry, None, schedule.lacked_space);
         // If the checkpoint covered only some of the wanted segments, the pass counts as stopped, so that it stays due
         // and packs the others later. That happens to a pass that only compresses, since it doesn't wait for a new
         // checkpoint. It also happens to any pass if even the new checkpoint doesn't cover all segments.

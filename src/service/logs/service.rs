@@ -275,6 +275,7 @@ pub(super) fn summary(
                 lowest,
                 first_local: log.first_local().max(lowest),
                 append_offset: log.offsets().end,
+                backlog: table.backlogs().get(entry.id).describe(entry.settings.compact),
                 ..summary
             };
             // The stable offset is read last, so that a concurrent append doesn't look like an open transaction.

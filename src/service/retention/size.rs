@@ -1,31 +1,36 @@
 //! The one rule of size limits: the oldest segment goes only if the log exceeds its limit, and the rest still reaches
-//! the *floor*.
+//! the *floor*. Kafka's `retention.bytes` is its own floor, and the floor of `--retain-bytes` is seven eighths of it.
 //!
-//! - Kafka's `retention.bytes` is its own floor. The floor of `--retain-bytes` is seven eighths of it.
-//! - Records that wait for compression are about to shrink, so they don't count towards the floor. That holds for at
-//!   most one configured segment of them, so that a failing packer doesn't stop retention.
-//! - A packed log also keeps one configured segment of records, counted before compression. The packer may need that
-//!   much to make the log fit.
+//! The same records have different sizes in different copies, so the rule doesn't measure the disk:
+//! - A pack has a *count*, which no copy or rewrite raises. A plain segment counts its files.
+//! - A segment that waits for compression or compaction is about to shrink, so it counts nothing yet.
+//! - `legacy` protects the records from before packs had counts.
 
+use super::legacy::Legacy;
 use crate::log::{Catalog, LogEntry, Offset, SegmentSize};
 
 /// The size limit of one log, with its floor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SizeRule {
     pub(crate) limit_bytes: u64,
     floor_bytes: u64,
-    /// The most uncompressed bytes that don't count towards the floor.
-    max_waiting_bytes: u64,
-    /// The least size of the frames that stay.
-    min_frame_bytes: u64,
+    pub(crate) pending: Pending,
+    pub(crate) legacy: Option<Legacy>,
 }
 
-/// The sizes of the newest segments together.
-#[derive(Default)]
-struct Kept {
-    n_bytes: u64,
-    frame_bytes: u64,
-    uncompressed_bytes: u64,
+/// What the packer is going to do with a log's new segments. By default, nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Pending {
+    pub(crate) compresses: bool,
+    /// The segments that begin below this offset get compacted. A minimum lag or a hold protects the others.
+    pub(crate) compacts_before: Offset,
+}
+
+impl Pending {
+    fn includes(self, segment: &SegmentSize) -> bool {
+        (self.compresses && !segment.is_compressed)
+            || (segment.offsets.start < self.compacts_before && !segment.is_compacted)
+    }
 }
 
 impl SizeRule {
@@ -33,50 +38,60 @@ impl SizeRule {
     pub(crate) fn at_most(limit_bytes: u64) -> SizeRule {
         // The newest records stay even under a limit of 0, which the library accepts.
         let floor_bytes = (limit_bytes - limit_bytes / 8).max(1);
-        SizeRule { limit_bytes, floor_bytes, max_waiting_bytes: 0, min_frame_bytes: 0 }
+        SizeRule { limit_bytes, floor_bytes, pending: Pending::default(), legacy: None }
     }
 
-    /// The rule for a log of the catalog that has this limit, and isn't packed.
-    pub(crate) fn of(catalog: &Catalog, log: &LogEntry, limit_bytes: u64) -> SizeRule {
+    /// The rule for a log of the catalog that has this limit. `compresses` is the server's `--compress`.
+    pub(crate) fn of(
+        catalog: &Catalog,
+        log: &LogEntry,
+        limit_bytes: u64,
+        compresses: bool,
+    ) -> SizeRule {
         let mut rule = SizeRule::at_most(limit_bytes);
         if catalog.has_kafka_size_limit(&log.name, &log.settings) {
             rule.floor_bytes = limit_bytes;
         }
+        rule.pending.compresses = catalog.is_compressed(log, compresses);
+        if log.settings.compact {
+            rule.pending.compacts_before = Offset(u64::MAX);
+        }
         rule
     }
 
-    /// This rule for a packed log, whose configured segment size is `segment_bytes`.
-    pub(crate) const fn packed(self, segment_bytes: u64, is_compressed: bool) -> SizeRule {
-        let max_waiting_bytes = if is_compressed { segment_bytes } else { 0 };
-        SizeRule { max_waiting_bytes, min_frame_bytes: segment_bytes, ..self }
+    /// The size of the segments that don't count yet.
+    pub(crate) fn waiting_bytes(&self, segments: &[SegmentSize]) -> u64 {
+        segments.iter().filter(|it| self.pending.includes(it)).map(|it| it.count).sum()
     }
 
     /// The offset below which segments go; 0 if all stay. `segments` begin with the oldest.
     pub(crate) fn keep_from(&self, segments: &[SegmentSize]) -> Offset {
-        let mut kept = Kept::default();
+        let Some(legacy) = &self.legacy else { return self.keep_from_by_count(segments) };
+        self.keep_from_by_count(segments).min(legacy.keep_from(segments))
+    }
+
+    /// Whether some segments stay only because the limit is older than this version.
+    pub(crate) fn is_held_up_by_segment_size(&self, segments: &[SegmentSize]) -> bool {
+        self.keep_from(segments) < self.keep_from_by_count(segments)
+    }
+
+    fn keep_from_by_count(&self, segments: &[SegmentSize]) -> Offset {
+        let mut segments = segments.to_vec();
+        for segment in segments.iter_mut().filter(|it| self.pending.includes(it)) {
+            segment.count = 0;
+        }
+        if let Some(legacy) = &self.legacy {
+            legacy.lower_counts(&mut segments, self.floor_bytes);
+        }
+        let mut newer_bytes = 0_u64;
         for segment in segments.iter().rev() {
-            let n_bytes = kept.n_bytes.saturating_add(segment.n_bytes);
-            if n_bytes > self.limit_bytes && self.is_enough(&kept) {
+            let n_bytes = newer_bytes.saturating_add(segment.count);
+            let reaches_floor = newer_bytes >= self.floor_bytes;
+            if n_bytes > self.limit_bytes && reaches_floor {
                 return segment.offsets.end;
             }
-            kept.n_bytes = n_bytes;
-            kept.frame_bytes = kept.frame_bytes.saturating_add(segment.frame_bytes);
-            if !segment.is_compressed {
-                kept.uncompressed_bytes += segment.n_bytes;
-            }
+            newer_bytes = n_bytes;
         }
         Offset(0)
-    }
-
-    /// Whether some segments stay only because a packed log keeps one configured segment of records.
-    pub(crate) fn is_held_up_by_segment_size(&self, segments: &[SegmentSize]) -> bool {
-        let without = SizeRule { min_frame_bytes: 0, ..*self };
-        self.keep_from(segments) < without.keep_from(segments)
-    }
-
-    fn is_enough(&self, kept: &Kept) -> bool {
-        let waiting_bytes = kept.uncompressed_bytes.min(self.max_waiting_bytes);
-        let reaches_floor = kept.n_bytes - waiting_bytes >= self.floor_bytes;
-        reaches_floor && kept.frame_bytes >= self.min_frame_bytes
     }
 }

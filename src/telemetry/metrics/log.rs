@@ -36,6 +36,7 @@ pub struct LogMetrics {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PackFigures {
     pub(crate) dirty_bytes: u64,
+    pub(crate) backlog_bytes: u64,
     pub(crate) saved_bytes: u64,
     pub(crate) last_pass_us: Option<u64>,
     pub(crate) n_failures: u64,
@@ -61,6 +62,13 @@ impl Appends {
 impl LogMetrics {
     pub(crate) fn set_packing(&self, figures: Option<PackFigures>) {
         *self.packing.lock() = figures;
+    }
+
+    /// Updates this figure at once, since the packer may be busy with a long pass.
+    pub(crate) fn set_backlog_bytes(&self, n_bytes: u64) {
+        if let Some(figures) = &mut *self.packing.lock() {
+            figures.backlog_bytes = n_bytes;
+        }
     }
 
     pub(super) fn register(registry: &mut Registry) -> LogMetrics {

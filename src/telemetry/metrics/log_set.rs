@@ -101,7 +101,15 @@ const GAUGES: [Family<LogFigures>; 4] = [
     ("proglog_store_bytes", "Bytes of frames in the stores", |log| log.store_bytes),
 ];
 
-const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 4] = [
+const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
+    (
+        (
+            "proglog_pack_backlog_bytes",
+            "Bytes that don't count towards the size limit yet, if they are many; otherwise 0",
+            |log| Some(log.backlog_bytes),
+        ),
+        MetricType::Gauge,
+    ),
     (
         (
             "proglog_pack_dirty_bytes",

@@ -19,6 +19,14 @@ fn ten_records() -> Vec<u8> {
     Batch::of(&Vec::from_iter((0..10).map(|_| Record::of(b"order")))).encode()
 }
 
+/// Makes the servers store counts, which version 0.1.4 can't read.
+fn compress_topic(servers: &Servers) {
+    block_on(servers.run(0, &format!("topics set {TOPIC} --compress"))).expect("set");
+    until("the rollback ends", || {
+        (rollback(servers, 0, "info")["possible"] == false).then_some(())
+    });
+}
+
 fn restart_without_flag(servers: &mut Servers, number: usize) {
     assert!(servers.end(number, Signal::TERM));
     servers.flags[number].retain(|flag| flag != FLAG);
@@ -39,7 +47,8 @@ fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
     assert!(!broker.0.said(0).contains("rollback"));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
-    assert_eq!(rollback(&broker.0, 0, "info")["possible"], false);
+    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true, "0.1.4 reads an exact start");
+    compress_topic(&broker.0);
     until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
 
     restart_without_flag(&mut broker.0, 0);
@@ -48,7 +57,7 @@ fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
     assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
     let dir = broker.0.log_dir(0).display().to_string();
     let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
-    assert!(info.contains("to 0.1.3 isn't possible") && info.contains("DeleteRecords"), "{info}");
+    assert!(info.contains("to 0.1.4 isn't possible") && info.contains("size limits"), "{info}");
 }
 
 #[test]
@@ -56,6 +65,7 @@ fn an_end_just_before_a_stop_is_announced_and_so_is_a_flag_that_comes_too_late()
     let mut broker = Broker::start_with(&[]);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
+    compress_topic(&broker.0);
     assert!(broker.0.end(0, Signal::TERM));
     assert!(broker.0.said(0).contains("from now on, a rollback"));
 
@@ -87,6 +97,7 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
 
     restart_without_flag(&mut servers, 2);
     until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
+    compress_topic(&servers);
     for number in 0..3 {
         until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
         assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
@@ -94,7 +105,7 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
 }
 
 #[test]
-fn only_the_previous_release_can_be_named() {
+fn an_older_release_is_rejected_with_those_that_can_be_named() {
     let checked = block_on(proglog(&["serve", "--check-config", "--compatible-with", "0.1.2"]));
-    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.3")), "{checked:?}");
+    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.3, 0.1.4")), "{checked:?}");
 }

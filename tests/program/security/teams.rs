@@ -69,15 +69,14 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
 }
 
 #[test]
-fn the_directory_of_a_node_soon_shows_that_a_readers_cursor_has_ended_the_rollback() {
+fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
     let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
     let dir = server.servers.log_dir(0).display().to_string();
     let info = || block_on(proglog(&["--dir", &dir, "--log", "t", "info"])).ok();
     until("a topic", || run(&server, "root", "topics create t").ok());
     assert!(until("the topic's own checkpoint", info).contains("was possible"));
-    // The cursor counts as foreign only once the nodes know each other's versions.
     until("the rollback ends", || {
-        run(&server, "bob", "--log t cursors set g end").ok()?;
+        run(&server, "root", "topics set t --compress").ok()?;
         run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
     });
     until("another checkpoint", || info().filter(|said| said.contains("isn't possible")));

@@ -47,6 +47,9 @@ pub(super) struct Info {
     /// What the records of packs would take more in plain segments.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) saved_bytes: u64,
+    /// How much waits for a server's packer and why, if that is much beside the log's size limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) backlog: Option<String>,
     /// `null` for an empty log.
     pub(super) checksummed: Option<&'static str>,
     pub(super) state: &'static str,
@@ -109,6 +112,7 @@ impl Info {
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
             saved_bytes: packs.saved_bytes(),
+            backlog: None,
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if n_other_faults > 0 { "damaged" } else { state(&recovery, log.has_writer()) },
             damaged: recovery.damage.len() as u64 + recovery.damage_untold + n_other_faults,
@@ -138,6 +142,7 @@ impl Info {
         let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
         let rollback = self.rollback.as_ref().map(|status| ("rollback", status.to_string()));
+        let rows = rows.into_iter().chain(self.backlog.clone().map(|text| ("backlog", text)));
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
         for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;

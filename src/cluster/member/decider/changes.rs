@@ -54,6 +54,11 @@ impl Decider {
             Change::MarkStoredBatches if !self.may_store_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
+            Change::SetBaselines(_)
+                if self.catalog.baselines.is_none() && !self.may_store_counts() =>
+            {
+                return Err(LogError::UpgradeNeeded);
+            }
             Change::Transaction(..) | Change::ForgetAborts(..) => {
                 unreachable!(
                     "transactions have a request of their own, and each node forgets by itself"

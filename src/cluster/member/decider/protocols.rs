@@ -62,6 +62,14 @@ impl Decider {
         )
     }
 
+    /// Whether the catalog may get baselines, at which a node of protocol 8 would stop.
+    pub(super) fn may_store_counts(&mut self) -> bool {
+        self.do_all_speak(
+            protocol_of(StoredFeature::COUNTS.since),
+            "packs count their own size towards size limits",
+        )
+    }
+
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
     fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
         let consensus = &self.consensus;

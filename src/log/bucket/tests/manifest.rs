@@ -13,6 +13,7 @@ const UNPACKED: Option<Unpacked> = Some(Unpacked { cycle: 2, since_us: 1 });
 
 fn pack(offsets: Range<u64>) -> StoredPack {
     let info = PackInfo {
+        count: None,
         base: Offset(offsets.start),
         end: Offset(offsets.end),
         n_bytes: 500,

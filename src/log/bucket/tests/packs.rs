@@ -98,7 +98,7 @@ fn a_pack_has_no_raft_index() {
 
 #[test]
 fn a_full_pack_still_takes_the_rest_of_a_batch() {
-    let mut builder = PackBuilder::new(Offset(0), TIME_US);
+    let mut builder = PackBuilder::new(Offset(0), Default::default(), TIME_US);
     for (offset, has_more) in [(0, true), (1, false)] {
         let frames = frame_with(offset, BatchFields { has_more, raft_index: 0 });
         assert!(builder.has_room_for(&frames, 1));
@@ -113,5 +113,5 @@ fn a_full_pack_still_takes_the_rest_of_a_batch() {
 fn a_damaged_frame_never_gets_into_a_pack() {
     let mut frames = frames(0, &VALUES, TIME_US);
     frames.bytes[12] ^= 1;
-    assert!(PackBuilder::new(Offset(0), TIME_US).add(&frames).is_err());
+    assert!(PackBuilder::new(Offset(0), Default::default(), TIME_US).add(&frames).is_err());
 }

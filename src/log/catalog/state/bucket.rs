@@ -46,13 +46,14 @@ impl Catalog {
         self.evicts().then(|| self.eviction(name).start)
     }
 
-    /// The catalog of a backup: the logs with their settings, cursors and numbers, and the transactional ids.
+    /// The catalog of a backup: the logs with their settings, cursors, numbers and baselines, and the transactional ids.
     pub(crate) fn for_backup(&self) -> Catalog {
         let without_eviction = |log: &LogEntry| {
             let mut log = log.clone();
             log.eviction = Eviction::default();
             log
         };
-        Catalog::of(self.logs().map(without_eviction), []).with_transactions_of(self)
+        let catalog = Catalog::of(self.logs().map(without_eviction), []).with_transactions_of(self);
+        Catalog { baselines: self.baselines.clone(), ..catalog }
     }
 }

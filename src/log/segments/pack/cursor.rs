@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::block::{Block, BlockStart};
 use super::{DamagedBlocks, Pack, Span};
 use crate::log::format::frame::{self, Stamp};
-use crate::log::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
+use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, MALFORMED_PACK, split_frame};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::types::{CorruptReason, Offset, Position};
@@ -52,6 +52,18 @@ impl PackCursor {
 
     pub(in crate::log) fn pack(&self) -> &Pack {
         &self.pack
+    }
+
+    /// The part of the pack's count that falls to each decoded byte of the current block. Blocks share the count by
+    /// their stored sizes.
+    pub(in crate::log) fn count_ratio(&self) -> f64 {
+        let Some((header, end)) = self.block.as_ref().filter(|(it, _)| it.decoded_bytes > 0) else {
+            return 0.0;
+        };
+        let head = &self.pack.head;
+        let share =
+            (end.position - header.position) as f64 / (head.table_position - HEAD_BYTES) as f64;
+        share * head.count.unwrap_or(self.pack.len) as f64 / header.decoded_bytes as f64
     }
 
     /// The offsets of the current block, if that is a lost one.

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::writer::PackWriter;
+use super::writer::{PackLayout, PackWriter};
 use super::{Pack, Span};
 use crate::log::format::pack::{BlockKind, PackHead};
 use crate::log::segments::frame_error::FrameError;
@@ -18,7 +18,7 @@ pub(in crate::log) fn rewrite(
     file: &Arc<dyn StorageFile>,
 ) -> io::Result<()> {
     let head = PackHead { base: offsets.start, ..source.head };
-    let mut writer = PackWriter::new(Arc::clone(file), head);
+    let mut writer = PackWriter::new(Arc::clone(file), head, PackLayout::default());
     writer.note_time(source.head.first_timestamp_us);
     source.walk(|span| {
         let end = span.end().offset;
@@ -32,6 +32,7 @@ pub(in crate::log) fn rewrite(
         if let Span::Block(block) = span
             && block.header.kind != BlockKind::Lost
         {
+            writer.match_block_size(&block.header);
             let copied = block.for_each(|record, frame| match record.offset >= offsets.start {
                 true => writer.put(record, frame).map_err(FrameError::Io),
                 false => Ok(()),

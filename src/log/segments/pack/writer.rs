@@ -14,10 +14,23 @@ use crate::log::format::stored_batch::StoredFrame;
 use crate::log::system::fs::{StorageFile, write_full};
 use crate::log::types::Offset;
 
-/// A block ends with the frame that passes this size. Larger blocks compress little better, and slow random reads.
+/// A block ends with the frame that passes this size. Larger blocks slow down random reads.
 const BLOCK_BYTES: usize = 32 << 10;
 
+/// The size of a large block, which is about that of a Kafka producer's full batch.
+const LARGE_BLOCK_BYTES: usize = 1 << 20;
+
 const WRITE_BYTES: usize = 1 << 20;
+
+/// How the new packs of a log are written. The default suits a log without a catalog.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PackLayout {
+    /// Whether heads have a count, which version 0.1.4 can't read.
+    pub(crate) has_counts: bool,
+    /// Whether compressed blocks are large. In small ones, the records of a producer's batch may take five times its
+    /// size.
+    pub(crate) has_large_blocks: bool,
+}
 
 /// A pack that is being written.
 #[derive(Debug)]
@@ -25,6 +38,7 @@ pub(in crate::log) struct PackWriter {
     file: Arc<dyn StorageFile>,
     /// The head so far. Its `table_position` is where the next block will begin.
     pub(in crate::log) head: PackHead,
+    has_large_blocks: bool,
     first_marker_or_batch: Option<Offset>,
     table: Table,
     /// The block that is being collected: its first offset, and its records.
@@ -41,8 +55,13 @@ pub(in crate::log) struct PackWriter {
 }
 
 impl PackWriter {
-    /// Takes from `head` the base, and all that doesn't describe the records.
-    pub(in crate::log) fn new(file: Arc<dyn StorageFile>, head: PackHead) -> PackWriter {
+    /// Takes from `head` the base, and all that doesn't describe the records. A count in `head` is inherited, and
+    /// makes the pack have one whatever the layout says.
+    pub(in crate::log) fn new(
+        file: Arc<dyn StorageFile>,
+        head: PackHead,
+        layout: PackLayout,
+    ) -> PackWriter {
         let head = PackHead {
             end: head.base,
             first_timestamp_us: 0,
@@ -50,11 +69,13 @@ impl PackWriter {
             n_records: 0,
             frame_bytes: 0,
             table_position: HEAD_BYTES,
+            count: head.count.or(layout.has_counts.then_some(0)),
             ..head
         };
         PackWriter {
             file,
             head,
+            has_large_blocks: layout.has_large_blocks && head.is_compressed,
             first_marker_or_batch: None,
             table: Table::default(),
             block_start: head.base,
@@ -65,6 +86,17 @@ impl PackWriter {
             n_written: HEAD_BYTES,
             flushes_itself: true,
         }
+    }
+
+    /// Adds what some of the pack's records have counted before. The owner has to call this for all of them.
+    pub(in crate::log) fn inherit(&mut self, n_bytes: u64) {
+        self.head.count = self.head.count.map(|count| count.saturating_add(n_bytes));
+    }
+
+    /// Writes large blocks from now on if this block of another pack is one.
+    pub(super) fn match_block_size(&mut self, other: &BlockHeader) {
+        self.has_large_blocks |=
+            other.kind == BlockKind::Zstd && other.decoded_bytes >= LARGE_BLOCK_BYTES as u64 / 2;
     }
 
     /// Adds a record after all others. The offsets in between count as removed.
@@ -85,7 +117,8 @@ impl PackWriter {
         if self.first_marker_or_batch.is_none() && record.is_delete_marker() {
             self.first_marker_or_batch = Some(record.offset);
         }
-        if self.frames.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
+        let block_bytes = if self.has_large_blocks { LARGE_BLOCK_BYTES } else { BLOCK_BYTES };
+        if self.frames.len() >= block_bytes { self.end_block() } else { Ok(()) }
     }
 
     /// Adds a stored batch as a block of its own, without expanding it.
@@ -146,7 +179,9 @@ impl PackWriter {
             return Ok(());
         }
         let compresses = self.head.is_compressed && self.frames.len() as u64 <= MAX_DECODED_BYTES;
-        match compresses.then(|| compression::compress(&self.frames)).flatten() {
+        let compress =
+            if self.has_large_blocks { compression::compress_large } else { compression::compress };
+        match compresses.then(|| compress(&self.frames)).flatten() {
             Some(compressed) => self.put_block(BlockKind::Zstd, Some(&compressed)),
             None => self.put_block(BlockKind::Raw, None),
         }
@@ -197,7 +232,8 @@ impl PackWriter {
 
     /// Writes the rest, without a sync.
     pub(in crate::log) fn finish(&mut self) -> io::Result<Pack> {
-        self.end_block()?;
+        let n_bytes = self.end_blocks()?;
+        self.head.count = self.head.count.map(|inherited| inherited.min(n_bytes));
         self.head.first_marker_or_batch = self.first_marker_or_batch.unwrap_or(self.head.end);
         let head = self.head.encode();
         self.unwritten.extend_from_slice(&self.table.encode());

@@ -114,7 +114,7 @@ pub(super) fn build(
     plan: &Plan,
 ) -> Result<Option<Built>, LogError> {
     let log = table.log(entry)?;
-    let mut pack = PackBuilder::new(plan.base, now_us());
+    let mut pack = PackBuilder::new(plan.base, table.catalog()?.pack_layout(entry), now_us());
     for older in &plan.absorbed {
         older.for_each(pack.end()..plan.offsets.start, |frames| pack.add(&frames))?;
     }

@@ -32,7 +32,7 @@ impl<'a> WholeLog<'a> {
         WholeLog { log, packs: &packs[..n_evicted], evicted }
     }
 
-    /// The sizes of the evicted records, followed by those of the `local` segments. Each record counts once, although a
+    /// The sizes of the evicted records, followed by those of the `local` segments. No record counts twice, although a
     /// pack may have local records, and a node's first segment evicted ones.
     pub(in crate::service::logs) fn sizes(
         &self,
@@ -44,15 +44,7 @@ impl<'a> WholeLog<'a> {
     }
 
     fn evicted_sizes(&self) -> impl Iterator<Item = SegmentSize> {
-        self.packs.iter().filter_map(|StoredPack { info, .. }| {
-            let pack = SegmentSize {
-                offsets: info.base..info.end,
-                n_bytes: info.n_bytes,
-                frame_bytes: info.frame_bytes,
-                is_compressed: true,
-            };
-            pack.within(&self.evicted)
-        })
+        self.packs.iter().filter_map(|pack| pack.info.size().within(&self.evicted))
     }
 }
 
@@ -61,7 +53,7 @@ impl RetainedLog for WholeLog<'_> {
         let evicted = self.evicted_sizes().map(|pack| SegmentInfo {
             base_offset: pack.offsets.start,
             next_offset: pack.offsets.end,
-            store_bytes: pack.n_bytes,
+            store_bytes: pack.count,
             index_bytes: 0,
         });
         evicted.chain(self.log.segments()).collect()

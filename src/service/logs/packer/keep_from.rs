@@ -3,7 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::log::{Log, LogEntry, LogError, Offset, SegmentInfo, held_before};
+use crate::log::{
+    Log, LogEntry, LogError, Offset, SegmentInfo, SegmentSize, counted_for_hold, held_before,
+};
 use crate::service::logs::backend::ServedLog;
 use crate::text::time::now_us;
 
@@ -13,7 +15,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// Estimates for the schedule of one log how far a pass could compact. Caches the last search by time.
 #[derive(Debug, Default)]
-pub(super) struct KeepFrom {
+pub(in crate::service) struct KeepFrom {
     last_search: Option<Search>,
 }
 
@@ -27,7 +29,7 @@ struct Search {
 impl KeepFrom {
     /// Estimates the result of [`of_pass`], and never exceeds it. Finding the first record within the minimum lag opens
     /// the log, so the result of that search is reused for a tenth of the lag, within `MIN_PAUSE` and `MAX_PAUSE`.
-    pub(super) fn estimate(
+    pub(in crate::service) fn estimate(
         &mut self,
         log: &dyn ServedLog,
         entry: &LogEntry,
@@ -46,7 +48,7 @@ impl KeepFrom {
             }
             limit = self.last_search.map_or(limit, |last| last.first_young.min(limit));
         }
-        Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
+        lowered_for_hold(log.segments(), || log.segment_sizes(), entry, limit, hold_bytes)
     }
 }
 
@@ -58,7 +60,7 @@ pub(super) fn of_pass(
     hold_bytes: u64,
 ) -> Result<Offset, LogError> {
     let limit = limit.min(entry.settings.first_within_lag(log, now_us())?);
-    Ok(lowered_for_hold(log.segments(), entry, limit, hold_bytes))
+    lowered_for_hold(log.segments(), || Ok(log.segment_sizes()), entry, limit, hold_bytes)
 }
 
 /// The offset up to which open transactions let a log be compacted. A pass takes only whole segments. So if the stable
@@ -77,15 +79,17 @@ pub(in crate::service) fn compactable_to(log: &dyn ServedLog) -> Offset {
 
 /// Lowers a limit to the log's oldest holding cursor, but by at most `hold_bytes` of segments.
 fn lowered_for_hold(
-    mut segments: Vec<SegmentInfo>,
+    segments: Vec<SegmentInfo>,
+    sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
     entry: &LogEntry,
     limit: Offset,
     hold_bytes: u64,
-) -> Offset {
-    let Some(hold) = entry.hold().filter(|hold| *hold < limit) else { return limit };
+) -> Result<Offset, LogError> {
+    let Some(hold) = entry.hold().filter(|hold| *hold < limit) else { return Ok(limit) };
+    let mut segments = counted_for_hold(segments, hold_bytes, sizes)?;
     // `held_before` counts only segments that end at or before the limit. The limit may lie within a segment, so cut
     // that segment off there. Its records below the limit can then be held, too.
     segments.retain(|segment| segment.base_offset < limit);
     segments.iter_mut().for_each(|segment| segment.next_offset = segment.next_offset.min(limit));
-    held_before(&segments, limit, Some(hold), hold_bytes).max(hold)
+    Ok(held_before(&segments, limit, Some(hold), hold_bytes).max(hold))
 }

@@ -28,7 +28,7 @@ pub(super) fn may_pack(table: &dyn LogTable) -> bool {
 }
 
 /// Whether appends to a log are rejected because the disk is full or nearly full.
-pub(super) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog) -> bool {
+pub(in crate::service) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog) -> bool {
     table.lacks_space() || matches!(log.problem(), Some(ServiceError::DiskFull(_)))
 }
 

@@ -19,6 +19,12 @@ const IDLE_PAUSE: Duration = Duration::from_secs(60);
 const FIRST_RETRY: Duration = Duration::from_secs(10);
 const LAST_RETRY: Duration = Duration::from_secs(1800);
 
+/// Beyond these dirty bytes, compaction is due however large the compacted part is, since they take space beyond the
+/// log's size limit.
+pub(in crate::service) fn max_dirty_bytes(size_limit: Option<u64>) -> u64 {
+    size_limit.map_or(u64::MAX, |limit| MIN_DIRTY_BYTES.max(limit / 4))
+}
+
 /// The settings that are in force for a log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Policy {
@@ -28,6 +34,8 @@ pub(super) struct Policy {
     pub(super) purges: bool,
     pub(super) max_lag: Duration,
     pub(super) delay: Duration,
+    /// The log's own size limit.
+    pub(super) size_limit: Option<u64>,
 }
 
 /// The state of a log and of its disk at one moment.
@@ -87,7 +95,7 @@ pub(super) struct Schedule {
     /// The time of the last failure and the pause after it, until a pass succeeds.
     failure: Option<(Instant, Duration)>,
     /// Whether the disk lacked space at the last check.
-    lacked_space: bool,
+    pub(super) lacked_space: bool,
 }
 
 impl Schedule {
@@ -162,7 +170,7 @@ impl Schedule {
             return Ok(true);
         }
         let needs_space = lacks_space && self.is_rested(now);
-        let min_bytes = MIN_DIRTY_BYTES.max(clean_bytes);
+        let min_bytes = MIN_DIRTY_BYTES.max(clean_bytes).min(max_dirty_bytes(policy.size_limit));
         let is_large = dirty_bytes > min_bytes && self.is_rested(now);
         if clean_to >= next || !(is_late || needs_space || is_large) {
             return Ok(false);
@@ -207,6 +215,14 @@ impl Schedule {
             self.last_compaction = Some(now);
             self.unreached_limit = (keep_from < limit).then_some(limit);
         }
+    }
+
+    /// Keeps the pause short after a pass that has only skipped a damaged segment, because the next pass can still
+    /// compress the newer ones. Returns that pause.
+    pub(super) fn skipped_damage(&mut self, now: Instant) -> Duration {
+        let pause = self.failure.map_or(FIRST_RETRY, |(_, pause)| pause.min(IDLE_PAUSE));
+        self.failure = Some((now, pause));
+        pause
     }
 
     /// Records a failure, and returns the pause before the next attempt.

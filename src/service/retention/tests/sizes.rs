@@ -1,26 +1,25 @@
-//! Size limits: chosen cases, and a real topic under random limits, segment sizes, codecs and restarts.
+//! Size limits: chosen cases here, and a real partition under random steps in `promise`.
 
-use std::path::Path;
-use std::sync::Arc;
+mod partition;
+mod promise;
 
-use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
+use std::fs;
+use std::os::unix::fs::FileExt;
 
+use self::partition::Partition;
 use crate::log::{
-    Append, Log, LogConfig, LogName, LogSet, LogSettings, NewRecord, Offset, PackOptions,
-    SegmentInfo, SegmentSize, SyncPolicy, TopicAction, TopicChange,
+    Baseline, LogError, LogSettings, Offset, PackOptions, SegmentSize, counted_for_hold,
+    held_before,
 };
-use crate::service::Retention;
-use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer};
+use crate::service::retention::legacy::{Legacy, follow_limit};
 use crate::service::retention::size::SizeRule;
-
-const MIB: u64 = 1 << 20;
 
 /// Segments with one offset each. The first `n_compressed` have a tenth of the size of their frames.
 fn sizes(sizes: &[u64], n_compressed: u64) -> Vec<SegmentSize> {
     Vec::from_iter((0..).zip(sizes).map(|(number, &n_bytes)| SegmentSize {
         offsets: Offset(number)..Offset(number + 1),
-        n_bytes,
+        count: n_bytes,
+        is_compacted: false,
         frame_bytes: if number < n_compressed { 10 * n_bytes } else { n_bytes },
         is_compressed: number < n_compressed,
     }))
@@ -37,209 +36,70 @@ fn a_segment_goes_only_above_the_limit_and_if_the_rest_reaches_the_floor() {
 }
 
 #[test]
-fn one_segment_of_records_that_wait_for_compression_does_not_count() {
-    let rule = SizeRule::at_most(80).packed(100, true);
-    assert_eq!(rule.keep_from(&sizes(&[35, 35, 35, 50, 50], 3)), Offset(1));
-    assert_eq!(rule.keep_from(&sizes(&[35, 35, 35, 50, 50, 35], 3)), Offset(2));
+fn records_that_a_hold_keeps_from_compaction_count_once_they_are_compressed() {
+    let mut rule = SizeRule::at_most(80);
+    rule.pending.compresses = true;
+    rule.pending.compacts_before = Offset(2);
+    assert_eq!(rule.keep_from(&sizes(&[500, 500, 50, 50], 3)), Offset(0));
+    assert_eq!(rule.keep_from(&sizes(&[500, 500, 50, 50], 4)), Offset(2));
+}
+
+/// The rule of a limit of 80, for a log whose first four segments took `n_bytes` on the leader at the upgrade.
+fn upgraded(n_bytes: u64, legacy_limit: Option<u64>, segment_bytes: u64) -> SizeRule {
+    let baseline = Baseline { offsets: Offset(0)..Offset(4), n_bytes, legacy_limit };
+    let mut rule = SizeRule::at_most(80);
+    rule.legacy = Some(Legacy { baseline, segment_bytes });
+    rule
 }
 
 #[test]
-fn a_packed_log_keeps_the_frames_of_one_configured_segment() {
-    let rule = SizeRule::at_most(1).packed(200, true);
-    let segments = sizes(&[10, 10, 10, 0], 3);
-    assert_eq!(rule.keep_from(&segments), Offset(1));
-    assert!(rule.is_held_up_by_segment_size(&segments));
-}
-
-/// Who has set the limit.
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Origin {
-    Kafka,
-    Topic,
-    Server,
-}
-
-#[derive(Clone, Debug)]
-struct Case {
-    limit: u64,
-    origin: Origin,
-    segment_bytes: u64,
-    /// A value of `compression.type`.
-    codec: &'static str,
-}
-
-#[derive(Clone, Debug)]
-enum Step {
-    /// Appends records that each take this many thousandths of the limit, and of which a part doesn't compress.
-    Append {
-        n_records: u64,
-        thousandths: u64,
-        noise_percent: u64,
-    },
-    Pack,
-    Restart,
-}
-
-fn size(segment: &SegmentInfo) -> u64 {
-    segment.store_bytes + segment.index_bytes
-}
-
-/// Partition 1 of a topic, since only partition 0 stores what Kafka's clients have said.
-struct Partition {
-    log: Arc<Log>,
-    rule: SizeRule,
-    retention: Retention,
-    enforcer: RetentionEnforcer,
-}
-
-impl Case {
-    fn is_compressed(&self) -> bool {
-        self.codec != "uncompressed"
-    }
-
-    fn create(&self, dir: &Path) {
-        let settings = LogSettings {
-            retain_bytes: (self.origin != Origin::Server).then_some(self.limit),
-            segment_bytes: Some(self.segment_bytes),
-            compress: Some(self.is_compressed()),
-            ..LogSettings::default()
-        };
-        let action = TopicAction::Create { n_partitions: 2, settings };
-        let mut change = TopicChange::new(&LogName::new("t").unwrap(), action);
-        let texts = &mut change.definition.texts;
-        texts.insert("compression.type".to_owned(), Some(self.codec.to_owned()));
-        if self.origin == Origin::Kafka {
-            texts.insert("retention.bytes".to_owned(), Some(self.limit.to_string()));
-        }
-        LogSet::open(dir, LogConfig::default()).unwrap().change_topic(&change).unwrap();
-    }
-
-    fn open(&self, dir: &Path) -> Partition {
-        let config = LogConfig { sync: SyncPolicy::Never, ..LogConfig::default() };
-        let logs = LogSet::open(dir, config.clone()).unwrap();
-        let catalog = logs.list().unwrap();
-        let entry = catalog.get(&LogName::new("t~1").unwrap()).unwrap();
-        let max_bytes = Some(if self.origin == Origin::Server { self.limit } else { 1 });
-        let retention = Retention { max_age: None, max_bytes }.with(&entry.settings);
-        let mut rule = SizeRule::of(&catalog, entry, retention.max_bytes.unwrap());
-        if catalog.is_compressed(entry, false) {
-            rule = rule.packed(self.segment_bytes, true);
-        }
-        let config = entry.settings.apply_with_limit(&config, max_bytes);
-        let log = Arc::new(logs.open_entry(entry, config).unwrap());
-        Partition { log, rule, retention, enforcer: RetentionEnforcer::default() }
-    }
-
-    fn enforce_and_check(&self, partition: &mut Partition) {
-        let Partition { log, rule, retention, enforcer } = partition;
-        let bytes_before = log.size_bytes();
-        let for_size = rule.keep_from(&log.segment_sizes());
-        enforcer.tick(&*log, *retention, KeepFrom { for_size, stable: log.next_offset() });
-        let n_bytes = log.size_bytes();
-        if n_bytes < bytes_before {
-            assert!(bytes_before > self.limit, "removed within the limit");
-            self.check_floor(log);
-        }
-        if !self.is_compressed() {
-            let oldest = size(&log.segments()[0]);
-            assert!(n_bytes <= self.limit + oldest, "{n_bytes} are too many");
-            assert!(oldest <= (self.limit / 8).max(2 * MIB), "rolled too late: {oldest}");
-            if self.origin != Origin::Kafka && oldest <= self.limit / 8 {
-                assert!(n_bytes <= self.limit, "{n_bytes} are above the upper limit");
-            }
-        }
-    }
-
-    fn check_floor(&self, log: &Log) {
-        let mut n_bytes = log.size_bytes();
-        if self.is_compressed() {
-            let packs = log.pack_status();
-            let waiting_bytes = n_bytes - packs.packed_bytes;
-            assert!(
-                packs.unpacked_bytes + waiting_bytes >= self.segment_bytes,
-                "less than a segment"
-            );
-            n_bytes -= waiting_bytes.min(self.segment_bytes);
-        }
-        let floor = if self.origin == Origin::Kafka { self.limit } else { self.limit * 7 / 8 };
-        assert!(n_bytes >= floor, "BELOW THE FLOOR: {n_bytes} of {floor}");
-    }
-
-    fn run(&self, steps: &[Step]) {
-        // Each roll syncs, which is quick only in memory.
-        let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        self.create(dir.path());
-        let mut partition = self.open(dir.path());
-        for step in steps {
-            match *step {
-                Step::Append { n_records, thousandths, noise_percent } => {
-                    let value = value(self.limit * thousandths / 1000, noise_percent);
-                    for _ in 0..n_records {
-                        partition.log.append(&Append::new(&[NewRecord::new(&value)])).unwrap();
-                    }
-                }
-                Step::Pack => {
-                    let compress = self.is_compressed();
-                    partition
-                        .log
-                        .pack(&PackOptions { compress, ..PackOptions::default() })
-                        .unwrap();
-                }
-                Step::Restart => {
-                    drop(partition);
-                    partition = self.open(dir.path());
-                }
-            }
-            self.enforce_and_check(&mut partition);
-        }
+fn an_inflated_copy_loses_records_only_as_new_ones_arrive() {
+    for rule in [upgraded(400, Some(80), 1), upgraded(70, None, 1)] {
+        assert_eq!(rule.keep_from(&sizes(&[100; 4], 4)), Offset(0));
+        let appended = sizes(&[100, 100, 100, 100, 20], 5);
+        assert_eq!(rule.keep_from(&appended), Offset(1));
+        assert_eq!(rule.keep_from(&appended[1..]), Offset(0), "a removal causes another");
     }
 }
 
-fn value(n_bytes: u64, noise_percent: u64) -> Vec<u8> {
-    let mut value = vec![0; n_bytes as usize];
-    let mut state = n_bytes;
-    for byte in &mut value[..(n_bytes * noise_percent / 100) as usize] {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        *byte = (state >> 56) as u8;
-    }
-    value
+#[test]
+fn a_legacy_limit_keeps_one_configured_segment_until_it_is_lowered() {
+    let segments = sizes(&[100; 8], 8);
+    let legacy = upgraded(400, Some(80), 5500);
+    assert_eq!(legacy.keep_from(&segments), Offset(2));
+    assert!(legacy.is_held_up_by_segment_size(&segments));
+    assert_eq!(upgraded(400, None, 5500).keep_from(&segments[..4]), Offset(3));
+    let followed = [Some(80), Some(90), Some(79), None].map(|limit| follow_limit(Some(80), limit));
+    assert_eq!(followed, [Some(80), Some(90), None, None]);
 }
 
-prop_compose! {
-    fn cases()(
-        limit in prop_oneof![3 => 10_000..MIB, 1 => 4 * MIB..20 * MIB],
-        origin in prop::sample::select(vec![Origin::Kafka, Origin::Topic, Origin::Server]),
-        segment_percent in prop_oneof![3 => 5..150_u64, 1 => Just(10_000)],
-        codec in prop::sample::select(vec!["uncompressed", "uncompressed", "lz4", "zstd"]),
-    ) -> Case {
-        Case { limit, origin, segment_bytes: (limit * segment_percent / 100).max(1024), codec }
+/// A partition with three sealed segments, each with a batch that takes 20 kB, and five times that in a copy.
+fn three_batches() -> Partition {
+    let settings = LogSettings { compress: Some(true), ..LogSettings::default() };
+    let partition = Partition::create(settings, false);
+    let mut value = vec![0; 20_000];
+    fastrand::Rng::with_seed(1).fill(&mut value);
+    for _ in 0..3 {
+        partition.append_batch(&vec![Vec::new(); 10], &value);
+        partition.log.seal().unwrap();
     }
+    partition
 }
 
-fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let append =
-        (1..12_u64, 1..60_u64, 30..=100_u64).prop_map(|(n_records, thousandths, noise_percent)| {
-            Step::Append { n_records, thousandths, noise_percent }
-        });
-    let step = prop_oneof![6 => append, 2 => Just(Step::Pack), 1 => Just(Step::Restart)];
-    prop::collection::vec(step, 20..35)
+#[test]
+fn a_hold_keeps_as_much_of_a_copy_as_of_its_source() {
+    let copy = three_batches().copy();
+    assert!(copy.log.size_bytes() > 200_000);
+    let segments = counted_for_hold(copy.log.segments(), 50_000, || Ok(copy.log.segment_sizes()));
+    assert_eq!(held_before(&segments.unwrap(), Offset(30), Some(Offset(0)), 50_000), Offset(10));
 }
 
-/// `PROPTEST_RNG_SEED` replaces the seed.
-fn config() -> ProptestConfig {
-    let mut config = ProptestConfig { max_shrink_iters: 30, ..ProptestConfig::with_cases(16) };
-    if config.rng_seed == RngSeed::Random {
-        config.rng_seed = RngSeed::Fixed(1);
-    }
-    config
-}
-
-proptest! {
-    #![proptest_config(config())]
-
-    #[test]
-    #[ignore = "slow; .ci/run runs it"]
-    fn no_removal_leaves_less_than_the_floor(case in cases(), steps in steps()) {
-        case.run(&steps);
-    }
+#[test]
+fn compression_goes_on_after_a_damaged_segment_and_reports_it() {
+    let partition = three_batches();
+    let store = fs::OpenOptions::new().write(true).open(partition.log.path().join("0.store"));
+    store.unwrap().write_all_at(b"damage", 5_000).unwrap();
+    let packed = partition.log.pack(&PackOptions { compress: true, ..PackOptions::default() });
+    assert!(matches!(packed, Err(LogError::Corrupt(_))), "{packed:?}");
+    assert_eq!(partition.log.pack_status().n_packs, 2);
 }

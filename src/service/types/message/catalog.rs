@@ -127,6 +127,7 @@ impl From<LogSummary> for extended::LogSummary {
             clean_to: log.clean_to.0,
             purged_to: log.purged_to.0,
             packs_error: log.packs_error,
+            backlog: log.backlog,
             replication_factor: log.definition.n_replicas.map(u32::from),
             kafka_settings: log
                 .definition
@@ -161,6 +162,7 @@ impl extended::LogSummary {
             clean_to: Offset(self.clean_to),
             purged_to: Offset(self.purged_to),
             packs_error: self.packs_error,
+            backlog: self.backlog,
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }

@@ -1,4 +1,5 @@
-//! The bytes of stored batches in a segment and in a pack, of their expansions, and of the catalog's mark.
+//! The bytes of stored batches in a segment and in a pack, of their expansions, of the catalog's mark, and of
+//! the counts and baselines that keep their copies within size limits.
 //!
 //! Other versions of the codecs may compress differently, so the golden log is only read. `PROGLOG_BLESS=1` writes it.
 
@@ -6,8 +7,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::*;
-use crate::log::catalog::{Catalog, Checkpoint, Edit, codec, tail};
-use crate::log::format::pack::split_frame;
+use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
+use crate::log::format::pack::{HEAD_BYTES, PackHead, split_frame};
 use crate::log::member::Boundary;
 use crate::log::replica::{Command, Round};
 use crate::log::{LogId, PackOptions, StoredFrame};
@@ -61,27 +62,57 @@ fn stored_batches_expand_and_are_written_as_ever() {
 
 #[test]
 fn the_mark_is_written_and_read_as_ever() {
-    let round =
-        Round { id: 1, after: 0, commands: vec![(LogId::default(), Command::MarkStoredBatches)] };
-    compare("round-with-batch-mark", &round.encode());
+    compare_everywhere("batch-mark", Edit::MarkStoredBatches, Command::MarkStoredBatches);
+}
+
+#[test]
+fn baselines_are_written_and_read_as_ever() {
+    let mut baselines = Baselines::default();
+    for (id, legacy_limit) in [(0, Some(2 << 20)), (7, None)] {
+        baselines.put(
+            LogId(id),
+            Baseline { offsets: Offset(id)..Offset(900), n_bytes: 5000, legacy_limit },
+        );
+    }
+    compare_everywhere(
+        "baselines",
+        Edit::SetBaselines(baselines.clone()),
+        Command::SetBaselines(baselines),
+    );
+}
+
+#[test]
+fn a_head_with_a_count_is_written_and_read_as_ever() {
+    let pack = fs::read(golden("stored-batches/0.store")).unwrap();
+    let old = PackHead::decode(&pack[..HEAD_BYTES as usize]).unwrap();
+    let heads =
+        [false, true].map(|is_compressed| PackHead { is_compressed, count: Some(1234), ..old });
+    let bytes = heads.map(|head| head.encode()).concat();
+    compare("pack-heads-with-counts", &bytes);
+    assert!(bytes.chunks(HEAD_BYTES as usize).map(PackHead::decode).eq(heads.map(Ok)));
+}
+
+/// Compares a change of the catalog in a round, in both parts of a catalog's file, and in a checkpoint.
+fn compare_everywhere(name: &str, edit: Edit, command: Command<'_>) {
+    let round = Round { id: 1, after: 0, commands: vec![(LogId::default(), command)] };
+    compare(&format!("round-with-{name}"), &round.encode());
     assert_eq!(Round::decode(&round.encode()).as_ref(), Ok(&round));
 
     let mut marked = Catalog::default();
-    marked.put(Edit::MarkStoredBatches);
+    marked.put(edit.clone());
     let in_first_item = codec::encode(&marked).unwrap();
-    let in_tail = [codec::encode(&Catalog::default()), tail::encode(&[Edit::MarkStoredBatches])]
-        .map(Result::unwrap);
+    let in_tail = [codec::encode(&Catalog::default()), tail::encode(&[edit])].map(Result::unwrap);
     for (name, bytes) in [
-        ("catalog-with-batch-mark", in_first_item),
-        ("catalog-with-batch-mark-in-tail", in_tail.concat()),
+        (format!("catalog-with-{name}"), in_first_item),
+        (format!("catalog-with-{name}-in-tail"), in_tail.concat()),
     ] {
-        compare(name, &bytes);
+        compare(&name, &bytes);
         assert_eq!(tail::replay(&bytes).unwrap().catalog, marked);
     }
 
     let checkpoint =
         Checkpoint { catalog: marked.into(), ..Checkpoint::of_boundary(Boundary::default()) };
     let bytes = checkpoint.encode().unwrap();
-    compare("checkpoint-with-batch-mark", &bytes);
+    compare(&format!("checkpoint-with-{name}"), &bytes);
     assert_eq!(Checkpoint::decode(&bytes), Some(checkpoint));
 }

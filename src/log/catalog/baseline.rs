@@ -1,0 +1,87 @@
+//! What a server knows about the records that were packed before packs had counts.
+//!
+//! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So when a
+//! server begins to write counts, it stores a *baseline* for each packed log, which limits what the records so far
+//! count in any copy. `service/retention/legacy.rs` applies it.
+
+use std::ops::Range;
+
+use rpds::RedBlackTreeMapSync;
+
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::types::{LogId, Offset};
+
+/// The state of one log before its packs had counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Baseline {
+    pub(crate) offsets: Range<Offset>,
+    /// The size of those records on the server that took the baseline; `u64::MAX` if some were evicted.
+    pub(crate) n_bytes: u64,
+    /// The log's size limit, if that may have been set for an older version, and hasn't been lowered or removed since.
+    pub(crate) legacy_limit: Option<u64>,
+}
+
+/// The baselines of a directory's logs. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Baselines(RedBlackTreeMapSync<LogId, Baseline>);
+
+impl Baselines {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn get(&self, log: LogId) -> Option<&Baseline> {
+        self.0.get(&log)
+    }
+
+    pub(crate) fn put(&mut self, log: LogId, baseline: Baseline) {
+        self.0.insert_mut(log, baseline);
+    }
+
+    /// Only the baseline of this log, if it has one.
+    pub(crate) fn of_one(&self, log: LogId) -> Baselines {
+        Baselines(self.get(log).map(|baseline| (log, baseline.clone())).into_iter().collect())
+    }
+
+    /// Adds other baselines, which replace those of the same logs.
+    pub(crate) fn add_all(&mut self, others: &Baselines) {
+        others.0.iter().for_each(|(log, baseline)| self.put(*log, baseline.clone()));
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut message = MessageWriter::default();
+        for (log, baseline) in &self.0 {
+            message.message(1, |message| {
+                message.fixed_64(1, log.0);
+                message.number(2, baseline.offsets.start.0);
+                message.number(3, baseline.offsets.end.0);
+                message.number(4, baseline.n_bytes);
+                message.optional_number(5, baseline.legacy_limit);
+            });
+        }
+        message.into_bytes()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Baselines> {
+        MessageReader::new(bytes).read_all(Baselines::read).ok()
+    }
+
+    /// Accepts only what [`Baselines::encode`] can have written.
+    pub(in crate::log) fn read(message: &mut MessageReader<'_>) -> Result<Baselines, DecodeError> {
+        let mut baselines = Baselines::default();
+        while let Some((log, baseline)) = message.message(1, read_one)? {
+            if baselines.0.last().is_some_and(|(last, _)| *last >= log) {
+                return Err(MALFORMED);
+            }
+            baselines.put(log, baseline);
+        }
+        Ok(baselines)
+    }
+}
+
+fn read_one(message: &mut MessageReader<'_>) -> Result<(LogId, Baseline), DecodeError> {
+    let log = LogId(message.fixed_64(1)?);
+    let offsets = Offset(message.number(2)?)..Offset(message.number(3)?);
+    let n_bytes = message.number(4)?;
+    Ok((log, Baseline { offsets, n_bytes, legacy_limit: message.optional_number(5)? }))
+}

@@ -1,0 +1,59 @@
+//! The *backlog* of a log with a size limit: the records that wait for the packer, and so don't count yet.
+//!
+//! The packer reports here how its passes end. Retention measures the backlog, and reports it once it is large.
+
+use std::collections::BTreeMap;
+
+use bytesize::ByteSize;
+
+use crate::locks::Mutex;
+use crate::log::LogId;
+
+/// What the packer and retention know about the packed logs of a server.
+#[derive(Debug, Default)]
+pub(crate) struct Backlogs(Mutex<BTreeMap<LogId, Backlog>>);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Backlog {
+    /// The number of passes that have ended. A pass may make segments count without changing their sizes.
+    pub(super) n_passes: u64,
+    /// Why the last pass has failed, if it has.
+    pub(super) failure: Option<String>,
+    /// Whether that pass ran while the disk was full, and the disk has been full ever since.
+    pub(super) is_stuck: bool,
+    /// The size of the backlog if it is large, and otherwise 0.
+    pub(super) large_bytes: u64,
+}
+
+impl Backlogs {
+    pub(super) fn get(&self, log: LogId) -> Backlog {
+        self.0.lock().get(&log).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn update(&self, log: LogId, change: impl FnOnce(&mut Backlog)) {
+        change(self.0.lock().entry(log).or_default());
+    }
+
+    /// Forgets the logs that are deleted, or aren't packed any more.
+    pub(super) fn retain(&self, is_packed: impl Fn(&LogId) -> bool) {
+        self.0.lock().retain(|log, _| is_packed(log));
+    }
+}
+
+impl Backlog {
+    /// Says how large the backlog is and why, if it is large.
+    pub(super) fn describe(&self, is_compacted: bool) -> Option<String> {
+        if self.large_bytes == 0 {
+            return None;
+        }
+        let cause = match &self.failure {
+            Some(failure) => format!("packing fails: {failure}"),
+            None if is_compacted => {
+                "compaction waits for --compact-delay or a transaction, or is behind".to_owned()
+            }
+            None => "records arrive faster than they are compressed".to_owned(),
+        };
+        let size = ByteSize(self.large_bytes);
+        Some(format!("{size} don't count towards the size limit yet, because {cause}"))
+    }
+}

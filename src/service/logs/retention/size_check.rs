@@ -1,0 +1,142 @@
+//! Applies the size limit of one log on a server, and reports what takes space beyond that limit.
+
+use std::ops::Range;
+
+use crate::log::{Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize};
+use crate::service::logs::backend::{LogTable, ServedLog};
+use crate::service::logs::bucket::retention::WholeLog;
+use crate::service::logs::packer::{KeepFrom, lacks_space, max_dirty_bytes};
+use crate::service::retention::legacy::Legacy;
+use crate::service::retention::size::{Pending, SizeRule};
+
+/// A log as its size limit sees it.
+#[derive(Clone, Copy)]
+pub(super) struct LimitedLog<'a> {
+    pub(super) table: &'a dyn LogTable,
+    pub(super) entry: &'a LogEntry,
+    pub(super) log: &'a dyn ServedLog,
+    pub(super) whole: &'a WholeLog<'a>,
+    pub(super) baseline: Option<&'a Baseline>,
+    pub(super) hold_bytes: u64,
+}
+
+/// The state of one log's size limit.
+#[derive(Default)]
+pub(super) struct SizeCheck {
+    /// The last result for a packed log, since finding it may read the files of a closed log.
+    last: Option<(Inputs, Verdict)>,
+    compaction: KeepFrom,
+    has_warned_of_legacy: bool,
+    /// The size of the backlog that was last reported as large, or 0.
+    backlog_bytes: u64,
+}
+
+/// What the result for a packed log depends on.
+#[derive(PartialEq)]
+struct Inputs {
+    offsets: Range<Offset>,
+    n_bytes: u64,
+    n_passes: u64,
+    is_stuck: bool,
+    rule: SizeRule,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Verdict {
+    keep_from: Offset,
+    /// The size of the backlog if it is large, and otherwise 0.
+    backlog_bytes: u64,
+}
+
+impl SizeCheck {
+    /// The offset below which the limit removes segments. Without a `rule`, this only ends the report of a backlog.
+    pub(super) fn keep_from(&mut self, limited: LimitedLog<'_>, rule: Option<SizeRule>) -> Offset {
+        // Requests for a log report why it can't be read.
+        let verdict = rule.and_then(|rule| self.check(limited, rule).ok()).unwrap_or_default();
+        if verdict.backlog_bytes > 0 || self.backlog_bytes > 0 {
+            self.report_backlog(limited, verdict.backlog_bytes);
+        }
+        verdict.keep_from
+    }
+
+    fn check(&mut self, limited: LimitedLog<'_>, mut rule: SizeRule) -> Result<Verdict, LogError> {
+        let LimitedLog { table, entry, log, whole, baseline, hold_bytes } = limited;
+        let segments = log.segments();
+        let sizes = whole.sizes(segments.iter().map(SegmentSize::of_plain));
+        let n_bytes = sizes.iter().map(|size| size.count).sum();
+        let large_bytes = 2 * max_dirty_bytes(Some(rule.limit_bytes));
+        if n_bytes <= rule.limit_bytes.min(large_bytes) {
+            return Ok(Verdict::default());
+        }
+        // A pack of one record can't be told from a plain segment without its head.
+        let may_be_pack =
+            |it: &SegmentInfo| it.is_pack() || it.next_offset == it.base_offset.next();
+        if rule.pending == Pending::default() && !segments.iter().any(may_be_pack) {
+            return Ok(Verdict { keep_from: rule.keep_from(&sizes), backlog_bytes: 0 });
+        }
+        let segment_bytes = table.segment_bytes(&entry.settings);
+        rule.legacy = baseline.cloned().map(|baseline| Legacy { baseline, segment_bytes });
+        let offsets = log.offsets();
+        if entry.settings.compact {
+            let limit = self.compaction.estimate(log, entry, offsets.end, hold_bytes)?;
+            // Nothing protects the records that are appended during this check.
+            if limit < offsets.end {
+                rule.pending.compacts_before = limit;
+            }
+        }
+        let backlog = table.backlogs().get(entry.id);
+        let is_stuck =
+            backlog.is_stuck && lacks_space(table, log) && table.leading_term().is_some();
+        let inputs = Inputs { offsets, n_bytes, n_passes: backlog.n_passes, is_stuck, rule };
+        if let Some((_, verdict)) = self.last.as_ref().filter(|(last, _)| *last == inputs) {
+            return Ok(*verdict);
+        }
+        let sizes = whole.sizes(log.segment_sizes()?);
+        let waiting_bytes = inputs.rule.waiting_bytes(&sizes);
+        let backlog_bytes = if waiting_bytes > large_bytes { waiting_bytes } else { 0 };
+        let verdict = Verdict { keep_from: self.apply(&inputs, &sizes), backlog_bytes };
+        self.last = Some((inputs, verdict));
+        Ok(verdict)
+    }
+
+    fn apply(&mut self, inputs: &Inputs, sizes: &[SegmentSize]) -> Offset {
+        let rule = &inputs.rule;
+        if !self.has_warned_of_legacy && rule.is_held_up_by_segment_size(sizes) {
+            self.has_warned_of_legacy = true;
+            tracing::warn!(
+                "this log takes more than its --retain-bytes, since it keeps the records of one full segment, as before \
+                 version 0.1.5: lower that limit by any amount to have it apply as given"
+            );
+        }
+        let keep_from = rule.keep_from(sizes);
+        if !inputs.is_stuck {
+            return keep_from;
+        }
+        // This is the one exception to the rule. Without it, one log's backlog could stop all appends forever.
+        let mut unpacked = rule.clone();
+        unpacked.pending = Pending::default();
+        let forced = unpacked.keep_from(sizes);
+        if forced > keep_from {
+            tracing::error!(
+                before = forced.0,
+                "the disk is full and this log can't be packed, so its size limit counts the records that wait, and \
+                 removes records that might have fitted"
+            );
+        }
+        forced.max(keep_from)
+    }
+
+    fn report_backlog(&mut self, limited: LimitedLog<'_>, n_bytes: u64) {
+        let LimitedLog { table, entry, log, .. } = limited;
+        table.backlogs().update(entry.id, |backlog| backlog.large_bytes = n_bytes);
+        if let Some(metrics) = log.meter().metrics() {
+            metrics.set_backlog_bytes(n_bytes);
+        }
+        if self.backlog_bytes == 0
+            && let Some(text) = table.backlogs().get(entry.id).describe(entry.settings.compact)
+        {
+            tracing::warn!("this log has a large backlog: {text}");
+        }
+        self.backlog_bytes = n_bytes;
+    }
+}
