@@ -13,6 +13,7 @@
 //! - `leaders`: what clients are told when their leader stops, or loses its quorum
 //! - `upgrades`: what is offered and accepted while a node is older, or down
 //! - `rollbacks`: `--compatible-with`, and what operators are told about a rollback
+//! - `retained_bytes`: a size limit in copies, across an upgrade, and beside a backlog
 //! - `conformance`: every version of every API against the crate kafka-protocol
 //! - `settings`: changing the settings of topics, and those that are rejected
 //! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
@@ -53,6 +54,7 @@ mod producer_codecs;
 mod replicated_transactions;
 mod requests;
 mod restarts;
+mod retained_bytes;
 mod rollbacks;
 mod schema;
 mod settings;

@@ -1,0 +1,153 @@
+//! A size limit on a server: in a restored copy, across an upgrade, and beside records that wait for the packer.
+
+use std::fs;
+use std::path::Path;
+
+use rustix::process::Signal;
+
+use super::fetcher::{TOPIC, batch_of};
+use super::stored_batches::{files_in, run_in};
+use super::support::{Broker, block_on, until};
+use crate::kafka::{Batch, EARLIEST, Record};
+
+const FLAG: &str = "--compatible-with=0.1.4";
+
+/// The size of each batch as it is sent.
+const BATCH_BYTES: usize = 100_000;
+
+fn run(broker: &Broker, command: &str) -> String {
+    block_on(broker.0.run(0, command)).expect(command)
+}
+
+fn start(flags: &[&str], settings: &str) -> Broker {
+    let broker = Broker::start_with(flags);
+    run(&broker, &format!("topics create {TOPIC} {settings}"));
+    broker
+}
+
+/// Produces batches whose records all have the same value.
+fn produce(broker: &Broker, n_batches: usize, n_records: usize) {
+    let mut kafka = broker.connect();
+    for _ in 0..n_batches {
+        let mut value = vec![0; BATCH_BYTES];
+        fastrand::fill(&mut value);
+        let record =
+            |_| Record { key: Some(fastrand::u64(..).to_string().into()), ..Record::of(&value) };
+        let compress = |plain: &[u8]| zstd::bulk::compress(plain, 3).expect("compressed");
+        let batch = batch_of(&Vec::from_iter((0..n_records).map(record)), (4, compress));
+        kafka.produce(TOPIC, &batch.encode()).expect("stored");
+    }
+}
+
+fn start_of(broker: &Broker, topic: &str) -> i64 {
+    broker.connect().offset_at(topic, EARLIEST).expect("an offset")
+}
+
+/// Waits until retention has checked all logs, by waiting until it has trimmed another topic twice.
+fn start_after_retention(broker: &Broker) -> i64 {
+    run(broker, "topics create witness --retain-bytes 1 --segment-bytes 1KiB");
+    let batch = Batch::of(&[Record::of(&[0; 1024])]).encode();
+    for _ in 0..3 {
+        let offset = broker.connect().produce("witness", &batch).expect("stored");
+        until("retention has run", || (start_of(broker, "witness") == offset).then_some(()));
+    }
+    broker.connect().delete_topic("witness").expect("deleted");
+    start_of(broker, TOPIC)
+}
+
+fn stored_bytes(dir: &Path) -> usize {
+    files_in(dir).iter().map(|path| path.metadata().expect("a file").len() as usize).sum()
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_restored_copy_that_is_larger_than_its_limit_keeps_what_its_source_kept() {
+    for flags in [&[][..], &[FLAG]] {
+        let mut broker = start(flags, "--compact --retain-bytes 500000 --segment-bytes 1KiB");
+        start_after_retention(&broker);
+        produce(&broker, 4, 10);
+        // The backup compacts its copy, and so stores it uncompressed.
+        run(&broker, &format!("topics set {TOPIC} --compress=false"));
+        let backup = tempfile::tempdir().expect("a directory");
+        run(&broker, &format!("backup --prune {}", backup.path().display()));
+        assert!(broker.0.end(0, Signal::TERM));
+        let dir = broker.0.log_dir(0);
+        fs::remove_dir_all(&dir).expect("removed");
+        run_in(&dir, &format!("restore {}", backup.path().display()));
+        assert!(stored_bytes(&dir) > 1_000_000, "the copy isn't larger");
+
+        broker.0.start_one(0);
+        block_on(broker.0.wait_for_status(0, "/readyz", 200));
+        assert_eq!(start_after_retention(&broker), 0, "the copy has LOST records");
+        assert_eq!(run(&broker, "info").contains("to 0.1.4 is possible"), flags == [FLAG]);
+        run(&broker, &format!("topics set {TOPIC} --compact=false"));
+        produce(&broker, 3, 1);
+        until("new records displace old ones", || (start_of(&broker, TOPIC) > 0).then_some(()));
+        assert!(start_after_retention(&broker) <= 3 * 10);
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
+    let mut broker = start(&[FLAG], "--retain-bytes 1MiB");
+    produce(&broker, 2, 2);
+    broker.0.flags[0].retain(|flag| flag != FLAG);
+    broker.kill_and_restart();
+    produce(&broker, 50, 2);
+    until("a warning", || broker.0.said(0).contains("lower that limit").then_some(()));
+    for limit in ["1MiB", "2MiB"] {
+        run(&broker, &format!("topics set {TOPIC} --retain-bytes {limit}"));
+        assert_eq!(start_after_retention(&broker), 0, "{limit}");
+    }
+    broker.kill_and_restart();
+    assert_eq!(start_after_retention(&broker), 0);
+    run(&broker, &format!("topics set {TOPIC} --retain-bytes 1500KiB"));
+    until("the limit applies", || (start_of(&broker, TOPIC) > 0).then_some(()));
+}
+
+#[test]
+fn a_new_limit_applies_to_a_compressing_producer_as_given() {
+    let broker = start(&[], "--retain-bytes 1MiB");
+    produce(&broker, 40, 2);
+    until("the limit applies", || (start_of(&broker, TOPIC) >= 2 * 10).then_some(()));
+}
+
+#[test]
+fn frequent_backups_of_stored_batches_take_few_files_and_little_more_space() {
+    let broker = start(&[], "--compress");
+    let backup = tempfile::tempdir().expect("a directory");
+    for _ in 0..10 {
+        produce(&broker, 1, 6);
+        run(&broker, &format!("backup {}", backup.path().display()));
+    }
+    assert!(files_in(backup.path()).len() < 2 * 10);
+    assert!(stored_bytes(backup.path()) < 16 * BATCH_BYTES);
+    assert_eq!(
+        run_in(backup.path(), &format!("read --topic {TOPIC} --format %o")).lines().count(),
+        60
+    );
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_large_backlog_is_kept_and_reported_with_its_cause() {
+    let broker = start(&[], "--compact --retain-bytes 2MiB");
+    let record = Record { key: Some(b"k".to_vec()), ..Record::of(&vec![1; 1_000_000]) };
+    let batch = Batch::of(&[record]).encode();
+    for _ in 0..35 {
+        broker.connect().produce(TOPIC, &batch).expect("stored");
+    }
+    assert_eq!(start_after_retention(&broker), 0, "LOST records that wait");
+    until("a warning", || broker.0.said(0).contains("large backlog").then_some(()));
+    assert!(run(&broker, &format!("info --topic {TOPIC}")).contains("--compact-delay"));
+    let metrics = block_on(broker.0.wait_for_status(0, "/metrics", 200));
+    assert!(
+        metrics.contains(&format!("proglog_pack_backlog_bytes{{log=\"{TOPIC}\"}} 35")),
+        "{metrics}"
+    );
+
+    run(&broker, &format!("topics set {TOPIC} --retain-bytes unlimited"));
+    let info = || run(&broker, &format!("info --topic {TOPIC}"));
+    until("the report ends", || (!info().contains("backlog")).then_some(()));
+}
