@@ -31,8 +31,11 @@ fn produce(broker: &Broker, n_batches: usize, n_records: usize) {
     for _ in 0..n_batches {
         let mut value = vec![0; BATCH_BYTES];
         fastrand::fill(&mut value);
-        let record =
-            |_| Record { key: Some(fastrand::u64(..).to_string().into()), ..Record::of(&value) };
+        let record = |_| Record {
+            key: Some(fastrand::u64(..).to_string().into()),
+            timestamp: 1_700_000_000_000,
+            ..Record::of(&value)
+        };
         let compress = |plain: &[u8]| zstd::bulk::compress(plain, 3).expect("compressed");
         let batch = batch_of(&Vec::from_iter((0..n_records).map(record)), (4, compress));
         kafka.produce(TOPIC, &batch.encode()).expect("stored");

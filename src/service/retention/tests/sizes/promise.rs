@@ -82,9 +82,8 @@ impl Model {
             partition.append(format!("{key}-0").as_bytes(), &value);
             noise_bytes
         } else if self.case.producer == Producer::Compressing {
-            // A stored batch has at most 1 MiB of records.
-            let keys = (0..self.case.ratio.min(1_000_000 / noise_bytes))
-                .map(|it| format!("{key}-{it}").into_bytes());
+            // A batch that compresses much better than this isn't stored as it came.
+            let keys = (0..self.case.ratio.min(30)).map(|it| format!("{key}-{it}").into_bytes());
             partition.append_batch(&Vec::from_iter(keys), &value)
         } else {
             value.resize((noise_bytes * self.case.ratio) as usize, 0);
@@ -218,7 +217,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 /// `PROPTEST_RNG_SEED` replaces the seed.
 fn config() -> ProptestConfig {
-    let mut config = ProptestConfig { max_shrink_iters: 30, ..ProptestConfig::with_cases(48) };
+    let mut config = ProptestConfig { max_shrink_iters: 30, ..ProptestConfig::with_cases(96) };
     if config.rng_seed == RngSeed::Random {
         config.rng_seed = RngSeed::Fixed(1);
     }
