@@ -75,7 +75,7 @@ pub(crate) struct LogCopy {
     marked_at: Option<Offset>,
     /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
     last_tag: Option<u64>,
-    /// The base offset of the source's segment from which the last frames came, if they went into a pack. Each run adds
+    /// The base offset of the source's segment whose frames have last gone into a pack. Each run adds
     /// a pack, so those from here on are merged. Older ones stay apart, so that pruning can follow the source.
     merge_from: Option<Offset>,
     /// The copy's file `outcomes`, with all aborts of its catalog. The open log has those of when it was opened.
@@ -388,7 +388,7 @@ impl LogCopy {
             self.marked_at = Some(self.receiver.next());
         }
         self.last_tag = frames.last_tag();
-        self.merge_from = frames.count.and(frames.segment);
+        self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
         self.receiver.append(frames)
     }
 

@@ -134,7 +134,7 @@ impl Receiver {
 
     /// Like [`Receiver::append`], but writes into a pack even if the frames come from a plain segment.
     pub(in crate::log) fn append_packed(&mut self, frames: &Frames) -> Result<(), LogError> {
-        let compresses = self.compresses || frames.is_compressed;
+        let compresses = self.compresses || frames.is_compressed || frames.has_batches;
         if let Some(head) = self.pack.as_ref().map(NewPack::head) {
             let is_other =
                 head.compacted_to != frames.compacted_to || head.is_compressed != compresses;

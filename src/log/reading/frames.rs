@@ -35,8 +35,10 @@ pub struct Frames {
     pub lost_to: Offset,
     /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
     pub(crate) highest_transaction: u64,
-    /// Whether they come from a compressed pack or from stored batches. A copy then stores them compressed, too.
+    /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
     pub(crate) is_compressed: bool,
+    /// Whether they come from a plain segment, and some of them from stored batches. A copy compresses those, too.
+    pub(crate) has_batches: bool,
     /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
     /// into a pack, which inherits this. Otherwise they count their size.
     pub(crate) count: Option<u64>,
@@ -67,7 +69,7 @@ impl Frames {
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
         let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end));
-        frames.is_compressed |= !pinned.is_pack && frames.count.is_some();
+        frames.has_batches = !pinned.is_pack && frames.count.is_some();
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
