@@ -58,7 +58,7 @@ impl StoredFeature {
     pub(crate) const COUNTS: StoredFeature = StoredFeature {
         since: Release::V0_1_5,
         is_used: |catalog| catalog.baselines.is_some(),
-        obstacle: "compressed, compacted and evicted records store what they count towards size limits",
+        obstacle: "the catalog and new packs store what records count towards size limits",
     };
 
     const ALL: &[StoredFeature] = &[

@@ -6,7 +6,7 @@
 //! - Under a legacy limit, a log also keeps one configured segment of records, counted before compression, as the older
 //!   versions did.
 
-use crate::log::{Baseline, Offset, SegmentSize, share};
+use crate::log::{Baseline, LogSettings, Offset, SegmentSize, share};
 
 /// The baseline of a log, with its configured segment size.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,28 +15,32 @@ pub(crate) struct Legacy {
     pub(crate) segment_bytes: u64,
 }
 
-/// What becomes of a legacy limit now that the log has `limit`. Raising it must remove nothing, so it stays one then.
-pub(crate) fn follow_limit(legacy_limit: Option<u64>, limit: Option<u64>) -> Option<u64> {
-    limit.filter(|limit| legacy_limit.is_some_and(|legacy| *limit >= legacy))
+/// What becomes of the legacy limit of a log that now has these settings, on a server whose own limit is `of_server`.
+/// Raising it must remove nothing, so only a lower limit ends it.
+pub(crate) fn follow_limit(
+    legacy_limit: u64,
+    settings: &LogSettings,
+    of_server: Option<u64>,
+) -> Option<u64> {
+    match settings.size_limit(of_server) {
+        Some(limit) if limit < legacy_limit => None,
+        limit if settings.retain_bytes.is_some() => limit,
+        // A raised flag isn't stored, because a node that still has the old one would seem to lower it.
+        _ => Some(legacy_limit),
+    }
 }
 
 impl Legacy {
-    /// Lowers the counts of the baseline's records, all by the same factor. Those that were removed have taken their
-    /// share of the allowed total with them, by their number.
+    /// Lowers the counts of the baseline's records. The allowed total is spread evenly over their offsets, so that the
+    /// removal of one segment changes no other count.
     pub(super) fn lower_counts(&self, segments: &mut [SegmentSize], floor_bytes: u64) {
-        let Baseline { ref offsets, n_bytes, legacy_limit } = self.baseline;
-        let n_old = |it: &SegmentSize| {
-            it.offsets.end.min(offsets.end).since(it.offsets.start.max(offsets.start))
-        };
-        let old_bytes =
-            |it: &SegmentSize| share(it.count, n_old(it), it.offsets.end.since(it.offsets.start));
-        let max_bytes = if legacy_limit.is_some() { n_bytes.min(floor_bytes) } else { n_bytes };
-        let allowed_bytes =
-            share(max_bytes, segments.iter().map(n_old).sum(), offsets.end.since(offsets.start));
-        let total_bytes = segments.iter().map(old_bytes).sum();
-        for segment in segments {
-            let n_bytes = old_bytes(segment);
-            segment.count -= n_bytes - share(n_bytes, allowed_bytes, total_bytes);
+        let Baseline { offsets: ref old, n_bytes, legacy_limit } = self.baseline;
+        let allowed_bytes = if legacy_limit.is_some() { n_bytes.min(floor_bytes) } else { n_bytes };
+        for SegmentSize { offsets, count, .. } in segments {
+            let n_old = offsets.end.min(old.end).since(offsets.start.max(old.start));
+            let old_bytes = share(*count, n_old, offsets.end.since(offsets.start));
+            *count -=
+                old_bytes.saturating_sub(share(allowed_bytes, n_old, old.end.since(old.start)));
         }
     }
 

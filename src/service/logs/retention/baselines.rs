@@ -3,7 +3,7 @@
 //!
 //! 1. As long as the catalog has no baselines, each leader takes its own at the start of its term, and keeps them in
 //!    memory. The limits that it finds then may have been set for an older version. Later ones are new.
-//! 2. Once all members can read counts and some log is packed, the leader takes the baselines again, and stores them.
+//! 2. Once all members can read counts and some log needs them, the leader takes the baselines again, and stores them.
 //! 3. From then on, it only stores that a legacy limit has changed.
 
 use crate::log::{Baseline, Baselines, Catalog, Change, LogEntry, SegmentInfo, StoredFeature};
@@ -48,7 +48,8 @@ impl BaselineKeeper {
             }
         };
         let needs_counts = || {
-            !baselines.is_empty() || catalog.logs().any(|log| self.gets_packed(table, catalog, log))
+            !baselines.is_empty()
+                || catalog.logs().any(|log| self.needs_counts(table, catalog, log))
         };
         if table.may_write_formats_of(StoredFeature::COUNTS.since) && needs_counts() {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
@@ -62,15 +63,20 @@ impl BaselineKeeper {
         log.settings.size_limit(self.default_limit)
     }
 
-    /// Whether a log gets packs whose counts may matter. A restore from a bucket packs any log.
-    fn gets_packed(&self, table: &dyn LogTable, catalog: &Catalog, log: &LogEntry) -> bool {
-        is_packed(table, catalog, log) || (catalog.bucket.is_some() && self.limit_of(log).is_some())
+    /// Whether a log is a reason to store the baselines. A plain log with a limit is one, or that limit would pass for
+    /// a legacy one once the log is packed. But it is no reason to create a catalog, with which the Go original
+    /// can't open the directory.
+    fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog, log: &LogEntry) -> bool {
+        let has_catalog = catalog.n_named() > 0 || catalog.bucket.is_some();
+        is_packed(table, catalog, log) || (has_catalog && self.limit_of(log).is_some())
     }
 
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {
         for log in catalog.logs() {
             let Some(baseline) = baselines.get(log.id) else { continue };
-            let legacy_limit = follow_limit(baseline.legacy_limit, self.limit_of(log));
+            let legacy_limit = baseline
+                .legacy_limit
+                .and_then(|it| follow_limit(it, &log.settings, self.default_limit));
             if legacy_limit != baseline.legacy_limit {
                 baselines.put(log.id, Baseline { legacy_limit, ..baseline.clone() });
             }

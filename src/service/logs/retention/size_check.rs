@@ -104,8 +104,9 @@ impl SizeCheck {
         if !self.has_warned_of_legacy && rule.is_held_up_by_segment_size(sizes) {
             self.has_warned_of_legacy = true;
             tracing::warn!(
+                old_limit = rule.legacy.as_ref().and_then(|it| it.baseline.legacy_limit),
                 "this log takes more than its --retain-bytes, since it keeps the records of one full segment, as before \
-                 version 0.1.5: lower that limit by any amount to have it apply as given"
+                 version 0.1.5: lower that limit to any size below the old one, and it applies as given"
             );
         }
         let keep_from = rule.keep_from(sizes);

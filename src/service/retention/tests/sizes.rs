@@ -69,8 +69,12 @@ fn a_legacy_limit_keeps_one_configured_segment_until_it_is_lowered() {
     assert_eq!(legacy.keep_from(&segments), Offset(2));
     assert!(legacy.is_held_up_by_segment_size(&segments));
     assert_eq!(upgraded(400, None, 5500).keep_from(&segments[..4]), Offset(3));
-    let followed = [Some(80), Some(90), Some(79), None].map(|limit| follow_limit(Some(80), limit));
+    let own = |limit| LogSettings { retain_bytes: Some(limit), ..LogSettings::default() };
+    let followed = [80, 90, 79, u64::MAX].map(|limit| follow_limit(80, &own(limit), None));
     assert_eq!(followed, [Some(80), Some(90), None, None]);
+    let followed =
+        [Some(90), None, Some(79)].map(|it| follow_limit(80, &LogSettings::default(), it));
+    assert_eq!(followed, [Some(80), Some(80), None]);
 }
 
 /// A partition with three sealed segments, each with a batch that takes 20 kB, and five times that in a copy.
