@@ -73,7 +73,7 @@ impl LocalLogSet {
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
         let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
-        start_retention(Arc::clone(&slots) as _, retention, hold_bytes, &storage.background)?;
+        start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
         let temporary = storage.temporary.clone();
         start_packer(Arc::clone(&slots) as _, packing, hold_bytes, temporary, &storage.background)?;
         if let SyncPolicy::Interval(pause) = sync {

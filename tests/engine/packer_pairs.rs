@@ -203,8 +203,10 @@ async fn the_seal_of_the_packer_gives_retention_nothing_to_remove() {
     let server = Server::start(settings, (0..20).map(|n| n % 4), Duration::ZERO).await;
     // These records exceed the limit, too, for as long as they wait for the packer.
     server.append(TABLE, [0; 20].into_iter()).await.expect("appended");
+    server.hold(20).await;
     server.wait_for_retention().await;
     assert_eq!(server.offsets(TABLE).await.len(), 40, "LOST");
+    server.release().await;
     server.gate.open();
     server.wait_for_offsets(&[17, 18, 19, 39]).await;
 }

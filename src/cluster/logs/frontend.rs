@@ -97,12 +97,7 @@ impl Frontend {
         if let Some(max_bytes) = max_bytes {
             self.member.consensus.replica().set_size_limit(max_bytes);
         }
-        start_retention(
-            Arc::clone(&self.table) as _,
-            retention,
-            self.state.limits.hold_bytes,
-            &self.threads,
-        )
+        start_retention(Arc::clone(&self.table) as _, retention, &self.threads)
     }
 
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {

@@ -115,6 +115,9 @@ impl SlotOwner for Directory {
 
     fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError> {
         let hold = self.refresh()?.find(&slot.name, Some(slot.id))?.hold();
+        if hold.is_none() {
+            return Ok(before);
+        }
         let segments =
             counted_for_hold(slot.segments(), self.config.hold_bytes, || slot.segment_sizes())?;
         Ok(kept_for_hold(&slot.name, &segments, before, hold, self.config.hold_bytes))

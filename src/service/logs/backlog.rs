@@ -49,7 +49,8 @@ impl Backlog {
         let cause = match &self.failure {
             Some(failure) => format!("packing fails: {failure}"),
             None if is_compacted => {
-                "compaction waits for --compact-delay or a transaction, or is behind".to_owned()
+                "compaction waits for --compact-delay, a hold or a transaction, or is behind"
+                    .to_owned()
             }
             None => "records arrive faster than they are compressed".to_owned(),
         };

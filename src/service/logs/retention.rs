@@ -24,7 +24,6 @@ use crate::service::{Background, Retention};
 pub(crate) fn start_retention(
     table: Arc<dyn LogTable>,
     default: Retention,
-    hold_bytes: u64,
     background: &Background,
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeCheck)>::new();
@@ -64,14 +63,8 @@ pub(crate) fn start_retention(
                 let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
                 let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
                 let baseline = baselines.get(entry.id);
-                let limited = LimitedLog {
-                    table: &*table,
-                    entry,
-                    log: &*log,
-                    whole: &whole,
-                    baseline,
-                    hold_bytes,
-                };
+                let limited =
+                    LimitedLog { table: &*table, entry, log: &*log, whole: &whole, baseline };
                 let rule_for = |limit| SizeRule::of(&catalog, entry, limit, table.compresses());
                 // A follower checks, too, since it reports its own backlog.
                 let for_size = size.keep_from(limited, retention.max_bytes.map(rule_for));

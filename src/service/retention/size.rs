@@ -22,7 +22,7 @@ pub(crate) struct SizeRule {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pending {
     pub(crate) compresses: bool,
-    /// The segments that begin below this offset get compacted. A minimum lag or a hold protects the others.
+    /// The segments that begin below this offset get compacted. The minimum lag protects the others.
     pub(crate) compacts_before: Offset,
 }
 

@@ -27,14 +27,25 @@ struct Search {
 }
 
 impl KeepFrom {
-    /// Estimates the result of [`of_pass`], and never exceeds it. Finding the first record within the minimum lag opens
-    /// the log, so the result of that search is reused for a tenth of the lag, within `MIN_PAUSE` and `MAX_PAUSE`.
-    pub(in crate::service) fn estimate(
+    /// Estimates the result of [`of_pass`], and never exceeds it.
+    pub(super) fn estimate(
+        &mut self,
+        log: &dyn ServedLog,
+        entry: &LogEntry,
+        limit: Offset,
+        hold_bytes: u64,
+    ) -> Result<Offset, LogError> {
+        let limit = self.lowered_for_lag(log, entry, limit)?;
+        lowered_for_hold(log.segments(), || log.segment_sizes(), entry, limit, hold_bytes)
+    }
+
+    /// Lowers a limit to the first record within the minimum lag. Finding that opens the log, so the result is reused for
+    /// a tenth of the lag, within `MIN_PAUSE` and `MAX_PAUSE`.
+    pub(in crate::service) fn lowered_for_lag(
         &mut self,
         log: &dyn ServedLog,
         entry: &LogEntry,
         mut limit: Offset,
-        hold_bytes: u64,
     ) -> Result<Offset, LogError> {
         if let Some(lag) = entry.settings.compact_min_lag.filter(|lag| !lag.is_zero()) {
             let pause = (lag / 10).clamp(MIN_PAUSE, MAX_PAUSE);
@@ -48,7 +59,7 @@ impl KeepFrom {
             }
             limit = self.last_search.map_or(limit, |last| last.first_young.min(limit));
         }
-        lowered_for_hold(log.segments(), || log.segment_sizes(), entry, limit, hold_bytes)
+        Ok(limit)
     }
 }
 

@@ -17,7 +17,6 @@ pub(super) struct LimitedLog<'a> {
     pub(super) log: &'a dyn ServedLog,
     pub(super) whole: &'a WholeLog<'a>,
     pub(super) baseline: Option<&'a Baseline>,
-    pub(super) hold_bytes: u64,
 }
 
 /// The state of one log's size limit.
@@ -60,7 +59,7 @@ impl SizeCheck {
     }
 
     fn check(&mut self, limited: LimitedLog<'_>, mut rule: SizeRule) -> Result<Verdict, LogError> {
-        let LimitedLog { table, entry, log, whole, baseline, hold_bytes } = limited;
+        let LimitedLog { table, entry, log, whole, baseline } = limited;
         let segments = log.segments();
         let sizes = whole.sizes(segments.iter().map(SegmentSize::of_plain));
         let n_bytes = sizes.iter().map(|size| size.count).sum();
@@ -78,11 +77,10 @@ impl SizeCheck {
         rule.legacy = baseline.cloned().map(|baseline| Legacy { baseline, segment_bytes });
         let offsets = log.offsets();
         if entry.settings.compact {
-            let limit = self.compaction.estimate(log, entry, offsets.end, hold_bytes)?;
-            // Nothing protects the records that are appended during this check.
-            if limit < offsets.end {
-                rule.pending.compacts_before = limit;
-            }
+            // Records within the minimum lag count, since nothing else bounds them. Those under a hold keep waiting, or
+            // setting a hold would remove older keys.
+            rule.pending.compacts_before =
+                self.compaction.lowered_for_lag(log, entry, Offset(u64::MAX))?;
         }
         let backlog = table.backlogs().get(entry.id);
         let is_stuck =

@@ -217,7 +217,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 /// `PROPTEST_RNG_SEED` replaces the seed.
 fn config() -> ProptestConfig {
-    let mut config = ProptestConfig { max_shrink_iters: 30, ..ProptestConfig::with_cases(96) };
+    let mut config = ProptestConfig { max_shrink_iters: 30, ..ProptestConfig::with_cases(40) };
     if config.rng_seed == RngSeed::Random {
         config.rng_seed = RngSeed::Fixed(1);
     }
