@@ -57,6 +57,8 @@ mod receiver;
 pub(crate) mod replica;
 mod segments;
 mod settling;
+#[cfg(test)]
+pub(crate) mod simulated;
 mod system;
 mod transactions;
 mod types;

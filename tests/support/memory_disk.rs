@@ -34,7 +34,7 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
 /// How a program ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(crate) enum End {
     /// The system still has all that was written, but didn't sync it.
     Killed,
     /// Some of the unsynced changes are lost.
@@ -43,7 +43,7 @@ pub(super) enum End {
 
 /// A simulated disk. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct MemoryDisk {
+pub(crate) struct MemoryDisk {
     state: Arc<Mutex<State>>,
 }
 
@@ -111,28 +111,28 @@ struct Bytes {
 }
 
 impl MemoryDisk {
-    pub(super) fn new(is_overwritten_in_place: bool) -> MemoryDisk {
+    pub(crate) fn new(is_overwritten_in_place: bool) -> MemoryDisk {
         let disk = MemoryDisk::default();
         disk.state().is_overwritten_in_place = is_overwritten_in_place;
         disk
     }
 
     /// Prints all calls that change something, for a closer look at a history that fails.
-    pub(super) fn printing_calls(self) -> MemoryDisk {
+    pub(crate) fn printing_calls(self) -> MemoryDisk {
         self.state().prints_calls = true;
         self
     }
 
     /// Tells files apart, as inode numbers do. Without that, a server never appends to its catalog.
     #[allow(dead_code, reason = "only the tests of topics need it")]
-    pub(super) fn with_file_ids(self) -> MemoryDisk {
+    pub(crate) fn with_file_ids(self) -> MemoryDisk {
         self.state().has_file_ids = true;
         self
     }
 
     /// Calls `before` ahead of each call that changes something. That call fails with its error.
     #[allow(dead_code, reason = "only the tests of transactions need it")]
-    pub(super) fn intercept(
+    pub(crate) fn intercept(
         &self,
         before: impl Fn(Call, &Path) -> io::Result<()> + Send + Sync + 'static,
     ) {
@@ -140,22 +140,22 @@ impl MemoryDisk {
     }
 
     /// Ends the program before the call that changes something after `n_calls` others. Then all calls fail.
-    pub(super) fn end_after(&self, n_calls: u64) {
+    pub(crate) fn end_after(&self, n_calls: u64) {
         let mut state = self.state();
         state.end = Some(state.n_calls + n_calls);
     }
 
     /// Lets the program continue if it hasn't ended yet.
-    pub(super) fn never_end(&self) {
+    pub(crate) fn never_end(&self) {
         self.state().end = None;
     }
 
-    pub(super) fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         self.state().left.is_some()
     }
 
     /// The disk as the next program finds it. If the program hasn't ended, it ends now. Each call returns another disk.
-    pub(super) fn after(&self, end: End, random: &mut Random) -> MemoryDisk {
+    pub(crate) fn after(&self, end: End, random: &mut Random) -> MemoryDisk {
         let mut state = self.state();
         let mut left = state.left.clone().unwrap_or_else(|| state.image());
         state.left = Some(left.clone());
@@ -178,7 +178,7 @@ impl MemoryDisk {
 
     /// Flips a bit in the middle of the first file with this extension.
     #[allow(dead_code, reason = "only simulated clusters need it")]
-    pub(super) fn damage_first(&self, extension: &str) {
+    pub(crate) fn damage_first(&self, extension: &str) {
         let state = self.state();
         let mut names = state.names.now.iter();
         let is_meant = |path: &Path| path.extension().is_some_and(|found| found == extension);
@@ -193,7 +193,7 @@ impl MemoryDisk {
 
     /// A copy of the disk, while the program continues.
     #[allow(dead_code, reason = "only simulated clusters need it")]
-    pub(super) fn copy(&self, random: &mut Random) -> MemoryDisk {
+    pub(crate) fn copy(&self, random: &mut Random) -> MemoryDisk {
         let left = self.state().left.clone();
         let copy = self.after(End::Killed, random);
         self.state().left = left;
@@ -202,7 +202,7 @@ impl MemoryDisk {
 
     /// Replaces a folder by its copy on another disk.
     #[allow(dead_code, reason = "only simulated clusters need it")]
-    pub(super) fn restore(&self, folder: &str, from: &MemoryDisk) {
+    pub(crate) fn restore(&self, folder: &str, from: &MemoryDisk) {
         let mut state = self.state();
         let from = from.state();
         let State { files, names: Names { now, durable }, .. } = &mut *state;
@@ -220,7 +220,7 @@ impl MemoryDisk {
 
     /// The bytes of all stores.
     #[allow(dead_code, reason = "only simulated clusters need it")]
-    pub(super) fn store_bytes(&self) -> u64 {
+    pub(crate) fn store_bytes(&self) -> u64 {
         let state = self.state();
         let stores =
             state.names.now.iter().filter(|(path, _)| path.extension() == Some("store".as_ref()));

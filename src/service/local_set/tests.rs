@@ -1,17 +1,6 @@
 //! Changes of a topic on a simulated disk, where the process ends or the power fails before each call in turn.
 
-#![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
-
-#[path = "../../../tests/support/disk_call.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod disk_call;
-#[path = "../../../tests/support/memory_disk.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory_disk;
-#[path = "../../../tests/support/random.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod random;
-
+#[allow(clippy::duplicate_mod, reason = "the server is shared with the tests of a bucket")]
 mod producers;
 mod transaction_disks;
 mod transaction_upkeep;
@@ -24,6 +13,7 @@ use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use super::{LocalLogSet, LocalLogSetConfig};
 use crate::log::fs::FileSystem;
+use crate::log::simulated::{disk_call, memory_disk, random};
 use crate::log::{
     CursorUpdate, Log, LogConfig, LogName, LogSet, LogSettings, Offset, SettingsChange,
     TopicAction, TopicChange,

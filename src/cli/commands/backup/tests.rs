@@ -1,18 +1,6 @@
 //! Tests a backup on a simulated disk, where the process is killed or the power fails before one file system call after
 //! the other. By default only a sample of the calls is tried; `PROGLOG_SAMPLE=1` tries them all.
 
-#![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
-
-#[path = "../../../../tests/support/disk_call.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod disk_call;
-#[path = "../../../../tests/support/memory_disk.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory_disk;
-#[path = "../../../../tests/support/random.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod random;
-
 #[cfg(feature = "program")]
 mod kafka_copy;
 mod transactions;
@@ -31,6 +19,7 @@ use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
+use crate::log::simulated::{disk_call, memory_disk, random};
 use crate::log::{
     Append, CatalogReader, CursorUpdate, FindingKind, Log, LogConfig, LogEntry, LogName, LogSet,
     NewRecord, Offset, PackOptions, Record, SyncPolicy, verify_on,

@@ -6,20 +6,10 @@
 //! - `golden`: the bytes
 //! - `producer`: encodes and compresses records, without the product's code
 
-#![allow(clippy::duplicate_mod, reason = "the disk is shared with the tests of a node")]
-
 mod crashes;
 mod damage;
-#[path = "../../../../tests/support/disk_call.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod disk_call;
 mod golden;
-#[path = "../../../../tests/support/memory_disk.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory_disk;
 mod producer;
-#[path = "../../../../tests/support/random.rs"]
-mod random;
 mod twins;
 
 use std::ops::Range;
@@ -31,6 +21,7 @@ use self::producer::Produced;
 use self::random::Random;
 use crate::log::format::record::NewRecord;
 use crate::log::producers::Content;
+use crate::log::simulated::{memory_disk, random};
 use crate::log::{
     Appended, BatchCodec, CompressedRecords, Log, LogConfig, LogError, LogReader, Offset, Origin,
     ProducerStamp, Record, Scan, Verdict, WriteBuffer, verify_on,

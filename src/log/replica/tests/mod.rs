@@ -19,21 +19,15 @@ mod bucket;
 mod compressed;
 mod crashes;
 mod deletion;
-#[path = "../../../../tests/support/disk_call.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod disk_call;
 mod golden;
 mod history;
-#[path = "../../../../tests/support/memory_disk.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory_disk;
 mod migration;
 mod node;
 mod packs;
 mod producers;
-#[path = "../../../../tests/support/random.rs"]
-mod random;
 mod snapshots;
 #[cfg(feature = "directory")]
 mod topics;
 mod transactions;
+
+use crate::log::simulated::{memory_disk, random};

@@ -1,19 +1,10 @@
 //! A standalone server with a bucket in memory, on a simulated disk. The tests run its cycles one by one.
 
-#![allow(clippy::duplicate_mod, reason = "the disk and the server are shared with other tests")]
+#![allow(clippy::duplicate_mod, reason = "the server is shared with other tests")]
 
-#[path = "../../../../tests/support/disk_call.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod disk_call;
-#[path = "../../../../tests/support/memory_disk.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod memory_disk;
 #[path = "../../local_set/tests/producers.rs"]
 #[allow(dead_code, reason = "shared with other tests")]
 mod producers;
-#[path = "../../../../tests/support/random.rs"]
-#[allow(dead_code, reason = "shared with other tests")]
-mod random;
 
 mod cold_reads;
 mod compaction;
@@ -31,6 +22,7 @@ mod states;
 mod sweeps;
 
 use crate::log::LogConfig;
+use crate::log::simulated::{disk_call, memory_disk, random};
 
 /// The directory on the simulated disk. A restore looks for it on the real one, too, where it must not exist.
 const DIR: &str = "/simulated";
