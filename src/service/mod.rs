@@ -19,6 +19,7 @@ mod appends;
 pub(crate) mod audit;
 mod disk;
 mod error;
+pub(crate) mod kafka_settings;
 mod local;
 mod local_set;
 mod logs;

@@ -8,7 +8,7 @@ use super::source::Source;
 const LOOSE: &str = "";
 
 /// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 40] = [
+const FOLDERS: [(&str, &str, &[&str]); 41] = [
     ("log", "types", &[]),
     ("log", "system", &["types"]),
     ("log", "format", &["types"]),
@@ -52,6 +52,7 @@ const FOLDERS: [(&str, &str, &[&str]); 40] = [
     ),
     ("service", "error", &[]),
     ("service", "retention", &[]),
+    ("service", "kafka_settings", &[]),
     ("service", "audit", &["error"]),
     ("service", "disk", &["error"]),
     ("service", "types", &["error", "disk"]),

@@ -23,7 +23,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
         "client",
         &["service", "decoding", "log", "text", "wire", "security", "telemetry", "encoding", "net"],
     ),
-    ("backup", &["server", "client", "service", "log", "text"]),
+    ("backup", &["client", "service", "log", "text"]),
     (
         "cli",
         &[

@@ -13,13 +13,13 @@ use tokio::time::Instant;
 use super::groups::coordinator::Coordinator;
 use super::producer_codecs::ProducerCodecs;
 use super::security::SecurityProtocol;
-use crate::log::LogSettings;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
 use crate::server::limits::byte_budget::ByteBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
+pub(crate) use crate::service::kafka_settings::topic_settings::TopicDefaults;
 use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::NONE;
@@ -50,21 +50,6 @@ pub(crate) struct Endpoint {
     pub(crate) is_external: bool,
     /// `None` if the listener is secured like the server's other ports.
     pub(crate) security: Option<SecurityProtocol>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TopicDefaults {
-    pub(crate) n_partitions: i32,
-    /// Whether a topic is created when a client that may produce asks for it.
-    pub(crate) auto_create: bool,
-    /// Whether consumers may get compressed batches.
-    pub(crate) compresses_fetches: bool,
-    /// The settings from the server's flags.
-    pub(crate) settings: LogSettings,
-    /// Whether each append is synced before it is acknowledged.
-    pub(crate) syncs_appends: bool,
-    /// The value of `--max-timestamp-ahead`, if the flag was given.
-    pub(crate) max_timestamp_ahead: Option<Duration>,
 }
 
 /// When a connection was opened, relative to other connections and to changes of the leader.

@@ -52,7 +52,6 @@ mod security;
 mod unacknowledged;
 mod watched;
 
-pub(crate) use api::copied_settings::CopiedSettings;
 pub(super) use broker::{Broker, PROTOCOL};
 pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;

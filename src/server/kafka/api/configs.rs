@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::nodes::Nodes;
-use super::shown_settings::{Config, DEFAULT};
-use super::topic_settings::TopicSettings;
 use super::topics::apply;
 use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_controller;
+use crate::service::kafka_settings::shown_settings::{Config, DEFAULT};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::repeated;
 use crate::wire::kafka::request::{ConfigChange, ConfigResource};
@@ -28,7 +27,7 @@ pub(super) async fn describe(
 ) {
     let catalog = call.catalog().await.map_err(of_controller);
     let nodes = Nodes::of(call);
-    let table = TopicSettings::of(call, &nodes);
+    let table = nodes.topic_settings(call);
     // Ids are compared as text. If they were parsed, a request could name one broker as `1`, `01`, `001` and so on, and
     // get all settings each time.
     let brokers = Vec::from_iter(nodes.ids.iter().map(i32::to_string));
@@ -94,7 +93,7 @@ pub(super) async fn alter(
     validate_only: bool,
     out: &mut Writer,
 ) {
-    let table = TopicSettings::of(call, &Nodes::of(call));
+    let table = Nodes::of(call).topic_settings(call);
     let keyed = resources.iter().map(|it| ((it.kind, &*it.name), &it.configs));
     let repeated = repeated(keyed.clone().map(|(key, _)| key));
     let resources = BTreeMap::from_iter(keyed);

@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use futures_util::{StreamExt, stream};
 
-use super::cleanup_policy::CleanupPolicy;
 use crate::log::{LogName, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::service::audit::Event;
+use crate::service::kafka_settings::cleanup_policy::CleanupPolicy;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::writer::Writer;

@@ -1,10 +1,8 @@
 //! The handlers of the requests. Each writes its response field by field, in the order of Kafka's specification.
 
 mod acls;
-mod cleanup_policy;
 mod cluster;
 mod configs;
-pub(super) mod copied_settings;
 mod delete_records;
 mod dispatch;
 pub(super) mod fetch;
@@ -17,11 +15,8 @@ mod offsets;
 pub(super) mod produce;
 mod reassignments;
 mod replicas;
-mod settings_table;
-mod shown_settings;
 mod stored_batches;
 mod topic_ids;
-mod topic_settings;
 mod topics;
 mod transaction_admin;
 mod transactions;

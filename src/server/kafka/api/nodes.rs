@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::log::extend_checksum;
 use crate::server::kafka::call::Call;
+use crate::service::kafka_settings::topic_settings::TopicSettings;
 use crate::wire::kafka::writer::Writer;
 
 /// The id of a standalone server.
@@ -90,5 +91,23 @@ impl Nodes {
         out.i32(id.unwrap_or(-1))
             .string(host.trim_matches(['[', ']']))
             .i32(port.parse().unwrap_or(-1))
+    }
+
+    /// The rules for the settings of topics, on this server with these nodes.
+    pub(super) fn topic_settings(&self, call: &Call<'_>) -> TopicSettings {
+        let backend = &call.set.backend;
+        TopicSettings {
+            defaults: call.broker.topics,
+            n_voters: self.voters.len(),
+            quorum: self.quorum(),
+            max_timestamp_ahead: call.broker.max_timestamp_ahead(),
+            max_record_bytes: backend.limits().max_record_bytes,
+            has_older_nodes: call.broker.has_older_nodes(),
+            evicts: backend
+                .table()
+                .bucket()
+                .is_some_and(|served| served.settings.local_age.is_some()),
+            is_standalone: self.is_standalone,
+        }
     }
 }

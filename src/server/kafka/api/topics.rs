@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::nodes::Nodes;
 use super::replicas;
 use super::topic_ids::{TopicIds, topic_id};
-use super::topic_settings::TopicSettings;
 use crate::log::{
     Definition, DefinitionChange, LogError, LogName, LogSettings, MAX_PARTITIONS, SettingsChange,
     TopicAction, TopicChange,
@@ -39,7 +38,7 @@ pub(super) async fn create(
     // The topics exist now, so a failure here only leaves their ids out.
     let catalog = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
     let nodes = Nodes::of(call);
-    let table = TopicSettings::of(call, &nodes);
+    let table = nodes.topic_settings(call);
     out.throttle(2).array(results, |out, (name, result)| {
         let created = result.as_ref().ok();
         let log = created.and_then(|created| catalog.as_ref()?.get(&created.topic).ok());
@@ -93,7 +92,7 @@ async fn create_one(
     let (n_partitions, n_replicas) = replicas::of_new_topic(new, &nodes)?;
     let n_partitions =
         check_partitions(n_partitions.unwrap_or(call.broker.topics.n_partitions), 0)?;
-    let accepted = TopicSettings::of(call, &nodes).accept(&new.configs, None)?;
+    let accepted = nodes.topic_settings(call).accept(&new.configs, None)?;
     let settings = accepted.settings.settings();
     let mut change = TopicChange::new(&topic, TopicAction::Create { n_partitions, settings });
     change.definition = DefinitionChange { n_replicas, ..accepted.definition.clone() };

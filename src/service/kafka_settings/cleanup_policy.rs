@@ -12,18 +12,18 @@ use crate::log::{DefinitionChange, LogEntry, LogSettings, SettingsChange};
 const LIMITS: [SettingKey; 2] = [RetainAge, RetainBytes];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct CleanupPolicy {
+pub(crate) struct CleanupPolicy {
     compact: bool,
-    pub(super) delete: bool,
+    pub(crate) delete: bool,
 }
 
 impl CleanupPolicy {
-    pub(super) fn of(settings: &LogSettings) -> CleanupPolicy {
+    pub(crate) fn of(settings: &LogSettings) -> CleanupPolicy {
         CleanupPolicy { compact: settings.compact, delete: settings.has_delete_policy() }
     }
 
     /// Parses a list of policies.
-    pub(super) fn parse(list: &str) -> Result<CleanupPolicy, &'static str> {
+    pub(crate) fn parse(list: &str) -> Result<CleanupPolicy, &'static str> {
         let mut policy = CleanupPolicy { compact: false, delete: false };
         for word in list.split(',') {
             match &*word.trim().to_ascii_lowercase() {
@@ -35,7 +35,7 @@ impl CleanupPolicy {
         Ok(policy)
     }
 
-    pub(super) const fn text(self) -> &'static str {
+    pub(crate) const fn text(self) -> &'static str {
         match (self.compact, self.delete) {
             (true, true) => "compact,delete",
             (true, false) => "compact",
@@ -45,7 +45,7 @@ impl CleanupPolicy {
 
     /// Adds to the two changes whatever is needed so that the topic whose first log is `own` ends up with this policy.
     /// `server` has the flags of a standalone server. It is `None` in a cluster, where any node may become the leader.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         self,
         own: &LogEntry,
         server: Option<LogSettings>,

@@ -34,7 +34,7 @@ use Rule::{Evicts, Harmless, Honoured, IfSynced, Only, TimestampAhead, Timestamp
 
 /// The type of a value, with its code in DescribeConfigs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Boolean = 1,
     Text = 2,
     Int = 3,
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_each_setting_in_the_row_of_its_rule() {
-        let manual = include_str!("../../../../docs/kafka.md");
+        let manual = include_str!("../../../docs/kafka.md");
         let section = manual.split("\n## ").find(|it| it.starts_with("Topic settings"));
         let rows = section.expect("the section").lines().filter(|line| line.starts_with("| `"));
         let mut listed = Vec::new();

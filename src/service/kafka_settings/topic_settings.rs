@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::cleanup_policy::CleanupPolicy;
-use super::nodes::Nodes;
 use super::settings_table::Rule::{
     self, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
 };
 use super::settings_table::{CREATE_TIME, Kind, TABLE, UNLIMITED, number};
 use crate::log::SettingKey::{self, Compact, MaxRecordBytes};
 use crate::log::{DefinitionChange, LogEntry, LogName, LogSettings, SettingsChange, TimeRules};
-use crate::server::kafka::broker::TopicDefaults;
-use crate::server::kafka::call::Call;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::repeated;
 use crate::wire::kafka::request::ConfigChange;
@@ -21,28 +18,44 @@ use crate::wire::kafka::request::ConfigChange;
 const MAX_TEXT_BYTES: usize = 4096;
 
 /// The operations of IncrementalAlterConfigs. The last two are for lists.
-pub(super) const SET: i8 = 0;
+pub(crate) const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
+/// What the server's flags say about topics.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TopicDefaults {
+    pub(crate) n_partitions: i32,
+    /// Whether a topic is created when a client that may produce asks for it.
+    pub(crate) auto_create: bool,
+    /// Whether consumers may get compressed batches.
+    pub(crate) compresses_fetches: bool,
+    /// The settings from the server's flags.
+    pub(crate) settings: LogSettings,
+    /// Whether each append is synced before it is acknowledged.
+    pub(crate) syncs_appends: bool,
+    /// The value of `--max-timestamp-ahead`, if the flag was given.
+    pub(crate) max_timestamp_ahead: Option<Duration>,
+}
+
 /// Applies the table of settings. It holds the facts about this server on which the rules depend.
-pub(super) struct TopicSettings {
-    pub(super) defaults: TopicDefaults,
-    pub(super) n_voters: usize,
-    pub(super) quorum: usize,
-    pub(super) max_timestamp_ahead: Duration,
-    pub(super) max_record_bytes: u64,
-    pub(super) has_older_nodes: bool,
-    pub(super) evicts: bool,
-    pub(super) is_standalone: bool,
+pub(crate) struct TopicSettings {
+    pub(crate) defaults: TopicDefaults,
+    pub(crate) n_voters: usize,
+    pub(crate) quorum: usize,
+    pub(crate) max_timestamp_ahead: Duration,
+    pub(crate) max_record_bytes: u64,
+    pub(crate) has_older_nodes: bool,
+    pub(crate) evicts: bool,
+    pub(crate) is_standalone: bool,
 }
 
 /// What the settings in a request do to a topic.
 #[derive(Clone, Default)]
-pub(super) struct Accepted {
-    pub(super) settings: SettingsChange,
-    pub(super) definition: DefinitionChange,
+pub(crate) struct Accepted {
+    pub(crate) settings: SettingsChange,
+    pub(crate) definition: DefinitionChange,
     /// The `max.message.bytes` that was asked for, if it is above the server's limit.
     excessive_bytes: Option<u64>,
 }
@@ -57,7 +70,7 @@ impl Accepted {
     }
 
     /// Logs that the topic has got a lower limit than its client is shown, if it has.
-    pub(super) fn warn_if_capped(&self, topic: &LogName) {
+    pub(crate) fn warn_if_capped(&self, topic: &LogName) {
         if let Some((asked, limit)) =
             self.excessive_bytes.zip(self.settings[MaxRecordBytes].flatten())
         {
@@ -71,26 +84,9 @@ impl Accepted {
 }
 
 impl TopicSettings {
-    pub(super) fn of(call: &Call<'_>, nodes: &Nodes) -> TopicSettings {
-        let backend = &call.set.backend;
-        TopicSettings {
-            defaults: call.broker.topics,
-            n_voters: nodes.voters.len(),
-            quorum: nodes.quorum(),
-            max_timestamp_ahead: call.broker.max_timestamp_ahead(),
-            max_record_bytes: backend.limits().max_record_bytes,
-            has_older_nodes: call.broker.has_older_nodes(),
-            evicts: backend
-                .table()
-                .bucket()
-                .is_some_and(|served| served.settings.local_age.is_some()),
-            is_standalone: nodes.is_standalone,
-        }
-    }
-
     /// Checks the settings in a request. For an incremental request, `own` is the log of the topic's first partition.
     /// For any other request it is `None`, and every setting to which the request gives no value is reset.
-    pub(super) fn accept(
+    pub(crate) fn accept(
         &self,
         configs: &[ConfigChange],
         own: Option<&LogEntry>,
@@ -116,7 +112,7 @@ impl TopicSettings {
     }
 
     /// Checks one setting, and adds it to `accepted`. The error says why the setting is rejected.
-    pub(super) fn add(
+    pub(crate) fn add(
         &self,
         config: &ConfigChange,
         own: &LogEntry,
@@ -192,7 +188,7 @@ impl TopicSettings {
         }
     }
 
-    pub(super) fn max_ahead_ms(&self) -> String {
+    pub(crate) fn max_ahead_ms(&self) -> String {
         i64::try_from(self.max_timestamp_ahead.as_millis()).unwrap_or(i64::MAX).to_string()
     }
 }

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use super::cleanup_policy::CleanupPolicy;
 use super::settings_table::{Rule, TABLE};
-use super::topic_settings::{Accepted, SET, TopicSettings};
+use super::topic_settings::{Accepted, SET, TopicDefaults, TopicSettings};
 use crate::log::{Definition, DefinitionChange, LogEntry, LogSettings, MAX_RECORD_BYTES_LIMIT};
-use crate::server::kafka::broker::TopicDefaults;
 use crate::wire::kafka::error_code::Failure;
 use crate::wire::kafka::request::ConfigChange;
 
@@ -75,7 +74,7 @@ impl TopicSettings {
 
     /// Checks the settings of AlterConfigs, which replace all of a topic's own. The defaults that the topic has brought
     /// along stay unless the request names them, because a tool that sends back what it has read doesn't know of them.
-    pub(super) fn accept_over_defaults(
+    pub(crate) fn accept_over_defaults(
         &self,
         configs: &[ConfigChange],
         old: &Definition,

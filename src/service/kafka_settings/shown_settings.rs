@@ -6,29 +6,28 @@ use super::settings_table::Rule::{
     self, Evicts, Harmless, Honoured, IfSynced, Only, TimestampAhead, TimestampType, UpToQuorum,
 };
 use super::settings_table::{CREATE_TIME, TABLE, text};
-use super::topic_settings::TopicSettings;
+use super::topic_settings::{TopicDefaults, TopicSettings};
 use crate::log::SettingKey::{
     self, Compact, CompactMaxLag, CompactMinLag, Compress, MaxRecordBytes, RetainAge, RetainBytes,
     RetainDeletes, SegmentBytes,
 };
 use crate::log::{Definition, LogConfig, LogEntry, LogSettings, TopicCompression};
-use crate::server::kafka::broker::TopicDefaults;
 
 /// Kafka's codes for where the value of a setting comes from.
 const SET_FOR_TOPIC: i8 = 1;
 const SET_FOR_BROKER: i8 = 4;
-pub(super) const DEFAULT: i8 = 5;
+pub(crate) const DEFAULT: i8 = 5;
 
 /// A setting as clients are shown it.
 #[derive(Clone)]
-pub(super) struct Config {
-    pub(super) name: &'static str,
-    pub(super) kind: Kind,
-    pub(super) value: String,
-    pub(super) source: i8,
-    pub(super) is_read_only: bool,
+pub(crate) struct Config {
+    pub(crate) name: &'static str,
+    pub(crate) kind: Kind,
+    pub(crate) value: String,
+    pub(crate) source: i8,
+    pub(crate) is_read_only: bool,
     /// The broker's setting that applies unless the topic has its own.
-    pub(super) fallback: Option<Box<Config>>,
+    pub(crate) fallback: Option<Box<Config>>,
 }
 
 impl Config {
@@ -46,7 +45,7 @@ impl Config {
 impl TopicSettings {
     /// The settings of the topic whose partition 0 this log is. An old topic that doesn't follow its producers mustn't
     /// show the default `producer`.
-    pub(super) fn of_log(&self, log: &LogEntry) -> Vec<Config> {
+    pub(crate) fn of_log(&self, log: &LogEntry) -> Vec<Config> {
         let mut configs = self.of_topic(log.settings, &log.definition);
         let is_producer = |config: &&mut Config| {
             config.name == Compress.kafka_name() && config.value == TopicCompression::PRODUCER
@@ -60,7 +59,7 @@ impl TopicSettings {
     }
 
     /// The settings of a topic. Its own have the text that a client gave, or else one that describes the log's setting.
-    pub(super) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
+    pub(crate) fn of_topic(&self, settings: LogSettings, definition: &Definition) -> Vec<Config> {
         let config = |&(name, kind, rule): &(&'static str, Kind, Rule)| {
             let inherited = self.inherited((name, kind, rule), settings, definition.n_replicas);
             // A topic mustn't claim that the server evicts if it doesn't, or the reverse.
@@ -108,7 +107,7 @@ impl TopicSettings {
     }
 
     /// The settings of a broker. They are flags of the server, so all are read-only.
-    pub(super) fn of_broker(&self) -> Vec<Config> {
+    pub(crate) fn of_broker(&self) -> Vec<Config> {
         let of_logs = self.of_topic(LogSettings::default(), &Definition::default());
         let mut configs = Vec::from_iter(of_logs.into_iter().filter_map(|it| Some(*it.fallback?)));
         let TopicDefaults { n_partitions, auto_create, .. } = self.defaults;
