@@ -20,6 +20,8 @@ mod outcome;
 mod pass;
 mod session;
 mod source;
+#[cfg(test)]
+mod tests;
 
 #[cfg(feature = "program")]
 pub(crate) use self::error::kafka::KafkaCopyError;

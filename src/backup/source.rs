@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use super::error::BackupError;
-use crate::log::backup::cut::Decided;
+use crate::log::backup::cut::{Decided, StableOffsets};
 use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::{Baselines, Frames, LogEntry, LogId, LogName, Offset};
+use crate::log::{
+    Baselines, CatalogReader, Frames, LogEntry, LogError, LogId, LogName, LogReader, Offset,
+};
 use crate::text::error_class::ErrorClass;
 
 /// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
@@ -70,6 +73,28 @@ impl Cut {
         baselines: Option<Baselines>,
     ) -> Cut {
         Cut { logs: logs.into_iter().map(|log| (log.0.id, log)).collect(), ids, baselines }
+    }
+
+    /// The cut of a directory. `refreshed` returns a reader of a log as it is now.
+    pub(crate) fn of_directory(
+        reader: &CatalogReader,
+        only: Option<&LogName>,
+        refreshed: impl Fn(&LogEntry) -> Result<Arc<LogReader>, LogError>,
+    ) -> Result<Cut, LogError> {
+        let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
+        // The frames of a node or of a backup may be ahead of its catalog, so its end says nothing about that catalog.
+        let is_standalone = reader.check_standalone().is_ok();
+        let stable_offset = |log: &LogEntry| {
+            let log = refreshed(log).ok()?;
+            (!log.outcomes().is_backup()).then(|| log.next_offset())
+        };
+        let earlier = reader.load()?;
+        let logs = earlier.logs().filter(is_wanted);
+        let logs = logs.filter(|log| is_standalone && log.needs_stable_offset());
+        let stable = StableOffsets::read(logs, stable_offset);
+        let catalog = reader.load()?;
+        let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
+        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines.clone()))
     }
 
     /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.

@@ -209,6 +209,3 @@ fn check_node(dir: &Path, context: &Context, prunes: bool) -> Result<(), Failure
     );
     Ok(())
 }
-
-#[cfg(test)]
-mod tests;

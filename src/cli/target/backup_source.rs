@@ -3,12 +3,9 @@
 use std::ops::Range;
 
 use super::Target;
-use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
-use crate::log::backup::cut::StableOffsets;
-use crate::log::backup::kept_ids::KeptIds;
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::{Frames, LogEntry, LogError, LogId, LogName, Offset};
 
@@ -30,7 +27,11 @@ impl Source for Target {
 
     fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
         match self {
-            Target::Directory(dir) => dir.cut(only).map(Some).map_err(of_directory),
+            Target::Directory(dir) => dir
+                .catalog()
+                .and_then(|catalog| Cut::of_directory(catalog, only, |log| dir.refreshed(log)))
+                .map(Some)
+                .map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
                 Ok(catalog) => Ok(Some(Cut::new(catalog.logs, catalog.ids, catalog.baselines))),
@@ -119,24 +120,4 @@ impl Source for Target {
 
 fn of_directory(error: LogError) -> BackupError {
     Failure::from(error).into()
-}
-
-impl Directory {
-    fn cut(&self, only: Option<&LogName>) -> Result<Cut, LogError> {
-        let reader = self.catalog()?;
-        let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
-        // The frames of a node or of a backup may be ahead of its catalog, so its end says nothing about that catalog.
-        let is_standalone = reader.check_standalone().is_ok();
-        let stable_offset = |log: &LogEntry| {
-            let log = self.refreshed(log).ok()?;
-            (!log.outcomes().is_backup()).then(|| log.next_offset())
-        };
-        let earlier = reader.load()?;
-        let logs = earlier.logs().filter(is_wanted);
-        let logs = logs.filter(|log| is_standalone && log.needs_stable_offset());
-        let stable = StableOffsets::read(logs, stable_offset);
-        let catalog = reader.load()?;
-        let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines.clone()))
-    }
 }

@@ -1,4 +1,4 @@
-//! Backups of servers and directories with transactions. `src/cli/commands/backup/tests` has crashes, gaps and races.
+//! Backups of servers and directories with transactions. `src/backup/tests` has crashes, gaps and races.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

@@ -1,6 +1,7 @@
 //! Tests a backup on a simulated disk, where the process is killed or the power fails before one file system call after
 //! the other. By default only a sample of the calls is tried; `PROGLOG_SAMPLE=1` tries them all.
 
+mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
 mod transactions;
@@ -9,14 +10,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use self::caller::{Directory, Silent};
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
-use super::run::Run;
-use crate::backup::{BackupError, BackupPass, Options, Outcome};
-use crate::cli::reporting::context::Context;
-use crate::cli::reporting::output::OutputFormat;
-use crate::cli::system::stop::Stop;
-use crate::cli::target::Target;
+use crate::backup::{BackupError, BackupPass, Options, Outcome, Session, Stop};
 use crate::log::backup::BackupDir;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::simulated::{disk_call, memory_disk, random};
@@ -63,19 +60,7 @@ fn with_options(
     options: &Options,
     work: impl FnOnce(&BackupPass<'_>, &mut Outcome) -> Result<(), BackupError>,
 ) -> Result<BackupDir, BackupError> {
-    let root = dir.to_owned();
-    let log = LogName::default();
-    let output = OutputFormat::default();
-    let context = &Context {
-        dir: root.clone(),
-        root,
-        log,
-        place_flags: String::new(),
-        output,
-        progress: false,
-        quiet: true,
-    };
-    let source = &Target::directory(dir);
+    let source = &Directory(CatalogReader::open(dir).unwrap());
     let path = Path::new(BACKUP);
     let backup = BackupDir::open_on(Arc::new(disk.clone()), path, Offset(0));
     let backup = backup.map_err(|error| BackupError::Destination {
@@ -83,8 +68,9 @@ fn with_options(
         backup: path.to_owned(),
     })?;
     let mut outcome = Outcome::default();
-    let run = Run::new(context, Stop::default());
-    work(&BackupPass::new(run.session(&backup, path, options), source), &mut outcome)?;
+    let stop = &Stop::when(|| false);
+    let session = Session { backup: &backup, path, options, observer: &Silent, stop };
+    work(&BackupPass::new(session, source), &mut outcome)?;
     outcome.failures.pop().map_or(Ok(backup), Err)
 }
 

@@ -1,0 +1,87 @@
+//! What the engine's caller supplies: the directory of a standalone server as the source, and an observer.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::backup::{BackupError, Bounds, Cut, Observer, Source, SourceError};
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::text::error_class::ErrorClass;
+
+/// An undamaged directory without evicted records. Each call sees it as it is at that moment.
+pub(super) struct Directory(pub(super) CatalogReader);
+
+fn of_source(error: LogError) -> BackupError {
+    BackupError::Source(Box::new(SourceError {
+        class: ErrorClass::of(&error),
+        code: error.code().into(),
+        message: error.to_string(),
+        hint: None,
+        fields: Default::default(),
+    }))
+}
+
+impl Directory {
+    fn entry(&self, name: &LogName) -> Result<LogEntry, BackupError> {
+        self.0.load().and_then(|catalog| Ok(catalog.get(name)?.clone())).map_err(of_source)
+    }
+}
+
+impl Source for Directory {
+    fn check_complete(&self) -> Result<(), BackupError> {
+        Ok(())
+    }
+
+    fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
+        let is_wanted = |log: &&LogEntry| only.is_none_or(|only| only.covers(&log.name));
+        Ok(self.0.load().map_err(of_source)?.logs().filter(is_wanted).cloned().collect())
+    }
+
+    fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
+        Ok(self.entry(name)?.id)
+    }
+
+    fn cut(&self, only: Option<&LogName>) -> Result<Option<Cut>, BackupError> {
+        let cut = Cut::of_directory(&self.0, only, |log| self.0.read(log).map(Arc::new));
+        cut.map(Some).map_err(of_source)
+    }
+
+    fn with_cursors(&self, log: &LogEntry) -> Result<LogEntry, BackupError> {
+        Ok(log.clone())
+    }
+
+    fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<Bounds, BackupError> {
+        let reader = self.0.read(log).map_err(of_source)?;
+        let offsets = reader.lowest_offset()..reader.append_offset();
+        Ok(Bounds { offsets: self.entry(&log.name)?.without_deleted(offsets), damage: None })
+    }
+
+    fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
+        self.0
+            .read(log)
+            .and_then(|log| log.outcomes_damage().map_or(Ok(()), Err))
+            .map_err(of_source)
+    }
+
+    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError> {
+        SourceOutcomes::read(&self.0, log, end).map_err(of_source)
+    }
+
+    fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
+        self.0.read(log).and_then(|log| log.frames(range)).map_err(of_source)
+    }
+
+    fn saved_producers(&self, log: &LogEntry, _: Offset) -> Result<Vec<u8>, BackupError> {
+        self.0.read(log).and_then(|log| log.saved_producers()).map_err(of_source)
+    }
+}
+
+pub(super) struct Silent;
+
+impl Observer for Silent {
+    fn note(&self, _: &str) {}
+    fn note_topics(&self, _: &[LogEntry]) {}
+    fn begin_progress(&self, _: u64) {}
+    fn add_progress(&self, _: u64) {}
+    fn end_progress(&self) {}
+}
