@@ -11,13 +11,12 @@ pub(super) mod slot;
 pub(super) mod storage;
 mod sync_load;
 
-use std::borrow::Cow;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use self::disk_monitor::DiskMonitor;
+use self::pool::Job;
 use self::slot::Slot;
 use self::storage::{Storage, blocking};
 use super::logs::reads::{self, LocalCopy};
@@ -26,16 +25,13 @@ use super::meter::Meter;
 use super::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use super::retention::size::SizeRule;
 use super::{
-    Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo, NewRecord,
-    PendingAppend, Producer, Record, Retention, ScanLimits, ServiceError,
+    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
 };
 use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
-use crate::log::{CommittedLog, Frames, Log, LogError, Offset, TimeRules, max_segment_bytes};
-use crate::service::AppendOptions;
+use crate::log::{CommittedLog, Frames, Log, LogError, Offset, max_segment_bytes};
 use crate::service::Evicted;
 use crate::telemetry::Metrics;
-use crate::text::time::now_us;
-use crate::text::time_rules;
 
 /// A [`Log`] and its storage thread. Dropping it closes the log, but ignores errors; [`close`](LocalLog::close)
 /// returns them.
@@ -121,39 +117,6 @@ impl LocalLog {
         self.storage.close(move || slot.close()).await
     }
 
-    async fn push(
-        &self,
-        mut batch: Batch,
-        producer: Option<Producer>,
-        mut options: AppendOptions,
-    ) -> Result<PendingAppend, ServiceError> {
-        if let Some(rejection) = &self.storage.disk.borrow().rejection {
-            return Err(rejection.clone());
-        }
-        let requires_keys = self.slot.requires_keys.load(Ordering::Relaxed);
-        let rules =
-            self.slot.owner.as_ref().map(|owner| owner.time_rules(&self.slot)).unwrap_or_default();
-        if options.compressed.is_some()
-            && options.storable(requires_keys, rules, now_us()).is_none()
-        {
-            batch.records = options.records(&batch).into_owned();
-            options.compressed = None;
-        }
-        if requires_keys {
-            NewRecord::check_keys(&batch.records)?;
-        }
-        if rules != TimeRules::default()
-            && let Cow::Owned(records) = time_rules::following(&batch.records, rules, now_us())?
-        {
-            batch.records = records;
-        }
-        let (mut job, pending) =
-            self.storage.budget.admit(batch, options, self.slot.meter.start()).await?;
-        job.producer = producer.map(|producer| (producer.claim, job.options.content(&job.batch)));
-        self.storage.pool.push(&self.slot, job)?;
-        Ok(pending)
-    }
-
     async fn with_log<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
@@ -180,13 +143,14 @@ impl LocalLog {
 }
 
 impl LocalCopy for LocalLog {
-    async fn submit_with(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
-    ) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, producer, options).await
+    async fn submit_append(&self, append: Append) -> Result<PendingAppend, ServiceError> {
+        if let Some(rejection) = &self.storage.disk.borrow().rejection {
+            return Err(rejection.clone());
+        }
+        let (ticket, pending) =
+            self.storage.budget.admit(append.size, self.slot.meter.start()).await?;
+        self.storage.pool.push(&self.slot, Job { append, ticket })?;
+        Ok(pending)
     }
 
     fn meter(&self) -> &Meter {
@@ -207,7 +171,7 @@ impl LocalCopy for LocalLog {
 
 impl CommitLog for LocalLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, None, AppendOptions::default()).await
+        self.submit_append(Append::new(Records::Plain(batch), None)).await
     }
 
     async fn submit_as(
@@ -215,7 +179,7 @@ impl CommitLog for LocalLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.push(batch, Some(producer), AppendOptions::default()).await
+        self.submit_append(Append::new(Records::Plain(batch), Some(producer))).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

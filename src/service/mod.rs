@@ -15,6 +15,7 @@
 //! - No async worker waits for a disk: writes have threads of their own, and reads run on the runtime's blocking
 //!   threads.
 
+mod append;
 mod appends;
 pub(crate) mod audit;
 mod disk;
@@ -29,9 +30,10 @@ mod producer;
 mod retention;
 mod types;
 
+pub(crate) use append::{Append, Decision, Records, TopicRules};
 pub(crate) use appends::append_span::AppendSpan;
 pub use appends::queue::LocalLogConfig;
-pub(crate) use appends::queue::{Job, Queue};
+pub(crate) use appends::queue::{Queue, Ticket};
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
 pub use disk::{DiskUse, DiskWatch, WatermarkError, Watermarks};
 pub use error::ServiceError;
@@ -74,11 +76,9 @@ pub use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 pub use types::info::{LogDetails, LogInfo};
 pub use types::pending::{AppendAnswer, PendingAppend, Receipt};
 pub use types::progress::ProgressNote;
-pub(crate) use types::record::AppendOptions;
 pub use types::record::{Batch, BatchSize, NewRecord, Record};
 
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};
 
 pub(crate) use crate::bucket::Arrival;
 pub(crate) use crate::text::bucket_status::BucketStatus;
-pub(crate) use crate::text::time_rules;

@@ -14,8 +14,8 @@ use crate::log::replica::AppliedLog;
 use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{
-    AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted,
-    LogDetails, LogInfo, Meter, Packing, PendingAppend, Producer, Record, Retention, ScanLimits,
+    Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, DiskWatch, Evicted, LogDetails,
+    LogInfo, Meter, Packing, PendingAppend, Producer, Record, Records, Retention, ScanLimits,
     ServiceError, allow_peer_copy, wait_for_barrier,
 };
 
@@ -112,32 +112,6 @@ impl ClusterLog {
         wait_for_barrier(async move { frontend.wait_for_read_index().await }).await?;
         Ok(self.log.check_exists()?)
     }
-
-    async fn submit_by(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
-    ) -> Result<PendingAppend, ServiceError> {
-        match &self.frontend.health.borrow().rejection {
-            // A leader may be elected before the batch's deadline.
-            None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
-            Some(rejection) => return Err(rejection.clone()),
-        }
-        let queue = &self.frontend.queue;
-        let deadline = Submission::deadline();
-        let (mut job, pending) = queue.admit(batch, options, self.meter.start()).await?;
-        let log = (self.log.name.clone(), self.log.id);
-        let batch = std::mem::take(&mut job.batch);
-        let options = std::mem::take(&mut job.options);
-        let request = Arc::new(Request::Append { log, batch, producer, options });
-        queue.send(Submission {
-            request,
-            deadline,
-            reply: Reply::Append(job, self.meter.clone()),
-        })?;
-        Ok(pending)
-    }
 }
 
 // This is part of the released interface.
@@ -149,13 +123,20 @@ impl Drop for ClusterLog {
 impl LocalCopy for ClusterLog {
     const HAS_PEERS: bool = true;
 
-    async fn submit_with(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
-    ) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, producer, options).await
+    async fn submit_append(&self, append: Append) -> Result<PendingAppend, ServiceError> {
+        match &self.frontend.health.borrow().rejection {
+            // A leader may be elected before the batch's deadline.
+            None | Some(ServiceError::Failed(LogError::NoLeader)) => {}
+            Some(rejection) => return Err(rejection.clone()),
+        }
+        let queue = &self.frontend.queue;
+        let deadline = Submission::deadline();
+        let (ticket, pending) = queue.admit(append.size, self.meter.start()).await?;
+        let log = (self.log.name.clone(), self.log.id);
+        let request = Arc::new(Request::Append { log, append });
+        let reply = Reply::Append(ticket, self.meter.clone());
+        queue.send(Submission { request, deadline, reply })?;
+        Ok(pending)
     }
 
     fn meter(&self) -> &Meter {
@@ -238,7 +219,7 @@ impl LocalCopy for ClusterLog {
 
 impl CommitLog for ClusterLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, None, AppendOptions::default()).await
+        self.submit_append(Append::new(Records::Plain(batch), None)).await
     }
 
     async fn submit_as(
@@ -246,7 +227,7 @@ impl CommitLog for ClusterLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.submit_by(batch, Some(producer), AppendOptions::default()).await
+        self.submit_append(Append::new(Records::Plain(batch), Some(producer))).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

@@ -24,10 +24,10 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::producers::{Decision, MAX_TABLES_BYTES, ProducerTable};
+use crate::log::producers::{MAX_TABLES_BYTES, ProducerTable};
 use crate::log::replica::{Command, Extent, Replica, Round};
-use crate::log::{Catalog, LogError, LogId, Offset, Origin, ProducerError, check_batch};
-use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer, time_rules};
+use crate::log::{Catalog, LogError, LogId, Offset, check_batch};
+use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
 
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
@@ -55,6 +55,13 @@ struct Tail {
     extent: Extent,
     /// The batches of this decider. A copy of the applier's table is added once a decision needs it.
     producers: ProducerTable,
+}
+
+impl Tail {
+    fn applied(replica: &Replica, id: LogId) -> Tail {
+        let extent = replica.log(id).map(|log| log.extent()).unwrap_or_default();
+        Tail { extent, producers: ProducerTable::new(extent.next) }
+    }
 }
 
 impl Decider {
@@ -117,8 +124,8 @@ impl Decider {
     pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
         let decided = match request {
             _ if request.sets_packing() && !self.may_pack() => Err(LogError::UpgradeNeeded),
-            Request::Append { log, batch, producer, options } => {
-                self.append(log, batch, *producer, options).await
+            Request::Append { log, append } => {
+                Ok(self.append(log, append).await.unwrap_or_else(Outcome::Rejected))
             }
             Request::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
@@ -145,73 +152,52 @@ impl Decider {
     }
 
     fn tail(&mut self, id: LogId) -> &mut Tail {
-        self.tails.entry(id).or_insert_with(|| {
-            let extent = self.replica.log(id).map(|log| log.extent()).unwrap_or_default();
-            Tail { extent, producers: ProducerTable::new(extent.next) }
-        })
+        self.tails.entry(id).or_insert_with(|| Tail::applied(&self.replica, id))
     }
 
     async fn append(
         &mut self,
         (name, id): &LogRef,
-        batch: &Batch,
-        producer: Option<Producer>,
-        options: &AppendOptions,
-    ) -> Result<Outcome, LogError> {
-        let entry = self.catalog.find(name, Some(*id))?;
-        let joined_at = transactions::joined_at(entry, producer.as_ref().map(|it| &it.claim))?;
-        let settings = entry.settings;
-        let own_limit = options.record_limit.or(settings.max_record_bytes);
-        let max_record_bytes = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
-        let next = self.tail(*id).extent.next;
-        let producer = producer.map(|producer| (producer.claim, options.content(batch)));
-        while let Some((claim, content)) = &producer {
-            match self.tail(*id).producers.decide(claim, *content, next)? {
-                Some(Decision::Append) => break,
-                // That batch belongs to an earlier transaction, which may have been aborted.
-                Some(Decision::Duplicate(first)) if first < joined_at => {
-                    return Err(ProducerError::SequenceReused { first_offset: first }.into());
-                }
-                Some(Decision::Duplicate(first)) => {
+        append: &Append,
+    ) -> Result<Outcome, ServiceError> {
+        let (append, settings, mut extent) = loop {
+            let entry = self.catalog.find(name, Some(*id)).map_err(LogError::from)?;
+            let rules = TopicRules {
+                requires_keys: entry.settings.compact,
+                times: self.catalog.time_rules(name),
+                stores_batches: self.catalog.has_stored_batches,
+            };
+            let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
+            match append.decide(&tail.producers, &entry.numbers, tail.extent.next, rules, now_us)? {
+                Decision::Store(append) => break (append, entry.settings, tail.extent),
+                Decision::Duplicate(first) => {
                     return Ok(Outcome::Appended { first, is_duplicate: true });
                 }
-                None => self.rebuild(*id).await?,
+                Decision::NeedsRebuild => self.rebuild(*id).await?,
             }
-        }
-        let mut extent = self.tail(*id).extent;
-        let origin = Origin {
-            producer: producer.map(|(claim, _)| claim.stamp),
-            transaction: producer.map_or(0, |(claim, _)| claim.transaction),
-            keeps_times: options.keeps_times,
         };
-        // The node that took the request has applied the rules, too, but it may not know their latest change.
-        let rules = self.catalog.time_rules(name);
-        let now_us = now_us();
-        if self.catalog.has_stored_batches
-            && let Some(records) = options.storable(settings.compact, rules, now_us)
-        {
-            records.check_append(next, max_record_bytes)?;
-            extent.append_compressed(self.frames(*id), records, origin);
-            self.stored_batch_bytes += records.bytes().len();
-        } else {
-            let records = options.records(batch);
-            if settings.compact {
-                NewRecord::check_keys(&records)?;
+        let own_limit = append.record_limit.or(settings.max_record_bytes);
+        let limit = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
+        let next = extent.next;
+        let origin = append.origin();
+        match &append.records {
+            Records::Plain(batch) => {
+                let records = batch.records.iter().map(NewRecord::borrowed);
+                let size = check_batch(records.clone(), batch.expected_offset, next, limit)?;
+                let frames = self.frames(*id);
+                // A buffer that grows record by record is copied again and again.
+                frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
+                extent.append(frames, records, origin, now_us());
             }
-            let records = match time_rules::following(&records, rules, now_us) {
-                Ok(records) => records,
-                Err(too_far) => return Ok(Outcome::Rejected(too_far.into())),
-            };
-            let records = records.iter().map(NewRecord::borrowed);
-            let size = check_batch(records.clone(), batch.expected_offset, next, max_record_bytes)?;
-            let frames = self.frames(*id);
-            // A buffer that grows record by record is copied again and again.
-            frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
-            extent.append(frames, records, origin, now_us);
+            Records::Compressed(records) => {
+                records.check_append(next, limit)?;
+                extent.append_compressed(self.frames(*id), records, origin);
+                self.stored_batch_bytes += records.bytes().len();
+            }
         }
         let tail = self.tail(*id);
         tail.extent = extent;
-        if let Some((claim, content)) = producer {
+        if let Some((claim, content)) = append.producer {
             let before = tail.producers.memory_bytes();
             tail.producers.note(claim.stamp, content, next);
             self.producer_bytes += tail.producers.memory_bytes().saturating_sub(before);

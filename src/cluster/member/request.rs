@@ -10,7 +10,7 @@ use crate::log::{
     Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
     TransactionChange,
 };
-use crate::service::{AppendOptions, Batch, LogRef, NewRecord, Producer};
+use crate::service::{Append, Batch, LogRef, NewRecord, Producer, Records};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
 
@@ -18,9 +18,7 @@ use crate::wire::peers::{self, cursor_update};
 pub(crate) enum Request {
     Append {
         log: LogRef,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
+        append: Append,
     },
     Change(Change),
     Topic(TopicChange),
@@ -60,7 +58,8 @@ pub(crate) enum Request {
 impl Request {
     /// The expected offset of a conditional append.
     pub(crate) fn expected_offset(&self) -> Option<Offset> {
-        let Request::Append { batch, .. } = self else { return None };
+        let Request::Append { append, .. } = self else { return None };
+        let Records::Plain(batch) = &append.records else { return None };
         batch.expected_offset
     }
 
@@ -69,12 +68,13 @@ impl Request {
     pub(crate) fn protocol(&self) -> u32 {
         match self {
             // An older leader would drop the number, and so append the batch outside of its transaction.
-            Request::Append { producer: Some(Producer { claim }), .. } if claim.transaction > 0 => {
+            Request::Append { append, .. } if append.origin().transaction > 0 => {
                 TRANSACTIONS_PROTOCOL
             }
             Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
-            Request::Append { log, producer, .. }
-                if log.0.is_default() && producer.is_none_or(|producer| producer.is_key()) =>
+            Request::Append { log, append }
+                if log.0.is_default()
+                    && append.producer.is_none_or(|(claim, _)| Producer { claim }.is_key()) =>
             {
                 1
             }
@@ -107,16 +107,12 @@ impl Request {
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
         match self {
-            Request::Append { log, batch, producer, options } => peers::Proposal {
-                record_limit: options.record_limit,
-                records: options
-                    .records(batch)
-                    .iter()
-                    .map(|it| options.spell_out(it.clone()).into())
-                    .collect(),
-                expected_offset: batch.expected_offset.map(|offset| offset.0),
+            Request::Append { log, append } => peers::Proposal {
+                record_limit: append.record_limit,
+                records: append.to_batch().records.into_iter().map(Into::into).collect(),
+                expected_offset: self.expected_offset().map(|offset| offset.0),
                 log: from_log(&log.0, log.1),
-                producer: producer.map(|Producer { claim }| peers::Producer {
+                producer: append.producer.map(|(claim, _)| peers::Producer {
                     id: claim.stamp.id.to_vec().into(),
                     epoch: claim.stamp.epoch.into(),
                     sequence: claim.stamp.sequence,
@@ -168,9 +164,9 @@ impl Request {
             records: message.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: message.expected_offset.map(Offset),
         };
-        let options =
-            AppendOptions { record_limit: message.record_limit, ..AppendOptions::default() };
-        Some(Request::Append { log: to_log(message.log)?, batch, producer, options })
+        let mut append = Append::new(Records::Plain(batch), producer);
+        append.record_limit = message.record_limit;
+        Some(Request::Append { log: to_log(message.log)?, append })
     }
 }
 

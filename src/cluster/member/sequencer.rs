@@ -29,7 +29,7 @@ use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::replica::Growth;
 use crate::log::{Change, GroupChange, TransactionChange};
-use crate::service::ServiceError;
+use crate::service::{Records, ServiceError};
 
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
 /// here doesn't wait.
@@ -118,7 +118,11 @@ impl Sequencer {
         request: Arc<Request>,
     ) -> impl Future<Output = Outcome> + Send + use<> {
         let (outcome, decided) = oneshot::channel();
-        let proposed = self.measure(&request).map(|(content_bytes, n_bytes)| {
+        let proposed = self.measure(&request).map(|n_bytes| {
+            let content_bytes = match &*request {
+                Request::Append { append, .. } => append.size.content_bytes,
+                _ => 0,
+            };
             self.pending_bytes.fetch_add(content_bytes, Ordering::Relaxed);
             let pending = PendingBytes(Arc::clone(&self.pending_bytes), content_bytes);
             // If the task has stopped, the outcome's sender is dropped with the proposal.
@@ -138,31 +142,24 @@ impl Sequencer {
         }
     }
 
-    /// The bytes of a request's content, and of all of it. Rejects what no state of the logs can make acceptable.
-    fn measure(&self, request: &Request) -> Result<(u64, u64), ServiceError> {
-        let (content_bytes, overhead) = match request {
-            Request::Append { batch, options, .. } if options.compressed.is_some() => {
+    /// The bytes that a request adds to its round. Rejects what no state of the logs can make acceptable.
+    fn measure(&self, request: &Request) -> Result<u64, ServiceError> {
+        let n_bytes = match request {
+            Request::Append { append, .. } => match &append.records {
+                Records::Plain(batch) if batch.records.is_empty() => {
+                    return Err(ServiceError::EmptyBatch);
+                }
+                Records::Plain(batch) => {
+                    batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
+                    let overhead = FRAME_BYTES * append.records.count() + append.added_bytes();
+                    append.size.content_bytes + overhead
+                }
                 // A stored batch adds far less to its round than its content.
-                let size = options.size(batch);
-                return self
-                    .disk
-                    .rejection_as_leader()
-                    .map_or(Ok((size.content_bytes, size.memory_bytes)), Err);
-            }
-            Request::Append { batch, .. } if batch.records.is_empty() => {
-                return Err(ServiceError::EmptyBatch);
-            }
-            Request::Append { batch, options, .. } => {
-                batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
-                let overhead =
-                    FRAME_BYTES * batch.records.len() as u64 + options.added_bytes(batch);
-                (batch.size().content_bytes, overhead)
-            }
-            Request::Change(Change::SetCursors(updates)) => {
-                (0, CURSOR_BYTES * updates.len() as u64)
-            }
+                Records::Compressed(_) => append.size.memory_bytes,
+            },
+            Request::Change(Change::SetCursors(updates)) => CURSOR_BYTES * updates.len() as u64,
             Request::AsLeader { change: Change::SetGroup(_, Some(state)), .. } => {
-                (0, state.len() as u64)
+                state.len() as u64
             }
             Request::AsLeader {
                 change: Change::Group(_, GroupChange::Commit { updates, .. }),
@@ -171,28 +168,28 @@ impl Sequencer {
                 let notes =
                     updates.iter().filter_map(|(.., update)| update.as_ref()?.note.as_ref());
                 let note_bytes: usize = notes.map(String::len).sum();
-                (0, note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64)
+                note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64
             }
             // A topic may have thousands of logs, so it gets a round of its own.
-            Request::Topic(_) => (0, SHARED_BYTES),
+            Request::Topic(_) => SHARED_BYTES,
             Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
-                (0, BARE_CURSOR_BYTES * offsets.len() as u64)
+                BARE_CURSOR_BYTES * offsets.len() as u64
             }
             Request::Transaction {
                 change: TransactionChange::SetCursors { cursors, .. }, ..
             } => {
                 let note_bytes: usize = cursors.iter().map(|(_, cursor)| cursor.note.len()).sum();
-                (0, note_bytes as u64 + BARE_CURSOR_BYTES * cursors.len() as u64)
+                note_bytes as u64 + BARE_CURSOR_BYTES * cursors.len() as u64
             }
             Request::Transaction { change: TransactionChange::Join { logs, .. }, .. } => {
-                (0, CURSOR_BYTES + 2 * BARE_CURSOR_BYTES * logs.len() as u64)
+                CURSOR_BYTES + 2 * BARE_CURSOR_BYTES * logs.len() as u64
             }
             Request::Change(_)
             | Request::AsLeader { .. }
             | Request::Transaction { .. }
             | Request::Evict { .. }
             | Request::DeleteRecords { .. }
-            | Request::Trim { .. } => (0, CURSOR_BYTES),
+            | Request::Trim { .. } => CURSOR_BYTES,
         };
         // The other requests may be what frees space.
         let needs_space = match request {
@@ -200,11 +197,11 @@ impl Sequencer {
             Request::Topic(change) => change.n_partitions().is_some(),
             _ => false,
         };
-        if let Some(rejection) = self.disk.rejection_as_leader().filter(|_| needs_space) {
+        if needs_space && let Some(rejection) = self.disk.rejection_as_leader() {
             return Err(rejection);
         }
-        match content_bytes + overhead {
-            bytes @ ..=MAX_REQUEST_BYTES => Ok((content_bytes, bytes)),
+        match n_bytes {
+            bytes @ ..=MAX_REQUEST_BYTES => Ok(bytes),
             bytes => Err(ServiceError::BatchTooLarge { bytes, max: MAX_REQUEST_BYTES }),
         }
     }
@@ -405,7 +402,7 @@ mod tests {
     use super::super::local_member::tests::leaderless;
     use super::*;
     use crate::cluster::raft::tests::alone::stalled;
-    use crate::service::{Batch, NewRecord, Producer};
+    use crate::service::{Append, Batch, NewRecord, Producer};
 
     #[tokio::test]
     async fn a_duplicate_waits_until_the_first_attempt_is_committed() {
@@ -416,9 +413,7 @@ mod tests {
         let producer = Producer::key("", b"7").ok();
         let request = Arc::new(Request::Append {
             log: Default::default(),
-            batch,
-            producer,
-            options: Default::default(),
+            append: Append::new(Records::Plain(batch), producer),
         });
         let _first = sequencer.submit(Arc::clone(&request));
         let mut retry = Box::pin(sequencer.submit(request));
@@ -447,9 +442,7 @@ mod tests {
         let batch = Batch::of(NewRecord::new("a record"));
         let request = Request::Append {
             log: Default::default(),
-            batch,
-            producer: None,
-            options: Default::default(),
+            append: Append::new(Records::Plain(batch), None),
         };
         let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");

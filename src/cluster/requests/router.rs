@@ -20,7 +20,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::log::{Appended, Durability, LogError};
-use crate::service::{AppendSpan, AppendStats, Job, Meter, Receipt};
+use crate::service::{AppendSpan, AppendStats, Meter, Receipt, Ticket};
 use crate::telemetry::TraceContext;
 
 /// How long a request waits for a leader before it fails with `no_leader`.
@@ -47,8 +47,8 @@ pub(crate) struct Submission {
 
 /// Where an outcome goes.
 pub(crate) enum Reply {
-    /// The job also holds the batch's share of the queue's capacity.
-    Append(Job, Meter),
+    /// The ticket also holds the batch's share of the queue's capacity.
+    Append(Ticket, Meter),
     Change(oneshot::Sender<Outcome>),
 }
 
@@ -221,8 +221,8 @@ impl Router {
 impl Routed {
     /// Ends a batch's queueing span and begins its commit span. A retry keeps that span.
     fn begin_commit(&mut self) {
-        let Reply::Append(job, _) = &mut self.submission.reply else { return };
-        let span = AppendSpan::commit([&mut job.span].into_iter());
+        let Reply::Append(ticket, _) = &mut self.submission.reply else { return };
+        let span = AppendSpan::commit([&mut ticket.span].into_iter());
         if !span.is_none() {
             self.span = span;
         }
@@ -236,23 +236,23 @@ impl Submission {
     }
 
     fn respond(self, outcome: Outcome) {
-        let (job, meter) = match self.reply {
-            Reply::Append(job, meter) => (job, meter),
+        let (ticket, meter) = match self.reply {
+            Reply::Append(ticket, meter) => (ticket, meter),
             // The client may have gone.
             Reply::Change(client) => return drop(client.send(outcome)),
         };
-        let (&Outcome::Appended { first, is_duplicate }, Request::Append { batch, options, .. }) =
+        let (&Outcome::Appended { first, is_duplicate }, Request::Append { append, .. }) =
             (&outcome, &*self.request)
         else {
-            return job.answer.give(Err(outcome.into_error()));
+            return ticket.answer.give(Err(outcome.into_error()));
         };
-        let n_records = options.n_records(batch);
-        let content_bytes = job.size.content_bytes;
-        let stats = AppendStats { n_records, content_bytes, started: job.started };
+        let n_records = append.records.count();
+        let content_bytes = append.size.content_bytes;
+        let stats = AppendStats { n_records, content_bytes, started: ticket.started };
         meter.appended((!is_duplicate).then_some(stats).into_iter());
         let last_offset = first.plus(n_records - 1);
         let appended = Appended { first_offset: first, last_offset, durability: Durability::Fsync };
-        job.answer.give_receipt(Ok(Receipt { appended, is_duplicate }));
+        ticket.answer.give_receipt(Ok(Receipt { appended, is_duplicate }));
     }
 }
 
@@ -261,7 +261,9 @@ mod tests {
     use super::*;
     use crate::cluster::member::local_member::tests::leaderless;
     use crate::log::Offset;
-    use crate::service::{Batch, LocalLogConfig, NewRecord, PendingAppend, Queue, ServiceError};
+    use crate::service::{
+        Append, Batch, LocalLogConfig, NewRecord, PendingAppend, Queue, Records, ServiceError,
+    };
 
     /// The router of a node that knows no leader.
     async fn router(dir: &std::path::Path) -> Router {
@@ -280,16 +282,13 @@ mod tests {
         let mut responses = Vec::new();
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
-            let (job, pending) =
-                queue.admit(batch.clone(), Default::default(), None).await.expect("capacity");
+            let (ticket, pending) = queue.admit(batch.size(), None).await.expect("capacity");
             let request = Arc::new(Request::Append {
                 log: Default::default(),
-                batch,
-                producer: None,
-                options: Default::default(),
+                append: Append::new(Records::Plain(batch), None),
             });
             let deadline = Submission::deadline();
-            let reply = Reply::Append(job, Meter::default());
+            let reply = Reply::Append(ticket, Meter::default());
             queue.send(Submission { request, deadline, reply }).expect("an open queue");
             responses.push(pending);
         }

@@ -7,10 +7,9 @@ use tonic::{Code, Status, Streaming};
 
 use super::batch::new_record;
 use super::status::status;
-use crate::log::TYPE_LOST;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::server::limits::timestamps::TimestampLimit;
-use crate::service::{Batch, LogHandle, NewRecord, Offset, ServiceError};
+use crate::service::{Batch, LogHandle, NewRecord, Offset};
 use crate::wire::v1;
 
 /// A batch with this many records or bytes is full.
@@ -151,15 +150,7 @@ impl BatchStream {
             let limit = self.timestamps.of(&self.log);
             limit.admit(&mut record).map_err(|error| Some(status(&error)))?;
         }
-        let bytes = record.content_bytes();
-        let max = self.max_record_bytes;
-        if bytes > max {
-            return Err(Some(status(&ServiceError::RecordTooLarge { bytes, max })));
-        }
-        if record.record_type == TYPE_LOST {
-            let record_type = record.record_type;
-            return Err(Some(status(&ServiceError::ReservedType { record_type })));
-        }
+        record.check(self.max_record_bytes).map_err(|error| Some(status(&error.into())))?;
         Ok(StreamRecord { record, expected_offset: request.expected_offset.map(Offset) })
     }
 }

@@ -58,12 +58,18 @@ impl LogService {
         producer: Option<Producer>,
     ) -> Result<(Receipt, u64), Status> {
         let max_record_bytes = log.info().max_record_bytes;
-        check_records(&mut batch.records, max_record_bytes, self.timestamps.of(log))
-            .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
-        let n_expired = self.logs.count_expired(name, log, &batch.records).await;
+        let checked = check_records(&mut batch.records, max_record_bytes, self.timestamps.of(log));
         // The memory for the request's message is reserved already.
         let BatchSize { content_bytes, memory_bytes } = batch.size();
         let n_bytes = memory_bytes - content_bytes;
+        if let Err(invalid) = checked {
+            let stored = Box::pin(log.find_stored(batch.records, producer));
+            let stored =
+                self.limits.submit(n_bytes, stored).await.map_err(|error| status(&error))?;
+            let rejection = || with_record_number(status(&invalid.error), invalid.number);
+            return Ok((stored.ok_or_else(rejection)?, 0));
+        }
+        let n_expired = self.logs.count_expired(name, log, &batch.records).await;
         let submitted = self.limits.submit(n_bytes, log.submit_by(batch, producer)).await;
         let appended = async { submitted?.receipt().await };
         Ok((appended.await.map_err(|error| status(&error))?, n_expired))

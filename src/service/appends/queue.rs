@@ -11,10 +11,9 @@ use tokio::time::timeout;
 
 use crate::locks::Mutex;
 use crate::log::DEFAULT_MAX_WAITING_BYTES;
-use crate::log::producers::{Claim, Content};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::types::record::BatchSize;
-use crate::service::{AppendAnswer, AppendOptions, Batch, PendingAppend, ServiceError};
+use crate::service::{AppendAnswer, PendingAppend, ServiceError};
 
 /// The limits of the appends that wait for the storage thread of a [`LocalLog`](crate::service::LocalLog).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,18 +40,14 @@ impl Default for LocalLogConfig {
     }
 }
 
-/// A batch that waits, and the channel for its result.
+/// A batch's place in the queue, and the channel for its result.
 #[derive(Debug)]
-pub(crate) struct Job {
-    pub(crate) batch: Batch,
-    pub(crate) size: BatchSize,
-    pub(in crate::service) producer: Option<(Claim, Content)>,
-    pub(crate) options: AppendOptions,
+pub(crate) struct Ticket {
     pub(crate) answer: AppendAnswer,
     /// When the caller submitted the batch, if appends are measured.
     pub(crate) started: Option<std::time::Instant>,
     pub(crate) span: AppendSpan,
-    /// The batch's share of the budget. Dropping the job releases it.
+    /// The batch's share of the budget. Dropping the ticket releases it.
     _permit: OwnedSemaphorePermit,
 }
 
@@ -77,15 +72,13 @@ impl QueueBudget {
         }
     }
 
-    /// Makes a job of a batch as soon as there is capacity.
+    /// Admits a batch as soon as there is capacity.
     pub(in crate::service) async fn admit(
         &self,
-        batch: Batch,
-        options: AppendOptions,
+        size: BatchSize,
         started: Option<std::time::Instant>,
-    ) -> Result<(Job, PendingAppend), ServiceError> {
+    ) -> Result<(Ticket, PendingAppend), ServiceError> {
         let span = AppendSpan::begin();
-        let size = options.size(&batch);
         // A batch larger than the whole budget takes all of it, since it would wait forever for more.
         let bytes =
             size.memory_bytes.clamp(self.min_batch_bytes.into(), self.max_bytes.into()) as u32;
@@ -99,9 +92,7 @@ impl QueueBudget {
             }
         };
         let (answer, pending) = PendingAppend::new();
-        let job =
-            Job { batch, size, producer: None, options, answer, started, span, _permit: permit };
-        Ok((job, pending))
+        Ok((Ticket { answer, started, span, _permit: permit }, pending))
     }
 
     /// Rejects further batches, including those that wait for capacity.
@@ -129,14 +120,13 @@ impl<T> Queue<T> {
         (Queue { jobs: Mutex::new(Some(jobs)), budget: QueueBudget::new(config) }, waiting)
     }
 
-    /// Makes a job of a batch as soon as there is capacity.
+    /// Admits a batch as soon as there is capacity.
     pub(crate) async fn admit(
         &self,
-        batch: Batch,
-        options: AppendOptions,
+        size: BatchSize,
         started: Option<std::time::Instant>,
-    ) -> Result<(Job, PendingAppend), ServiceError> {
-        self.budget.admit(batch, options, started).await
+    ) -> Result<(Ticket, PendingAppend), ServiceError> {
+        self.budget.admit(size, started).await
     }
 
     pub(crate) fn send(&self, item: T) -> Result<(), ServiceError> {
@@ -154,12 +144,17 @@ impl<T> Queue<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::NewRecord;
+    use crate::service::{Batch, NewRecord};
+
+    struct Job {
+        batch: Batch,
+        _ticket: Ticket,
+    }
 
     impl Queue<Job> {
         async fn push(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-            let (job, pending) = self.admit(batch, AppendOptions::default(), None).await?;
-            self.send(job).map(|()| pending)
+            let (ticket, pending) = self.admit(batch.size(), None).await?;
+            self.send(Job { batch, _ticket: ticket }).map(|()| pending)
         }
     }
 

@@ -4,24 +4,23 @@
 //! the same group.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
+use super::pool::Job;
 use super::slot::Slot;
 use super::sync_load::SyncLoad;
-use crate::log::producers::{Decision, LoadedTable, LogProducers};
-use crate::log::{
-    Appended, Log, LogError, Offset, Origin, ProducerError, SyncPolicy, TransactionError,
-    WriteBuffer,
-};
+use crate::log::producers::LoadedTable;
+use crate::log::{Appended, Log, LogError, Offset, SyncPolicy, WriteBuffer};
 use crate::service::appends::append_span::AppendSpan;
-use crate::service::appends::queue::Job;
 use crate::service::meter::{AppendStats, Meter};
-use crate::service::{NewRecord, Receipt, ServiceError};
+use crate::service::{Decision, NewRecord, Receipt, Records, ServiceError, TopicRules};
+use crate::text::time::now_us;
 
 /// The jobs of a group, their outcomes, and what counts them.
-type Results = (Vec<Job>, Vec<Result<Receipt, LogError>>, Meter);
+type Results = (Vec<Job>, Vec<Result<Receipt, ServiceError>>, Meter);
 
 /// Writes groups, for all storage threads.
 #[derive(Debug)]
@@ -40,7 +39,7 @@ enum Plan {
     Repeats(usize),
     /// The batch duplicates a batch of an earlier group.
     Stored(Appended),
-    Rejected(LogError),
+    Rejected(ServiceError),
 }
 
 /// A group after its write.
@@ -69,13 +68,13 @@ impl GroupWriter {
     }
 
     pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
-        let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.span));
+        let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.ticket.span));
         let mut unanswered = Some((jobs, commit));
         let opened = slot.with_log(|log| {
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
-            let mut write = || commit.in_scope(|| append(log, &slot.producers, &jobs, buffer));
+            let mut write = || commit.in_scope(|| append(log, slot, &jobs, buffer));
             let syncs = log.config().sync == SyncPolicy::Always
-                || jobs.iter().any(|job| transaction_of(job) != 0);
+                || jobs.iter().any(|job| job.append.origin().transaction != 0);
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
             tracing::debug!(batches = jobs.len(), "appended a group");
@@ -88,7 +87,7 @@ impl GroupWriter {
             Ok(())
         });
         if let (Err(error), Some((jobs, _))) = (opened, unanswered) {
-            let results = vec![Err(error); jobs.len()];
+            let results = vec![Err(error.into()); jobs.len()];
             self.send((jobs, results, Meter::default()));
         }
     }
@@ -104,22 +103,27 @@ impl GroupWriter {
 
 fn append(
     log: &Log,
-    producers: &LogProducers,
+    slot: &Slot,
     jobs: &[Job],
     buffer: &mut WriteBuffer,
-) -> Vec<Result<Receipt, LogError>> {
+) -> Vec<Result<Receipt, ServiceError>> {
+    let rules = TopicRules {
+        requires_keys: slot.requires_keys.load(Ordering::Relaxed),
+        times: slot.owner.as_ref().map(|owner| owner.time_rules(slot)).unwrap_or_default(),
+        stores_batches: true,
+    };
     let Written { plans, results, failure } =
-        producers.with_table(log, |producers| decide_and_write(log, producers, jobs, buffer));
+        slot.producers.with_table(log, |table| decide_and_write(log, table, rules, jobs, buffer));
     if failure.is_some() {
         // The table lists batches that were never stored.
-        producers.forget();
+        slot.producers.forget();
     }
-    let receipt = |is_duplicate| move |appended| Receipt { appended, is_duplicate };
+    let receipt = |appended, is_duplicate| Ok(Receipt { appended, is_duplicate });
     let outcome = |plan| match plan {
-        Plan::Added(number) => results[number].clone().map(receipt(false)),
-        Plan::Repeats(number) => results[number].clone().map(receipt(true)),
-        Plan::Stored(appended) => Ok(receipt(true)(appended)),
-        Plan::Rejected(error) => Err(failure.clone().unwrap_or(error)),
+        Plan::Added(number) => receipt(results[number].clone()?, false),
+        Plan::Repeats(number) => receipt(results[number].clone()?, true),
+        Plan::Stored(appended) => receipt(appended, true),
+        Plan::Rejected(error) => Err(failure.clone().map_or(error, ServiceError::from)),
     };
     plans.into_iter().map(outcome).collect()
 }
@@ -127,49 +131,51 @@ fn append(
 fn decide_and_write(
     log: &Log,
     producers: &mut LoadedTable,
+    rules: TopicRules,
     jobs: &[Job],
     buffer: &mut WriteBuffer,
 ) -> Written {
     let mut plans = Vec::with_capacity(jobs.len());
     let mut staged = Vec::with_capacity(jobs.len());
     let mut next = log.next_offset();
-    let mut records = Vec::new();
     let mut n_bytes = 0;
     let results = log.append_with(buffer, |group| {
-        for job in jobs {
-            let decision = match group.failure() {
-                Some(failure) => Err(failure.clone()),
-                None => decide(log, producers, job, next),
-            };
-            plans.push(match decision {
-                Ok(Decision::Append) => {
-                    records.clear();
-                    records.extend(job.batch.records.iter().map(NewRecord::borrowed));
-                    let origin = Origin {
-                        producer: job.producer.map(|(claim, _)| claim.stamp),
-                        transaction: transaction_of(job),
-                        keeps_times: job.options.keeps_times,
-                    };
-                    let expected = job.batch.expected_offset;
-                    group.record_limit = job.options.record_limit;
-                    let added = match &job.options.compressed {
-                        Some(compressed) => group.add_compressed(compressed, origin),
-                        None => group.add(records.iter(), expected, 0, origin),
-                    };
-                    if let (Some(added), Some((claim, content))) = (added, job.producer) {
-                        producers.table.note(claim.stamp, content, added.first_offset);
-                    }
-                    next = added.map_or(next, |added| added.last_offset.next());
-                    // A frame adds no more to a record than its memory does.
-                    let max_bytes = job.size.memory_bytes + job.options.added_bytes(&job.batch);
-                    n_bytes += added.map_or(0, |_| max_bytes);
-                    staged.push(added.map(|added| added.first_offset));
-                    Plan::Added(staged.len() - 1)
+        let outcomes = log.outcomes();
+        let mut plan = |job: &Job| -> Result<Plan, ServiceError> {
+            group.failure().cloned().map_or(Ok(()), Err)?;
+            let append = loop {
+                match job.append.decide(
+                    &producers.table,
+                    outcomes.numbers(),
+                    next,
+                    rules,
+                    now_us,
+                )? {
+                    Decision::Store(append) => break append,
+                    Decision::Duplicate(first) => return Ok(duplicate(log, job, first, &staged)),
+                    Decision::NeedsRebuild => producers.rebuild(log)?,
                 }
-                Ok(Decision::Duplicate(first)) => duplicate(log, job, first, &staged),
-                Err(error) => Plan::Rejected(error),
-            });
-        }
+            };
+            group.record_limit = append.record_limit;
+            let added = match &append.records {
+                Records::Plain(batch) => {
+                    let records = batch.records.iter().map(NewRecord::borrowed);
+                    group.add(records, batch.expected_offset, 0, append.origin())
+                }
+                Records::Compressed(records) => group.add_compressed(records, append.origin()),
+            };
+            if let Some(added) = added {
+                if let Some((claim, content)) = append.producer {
+                    producers.table.note(claim.stamp, content, added.first_offset);
+                }
+                next = added.last_offset.next();
+                // A frame adds no more to a record than its memory does.
+                n_bytes += append.size.memory_bytes + append.added_bytes();
+            }
+            staged.push(added.map(|added| added.first_offset));
+            Ok(Plan::Added(staged.len() - 1))
+        };
+        plans.extend(jobs.iter().map(|job| plan(job).unwrap_or_else(Plan::Rejected)));
     });
     let mut of_staged = results.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
     let failure = of_staged.find_map(|(result, _)| result.as_ref().err().cloned());
@@ -177,40 +183,12 @@ fn decide_and_write(
     Written { plans, results, failure }
 }
 
-fn decide(
-    log: &Log,
-    producers: &mut LoadedTable,
-    job: &Job,
-    next: Offset,
-) -> Result<Decision, LogError> {
-    let Some((claim, content)) = &job.producer else { return Ok(Decision::Append) };
-    let joined_at = match claim.transaction {
-        0 => Offset(0),
-        number => log.outcomes().numbers().joined_at(number).ok_or(TransactionError::NotOpen)?,
-    };
-    loop {
-        match producers.table.decide(claim, *content, next)? {
-            // That batch belongs to an earlier transaction, which may have been aborted.
-            Some(Decision::Duplicate(first)) if first < joined_at => {
-                return Err(ProducerError::SequenceReused { first_offset: first }.into());
-            }
-            Some(decision) => return Ok(decision),
-            None => producers.rebuild(log)?,
-        }
-    }
-}
-
-/// The number of the batch's transaction; 0 if it has none.
-fn transaction_of(job: &Job) -> u64 {
-    job.producer.map_or(0, |(claim, _)| claim.transaction)
-}
-
 /// The plan for a batch whose first attempt begins at `first_offset`.
 fn duplicate(log: &Log, job: &Job, first_offset: Offset, staged: &[Option<Offset>]) -> Plan {
     if let Some(number) = staged.iter().position(|staged| *staged == Some(first_offset)) {
         return Plan::Repeats(number);
     }
-    let last_offset = first_offset.plus(job.options.n_records(&job.batch) - 1);
+    let last_offset = first_offset.plus(job.append.records.count() - 1);
     Plan::Stored(Appended { first_offset, last_offset, durability: log.config().sync.durability() })
 }
 
@@ -219,11 +197,11 @@ fn deliver((jobs, results, meter): Results) {
         |result: &Result<Receipt, _>| result.as_ref().is_ok_and(|receipt| !receipt.is_duplicate);
     let appended = jobs.iter().zip(&results).filter(|(_, result)| is_new(result));
     meter.appended(appended.map(|(job, _)| AppendStats {
-        n_records: job.options.n_records(&job.batch),
-        content_bytes: job.size.content_bytes,
-        started: job.started,
+        n_records: job.append.records.count(),
+        content_bytes: job.append.size.content_bytes,
+        started: job.ticket.started,
     }));
     for (job, result) in jobs.into_iter().zip(results) {
-        job.answer.give_receipt(result.map_err(ServiceError::from));
+        job.ticket.answer.give_receipt(result);
     }
 }

@@ -18,14 +18,20 @@ use std::{fmt, io, mem, process};
 
 use crate::locks::{Condvar, Mutex};
 use crate::log::WriteBuffer;
-use crate::service::ServiceError;
-use crate::service::appends::queue::Job;
+use crate::service::{Append, ServiceError, Ticket};
 
 /// The most threads. They mostly wait for syncs, which a disk serves best many at a time.
 const MAX_THREADS: usize = 16;
 
 /// The most batches in one group, however small they are.
 const MAX_GROUP_BATCHES: usize = 4096;
+
+/// An append that waits for a storage thread.
+#[derive(Debug)]
+pub(super) struct Job {
+    pub(super) append: Append,
+    pub(super) ticket: Ticket,
+}
 
 /// Appends a group to a log, and delivers its results.
 type WriteGroup<L> = Box<dyn Fn(&Arc<L>, Vec<Job>, &mut WriteBuffer) + Send + Sync>;
@@ -141,7 +147,7 @@ impl<L> Shared<L> {
 fn take_group(queue: &mut VecDeque<Job>, max_bytes: u64) -> Vec<Job> {
     let mut bytes = 0;
     let last = queue.iter().take(MAX_GROUP_BATCHES).position(|job| {
-        bytes += job.size.memory_bytes;
+        bytes += job.append.size.memory_bytes;
         bytes >= max_bytes
     });
     match last.map_or(MAX_GROUP_BATCHES, |last| last + 1) {

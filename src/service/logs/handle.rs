@@ -13,8 +13,8 @@ use super::reads::LocalCopy;
 use crate::bucket::Access;
 use crate::log::{Frames, LogError, LogId, Scan, TimeRules};
 use crate::service::{
-    AppendOptions, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
-    Offset, PendingAppend, Producer, Record, ScanLimits, ServiceError,
+    Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
+    NewRecord, Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
 };
 
 /// A log of any kind. Cheap to clone.
@@ -100,23 +100,41 @@ impl LogHandle {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 
-    /// See [`LocalCopy::submit_with`]. A log without a copy is the default one, which has the server's limit.
-    pub(crate) fn submit_with(
+    /// See [`LocalCopy::submit_append`]. A log without a copy is the default one, which has the server's limit.
+    pub(crate) fn submit_append(
         &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
+        append: Append,
     ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
         match &self.copy {
-            Some(copy) => copy.submit_with(batch, producer, options),
-            None => {
-                let records = options
-                    .records(&batch)
-                    .iter()
-                    .map(|it| options.spell_out(it.clone()))
-                    .collect();
-                self.submit_by(Batch { records, ..batch }, producer)
-            }
+            Some(copy) => copy.submit_append(append),
+            None => self
+                .submit_by(append.to_batch(), append.producer.map(|(claim, _)| Producer { claim })),
+        }
+    }
+
+    /// Looks for an earlier attempt that has stored these records, and never appends them. A request is rejected for
+    /// its records only if there is none, because the topic's settings may have changed since that attempt.
+    pub(crate) async fn find_stored(
+        &self,
+        records: Vec<NewRecord>,
+        producer: Option<Producer>,
+    ) -> Result<Option<Receipt>, ServiceError> {
+        if producer.is_none() || self.copy.is_none() {
+            return Ok(None);
+        }
+        // No record can get this offset, and leaders of all versions recognize a duplicate before they compare it.
+        let batch = Batch { records, expected_offset: Some(Offset(u64::MAX)) };
+        let pending = self.submit_by(batch, producer).await?;
+        match pending.receipt().await {
+            Err(
+                ServiceError::OffsetMismatch { .. }
+                | ServiceError::BatchTooLarge { .. }
+                | ServiceError::ReservedType { .. }
+                | ServiceError::TimestampAhead { .. }
+                | ServiceError::Failed(LogError::KeyRequired { .. } | LogError::Producer(_)),
+            ) => Ok(None),
+            // After any other error, such as a lost leader, the records may be stored all the same.
+            result => result.map(Some),
         }
     }
 
@@ -151,12 +169,7 @@ type ScanWork = Box<dyn FnOnce(Scan) -> Result<(), LogError> + Send>;
 
 /// [`LocalCopy`] as a trait object, for what Kafka's handlers need beyond [`CommitLog`].
 trait AnyCopy: Send + Sync {
-    fn submit_with(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
-    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
+    fn submit_append(&self, append: Append) -> BoxFuture<'_, Result<PendingAppend, ServiceError>>;
 
     fn meter(&self) -> &Meter;
 
@@ -173,13 +186,8 @@ trait AnyCopy: Send + Sync {
 }
 
 impl<L: LocalCopy + Send> AnyCopy for L {
-    fn submit_with(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
-    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        Box::pin(LocalCopy::submit_with(self, batch, producer, options))
+    fn submit_append(&self, append: Append) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
+        Box::pin(LocalCopy::submit_append(self, append))
     }
 
     fn meter(&self) -> &Meter {

@@ -2,21 +2,17 @@
 
 use super::bucket::evicted::Evicted;
 use crate::log::{CommittedLog, LogError, Offset};
-use crate::service::{
-    AppendOptions, Batch, Chunk, Meter, PendingAppend, Producer, ScanLimits, ServiceError,
-};
+use crate::service::{Append, Chunk, Meter, PendingAppend, ScanLimits, ServiceError};
 
 /// The copy of a log that a server reads. The defaults are those of a standalone server.
 pub(crate) trait LocalCopy: Sync {
     /// Whether other servers have copies of damaged records.
     const HAS_PEERS: bool = false;
 
-    /// Submits a batch of a Kafka producer.
-    fn submit_with(
+    /// Queues an append of any kind.
+    fn submit_append(
         &self,
-        batch: Batch,
-        producer: Option<Producer>,
-        options: AppendOptions,
+        append: Append,
     ) -> impl Future<Output = Result<PendingAppend, ServiceError>> + Send;
 
     fn meter(&self) -> &Meter;

@@ -35,6 +35,13 @@ impl PendingAppend {
         (AppendAnswer(sender), PendingAppend(pending))
     }
 
+    /// An append that has its outcome already.
+    pub(crate) fn done(receipt: Receipt) -> PendingAppend {
+        let (answer, pending) = PendingAppend::new();
+        answer.give_receipt(Ok(receipt));
+        pending
+    }
+
     /// Waits for the outcome, and tells also whether the batch was a duplicate.
     ///
     /// # Errors

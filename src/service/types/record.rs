@@ -1,15 +1,9 @@
 //! Records on their way through the process. Cloning one shares the bytes of value and key instead of copying them.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
 
-use crate::log::producers::Content;
-use crate::log::{
-    self, CompressedRecords, Header, Headers, Offset, Position, RecordRef, TimeRules,
-};
+use crate::log::{self, Header, Headers, Offset, Position, RecordRef};
 pub use crate::text::NewRecord;
-use crate::text::time_rules;
 
 /// The memory that a record takes in addition to its bytes. Counting it bounds the number of empty records, too.
 pub(in crate::service) const BYTES_PER_RECORD: u64 = 64;
@@ -37,80 +31,6 @@ pub struct BatchSize {
     pub content_bytes: u64,
     /// Bytes that the records take in memory, about.
     pub memory_bytes: u64,
-}
-
-/// How a log treats a batch of a Kafka producer. The default is for all other batches.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct AppendOptions {
-    /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
-    pub(crate) record_limit: Option<u64>,
-    /// Whether the log stores each record as if [`NewRecord::keep_time_in_header`] had been called. Few records need
-    /// that header in the end, and making it for all would take three allocations for each.
-    pub(crate) keeps_times: bool,
-    /// The records as their producer has compressed them, for a stored batch. The [`Batch`] is empty then.
-    pub(crate) compressed: Option<Box<CompressedRecords>>,
-}
-
-impl AppendOptions {
-    /// The most bytes that the log adds to the content of a batch.
-    pub(crate) const fn added_bytes(&self, batch: &Batch) -> u64 {
-        if self.keeps_times { batch.records.len() as u64 * log::MAX_CREATED_BYTES } else { 0 }
-    }
-
-    /// The number of records in a batch with these options.
-    pub(crate) fn n_records(&self, batch: &Batch) -> u64 {
-        self.compressed
-            .as_ref()
-            .map_or(batch.records.len() as u64, |records| records.summary().n_records)
-    }
-
-    /// The size of a batch with these options. A stored batch takes the memory of its frame and its index entries.
-    pub(crate) fn size(&self, batch: &Batch) -> BatchSize {
-        let Some(summary) = self.compressed.as_ref().map(|records| records.summary()) else {
-            return batch.size();
-        };
-        let memory_bytes =
-            summary.compressed_bytes as u64 + summary.n_records * log::INDEX_ENTRY_BYTES;
-        BatchSize { content_bytes: summary.content_bytes, memory_bytes }
-    }
-
-    /// The fingerprint of a batch with these options.
-    pub(crate) fn content(&self, batch: &Batch) -> Content {
-        match &self.compressed {
-            Some(records) => records.content(),
-            None => Content::of(batch.records.iter().map(NewRecord::borrowed)),
-        }
-    }
-
-    /// The compressed records, if a log with these rules may store them as they are. The listener has checked that,
-    /// but the rules may have changed since.
-    pub(crate) fn storable(
-        &self,
-        requires_keys: bool,
-        rules: TimeRules,
-        now_us: u64,
-    ) -> Option<&CompressedRecords> {
-        self.compressed.as_deref().filter(|records| {
-            (records.has_all_keys() || !requires_keys)
-                && time_rules::leave_alone(records, rules, now_us)
-        })
-    }
-
-    /// The records of a batch with these options, one by one.
-    pub(crate) fn records<'a>(&self, batch: &'a Batch) -> Cow<'a, [NewRecord]> {
-        match &self.compressed {
-            Some(records) => Cow::Owned(NewRecord::all_of(records)),
-            None => Cow::Borrowed(&batch.records),
-        }
-    }
-
-    /// Does in advance what `keeps_times` asks for, for a receiver that doesn't get these options.
-    pub(crate) fn spell_out(&self, mut record: NewRecord) -> NewRecord {
-        if self.keeps_times {
-            record.keep_time_in_header();
-        }
-        record
-    }
 }
 
 /// Records that are appended together: readers see all of them or none.

@@ -72,6 +72,7 @@ impl Deployment {
         let evictor = bucket.is_some().then(|| Http::new(&servers.http[leader]));
         for route in routes.iter_mut().filter(|_| bucket.is_some()) {
             route.lacks.push((Feature::Segments, "evicted records are in no segment"));
+            route.lacks.push((Feature::StartingCompaction, "evicted records can't be compacted"));
         }
         Deployment { coordinator, evictor, ..Deployment::new(routes, (servers, bucket)) }
     }

@@ -28,9 +28,7 @@ pub(super) fn create_topic(producer: &mut Connection, codec: i16) {
 
 /// Changes a setting of [`TOPIC`] with IncrementalAlterConfigs.
 pub(super) fn set(admin: &mut Connection, name: &str, value: &str) {
-    let topic = Fields::default().i32(1).i8(2).string(TOPIC);
-    let mut response = admin.call(44, 0, &topic.i32(1).string(name).i8(0).string(value).i8(0));
-    assert_eq!(response.skip_throttle_time().skip(4).outcome(), Ok(()), "{name}={value}");
+    assert_eq!(admin.set_config(TOPIC, name, value), Ok(()), "{name}={value}");
 }
 
 /// Records that compress well, but not too well for a stored batch. Each has about 115 bytes in a batch.

@@ -18,6 +18,7 @@
 //! - `settings`: changing the settings of topics, and those that are rejected
 //! - `definitions`: the texts of settings and the replication factor that a topic remembers; the cluster id
 //! - `producer_codecs`: a topic is compressed because its producers compress
+//! - `retries`: a stored batch is recognized after its topic's settings have changed
 //! - `times`: a topic's rules for timestamps, through every interface
 //! - `transactions`: fencing, what consumers see, pending offsets, the order of connections, and the ACL
 //! - `operations`: deleting offsets; all that admin tools do, under an ACL and through a follower
@@ -55,6 +56,7 @@ mod replicated_transactions;
 mod requests;
 mod restarts;
 mod retained_bytes;
+mod retries;
 mod rollbacks;
 mod schema;
 mod settings;

@@ -77,8 +77,11 @@ impl History {
             // This closes the log, and its next use opens it again.
             9 => set(client, "segment.bytes", &self.random.u32(8 << 20..9 << 20).to_string()),
             10..=12 => {
-                // The retry is rejected if the rules for timestamps have changed its content since.
-                let _ = self.last_batch.as_ref().map(|it| client.produce(TOPIC, &it.encode()));
+                let Some(batch) = &self.last_batch else { return };
+                let end = client.offset_at(TOPIC, LATEST).expect("an offset");
+                let first = end - i64::from(batch.n_records);
+                assert_eq!(client.produce(TOPIC, &batch.encode()), Ok(first), "a retry");
+                assert_eq!(client.offset_at(TOPIC, LATEST), Ok(end), "a retry is stored TWICE");
             }
             _ => self.produce(),
         }

@@ -92,6 +92,13 @@ impl Connection {
         response.outcome()
     }
 
+    /// Changes one setting with IncrementalAlterConfigs.
+    pub(crate) fn set_config(&mut self, topic: &str, name: &str, value: &str) -> Outcome<()> {
+        let topic = Fields::default().i32(1).i8(TOPIC_RESOURCE).string(topic);
+        let mut response = self.call(44, 0, &topic.i32(1).string(name).i8(0).string(value).i8(0));
+        response.skip_throttle_time().skip(4).outcome()
+    }
+
     /// Returns the settings that the topic doesn't take from the server.
     pub(crate) fn own_configs(&mut self, topic: &str) -> Outcome<BTreeMap<String, String>> {
         let body = Fields::default().i32(1).i8(TOPIC_RESOURCE).string(topic).i32(-1).i8(0);

@@ -12,8 +12,8 @@ use crate::log::{
     ProducerStamp, SegmentInfo, SettingsChange, TransactionChange, TransactionError,
     TransactionOutcome,
 };
-use crate::service::AppendOptions;
 use crate::service::ServiceError;
+use crate::service::{Batch, Producer};
 use crate::wire::peers::NodeInfo;
 
 const TERM: u64 = 3;
@@ -49,9 +49,7 @@ fn end(outcome: TransactionOutcome) -> Request {
 fn plain() -> Request {
     Request::Append {
         log: log(),
-        batch: Batch::of(NewRecord::new("a")),
-        producer: None,
-        options: AppendOptions::default(),
+        append: Append::new(Records::Plain(Batch::of(NewRecord::new("a"))), None),
     }
 }
 
@@ -61,9 +59,7 @@ fn produce(transaction: u64, sequence: u32) -> Request {
     let producer = Some(Producer { claim });
     Request::Append {
         log: log(),
-        batch: Batch::of(NewRecord::new("a")),
-        producer,
-        options: AppendOptions::default(),
+        append: Append::new(Records::Plain(Batch::of(NewRecord::new("a"))), producer),
     }
 }
 

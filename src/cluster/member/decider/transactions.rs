@@ -1,13 +1,11 @@
-//! Decides the changes of transactions, and whether a batch may be appended in one.
+//! Decides the changes of transactions.
 //!
 //! Invariant: the decider's catalog has no aborts. The applier's forgets them as this node saves them, but this copy
 //! is never refreshed, so they would pile up in it.
 
 use super::Decider;
-use crate::log::producers::Claim;
 use crate::log::{
-    Change, Edit, LogEntry, LogError, NumberEdit, Offset, ProducerEpoch, TransactionChange,
-    TransactionError, TransactionOutcome,
+    Change, Edit, LogError, NumberEdit, ProducerEpoch, TransactionChange, TransactionOutcome,
 };
 
 impl Decider {
@@ -45,13 +43,5 @@ impl Decider {
             }
         }
         Ok(self.catalog.transaction(id).map(|state| state.producer))
-    }
-}
-
-/// The end that a log had when it joined a batch's transaction, which has to be open. 0 for a batch outside of one.
-pub(super) fn joined_at(log: &LogEntry, claim: Option<&Claim>) -> Result<Offset, TransactionError> {
-    match claim.map_or(0, |claim| claim.transaction) {
-        0 => Ok(Offset(0)),
-        number => log.numbers.joined_at(number).ok_or(TransactionError::NotOpen),
     }
 }

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::log::LogSettings;
-use crate::service::AppendOptions;
 
 #[test]
 fn settings_about_packing_are_never_forwarded_to_an_older_leader() {
@@ -68,9 +67,7 @@ fn every_request_comes_through_whole() {
     let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
     let append = Request::Append {
         log: (name, id),
-        batch,
-        producer: Some(producer.in_transaction(9)),
-        options: AppendOptions::default(),
+        append: Append::new(Records::Plain(batch), Some(producer.in_transaction(9))),
     };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
     let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];

@@ -20,8 +20,8 @@ use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::member::Boundary;
 use crate::log::replica::{Replica, ReplicaConfig};
 use crate::log::{Change, LogId, LogName, Offset, SettingsChange};
-use crate::service::AppendOptions;
 use crate::service::Producer;
+use crate::service::{Append, Records};
 use crate::wire::peers::{EntryId, Incarnation, RaftVote, VoteRequest};
 
 /// Starts a member of a cluster that isn't bootstrapped.
@@ -118,9 +118,7 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let append = |producer| {
         Arc::new(Request::Append {
             log: (name.clone(), id),
-            batch: batch("x", 1, None),
-            producer,
-            options: AppendOptions::default(),
+            append: Append::new(Records::Plain(batch("x", 1, None)), producer),
         })
     };
     let create =

@@ -95,8 +95,17 @@ pub(super) fn append(
         let fail = format.failure();
         let (mut records, _memory) =
             format.read(body, &app.bodies).await.map_err(|error| fail(error.into()))?;
-        check_records(&mut records, log.info().max_record_bytes, app.timestamps.of(&log))
-            .map_err(|invalid| fail(Problem::of_record(invalid, records.len())))?;
+        let max_record_bytes = log.info().max_record_bytes;
+        if let Err(invalid) = check_records(&mut records, max_record_bytes, app.timestamps.of(&log))
+        {
+            let rejection = fail(Problem::of_record(invalid, records.len()));
+            // Boxing this future keeps that of every other append small.
+            let stored = Box::pin(log.find_stored(records, producer)).await;
+            return Ok(created(
+                &stored.map_err(|error| fail(error.into()))?.ok_or(rejection)?,
+                false,
+            ));
+        }
         let n_expired = app.logs.count_expired(context.name(), &log, &records).await;
         let appended = producer::append(&log, Batch { records, expected_offset }, producer).await;
         Ok(created(&appended.map_err(|error| fail(error.into()))?, n_expired > 0))

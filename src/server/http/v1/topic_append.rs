@@ -165,6 +165,8 @@ struct Part {
 /// The records of a request by partition, and what the check of the partitioner has to say.
 struct Placed {
     parts: BTreeMap<u32, Part>,
+    /// The parts that an earlier attempt has stored, and that the topic would no longer accept.
+    stored: Vec<PartitionAppended>,
     warning: Option<String>,
 }
 
@@ -196,6 +198,7 @@ async fn split(
     }
     let n_records = records.len();
     let mut parts = BTreeMap::new();
+    let mut rejected = BTreeMap::new();
     for (mut record, number) in records.into_iter().zip(1..) {
         let invalid = |error| Problem::of_record(InvalidRecord { number, error }, n_records);
         let partition =
@@ -204,19 +207,30 @@ async fn split(
             Entry::Occupied(part) => part.into_mut(),
             Entry::Vacant(place) => place.insert(Part::new(app, logs[partition as usize]).await?),
         };
-        if part.entry.settings.compact && record.record.key.is_none() {
-            return Err(ServiceError::from(LogError::KeyRequired { record: number }).into());
+        let checked = if part.entry.settings.compact && record.record.key.is_none() {
+            Err(ServiceError::from(LogError::KeyRequired { record: number }).into())
+        } else {
+            let timestamps = app.timestamps.of(&part.log);
+            check_records(slice::from_mut(&mut record.record), part.max_record_bytes, timestamps)
+                .map_err(|rejected| invalid(rejected.error))
+        };
+        if let Err(rejection) = checked {
+            rejected.entry(partition).or_insert((number, rejection));
         }
-        let timestamps = app.timestamps.of(&part.log);
-        check_records(slice::from_mut(&mut record.record), part.max_record_bytes, timestamps)
-            .map_err(|rejected| invalid(rejected.error))?;
         part.records.push(record.record);
     }
     if parts.is_empty() {
-        Err(ServiceError::EmptyBatch.into())
-    } else {
-        Ok(Placed { parts, warning })
+        return Err(ServiceError::EmptyBatch.into());
     }
+    let mut rejected = Vec::from_iter(rejected);
+    rejected.sort_by_key(|(_, (number, _))| *number);
+    let mut stored = Vec::new();
+    for (partition, (_, rejection)) in rejected {
+        let Part { log, records, .. } = parts.remove(&partition).expect("a part has been rejected");
+        let receipt = log.find_stored(records, options.producer).await?.ok_or(rejection)?;
+        stored.push(PartitionAppended::new(partition, receipt));
+    }
+    Ok(Placed { parts, stored, warning })
 }
 
 impl Part {
@@ -277,13 +291,14 @@ async fn submit(
             }
         }
     }
-    let mut partitions = Vec::new();
+    let mut partitions = placed.stored;
     for (partition, pending) in in_flight {
         match pending.receipt().await {
             Ok(receipt) => partitions.push(PartitionAppended::new(partition, receipt)),
             Err(error) => failed.push((partition, error)),
         }
     }
+    partitions.sort_by_key(|appended| appended.partition);
     // The status has to be that of an unknown outcome if there is any, so those come first.
     failed.sort_by_key(|(partition, error)| (!may_have_stored(error), *partition));
     let unknown =

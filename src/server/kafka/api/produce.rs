@@ -20,14 +20,14 @@ use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
-    AppendOptions, Batch, LogHandle, NewRecord, PendingAppend, Producer, ServiceError,
+    Append, Batch, LogHandle, NewRecord, PendingAppend, Producer, Records, ServiceError,
 };
 use crate::wire::kafka::batch::RecordBatch;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::request::Produce;
 use crate::wire::kafka::writer::Writer;
 
-/// The most bytes of an uncompressed batch. The limit is higher for a log that allows records of about this size or
+/// The most bytes of an uncompressed batch. The limit is higher on a server that allows records of about this size or
 /// more. A cluster can replicate any batch within the limit.
 const MAX_BATCH_BYTES: u64 = 16 << 20;
 
@@ -253,44 +253,51 @@ async fn submit_batch(
     let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
     let max_record_bytes = record_limit.unwrap_or(own_limit);
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
-    let mut options = AppendOptions { record_limit, keeps_times: true, compressed: None };
+    let requires_keys = is_compacted(call, name);
+    let submit = |records| {
+        log.submit_append(Append {
+            record_limit,
+            keeps_times: true,
+            ..Append::new(records, producer)
+        })
+    };
     let pending = if let Some(records) = batch.storable.take()
-        && stored_batches::may_store(
-            call,
-            log,
-            &records,
-            max_record_bytes,
-            is_compacted(call, name),
-        )
-        .await
+        && stored_batches::may_store(call, log, &records, max_record_bytes, requires_keys).await
     {
         // The first record decides whether the server warns of old times.
         let first =
             NewRecord { timestamp_us: Some(records.first_timestamp_us()), ..NewRecord::default() };
         call.broker.logs.count_expired(name, log, &[first]).await;
-        options.compressed = Some(records);
-        log.submit_with(Batch::default(), producer, options).await?
+        submit(Records::Compressed(records)).await?
     } else {
         // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
-        let (batch, _memory) =
-            decode(call, batch, (name, log), max_record_bytes, timed_log.is_some()).await?;
-        call.broker.logs.count_expired(name, log, &batch.records).await;
-        log.submit_with(batch, producer, options).await?
+        let (mut batch, _memory) =
+            decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
+        let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
+        let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
+            .map_err(of_record)
+            .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });
+        if let Err(rejection) = checked {
+            PendingAppend::done(log.find_stored(batch.records, producer).await?.ok_or(rejection)?)
+        } else {
+            call.broker.logs.count_expired(name, log, &batch.records).await;
+            submit(Records::Plain(batch)).await?
+        }
     };
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }
 
-/// Decodes and checks the records of a batch. Returns them with the reservation of their memory.
+/// Decodes the records of a batch. Returns them with the reservation of their memory.
 async fn decode(
     call: &Call<'_>,
     mut batch: RecordBatch,
-    (name, log): (&LogName, &LogHandle),
     max_record_bytes: u64,
     is_append_time: bool,
 ) -> Result<(Batch, Reservation), Failure> {
     let budget = &call.broker.decoding_budget;
-    let max_bytes = MAX_BATCH_BYTES.max(max_record_bytes + (1 << 20)) as usize;
+    let server_limit = call.set.backend.limits().max_record_bytes;
+    let max_bytes = MAX_BATCH_BYTES.max(server_limit + (1 << 20)) as usize;
     batch.check_length(max_bytes)?;
     let mut memory = match batch.memory_bytes(max_bytes) {
         ..=FREE_BYTES => Reservation::default(),
@@ -312,11 +319,6 @@ async fn decode(
     }
     // The reservation is adjusted to the real size. This can fail only if it grows, and the smaller one is then kept.
     let _ = budget.resize(&mut memory, size.memory_bytes as usize);
-    let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
-    check_records(&mut batch.records, max_record_bytes, timestamps).map_err(of_record)?;
-    if is_compacted(call, name) {
-        check_keys(&batch.records)?;
-    }
     Ok((batch, memory))
 }
 

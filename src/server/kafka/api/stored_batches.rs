@@ -4,7 +4,7 @@
 use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, StoredFeature, TimeRules};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::decompressor::StoredCodecs;
-use crate::service::{LogHandle, time_rules};
+use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
@@ -37,11 +37,11 @@ pub(super) async fn may_store(
 ) -> bool {
     let rules = log.time_rules();
     let max_ahead = rules.max_ahead.or(Some(call.broker.max_timestamp_ahead()));
+    let times = TimeRules { max_ahead, ..rules };
     // The limit has to leave room for the header with a record's own time.
     let max_content_bytes = max_record_bytes.saturating_sub(MAX_CREATED_BYTES);
     records.check_append(log.append_offset(), max_content_bytes).is_ok()
-        && (records.has_all_keys() || !requires_keys)
-        && time_rules::leave_alone(records, TimeRules { max_ahead, ..rules }, now_us())
+        && TopicRules { requires_keys, times, stores_batches: true }.may_store(records, now_us())
         // An append that is about to be rejected must not end the rollback.
         && log.info().refusal.is_none()
         && mark_catalog(call).await

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 
 use super::*;
 use crate::service::appends::queue::QueueBudget;
-use crate::service::{Batch, LocalLogConfig, NewRecord};
+use crate::service::{Batch, LocalLogConfig, NewRecord, Records};
 
 /// A log that reports the values of each group, and then waits for permission to finish it.
 struct GatedLog {
@@ -22,8 +22,9 @@ fn gated() -> (Arc<GatedLog>, Receiver<Vec<Vec<u8>>>, Sender<()>) {
 
 fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
     let write = |log: &Arc<GatedLog>, group: Vec<Job>, _: &mut WriteBuffer| {
-        let _ =
-            log.groups.send(group.iter().map(|job| job.batch.records[0].value.to_vec()).collect());
+        let _ = log.groups.send(
+            group.iter().map(|job| job.append.to_batch().records[0].value.to_vec()).collect(),
+        );
         let _ = log.gate.lock().recv();
     };
     Pool::start(max_group_bytes, Box::new(write)).expect("a thread")
@@ -31,11 +32,9 @@ fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
 
 async fn push(pool: &Pool<GatedLog>, log: &Arc<GatedLog>, value: Vec<u8>) {
     let budget = QueueBudget::new(&LocalLogConfig::default());
-    let (job, _) = budget
-        .admit(Batch::of(NewRecord::new(value)), Default::default(), None)
-        .await
-        .expect("capacity");
-    pool.push(log, job).expect("it is open");
+    let append = Append::new(Records::Plain(Batch::of(NewRecord::new(value))), None);
+    let (ticket, _) = budget.admit(append.size, None).await.expect("capacity");
+    pool.push(log, Job { append, ticket }).expect("it is open");
 }
 
 #[tokio::test]

@@ -94,7 +94,7 @@ impl Interface for Kafka {
     fn spelling(&self, stable_code: &str) -> String {
         let number = match stable_code {
             "offset_out_of_range" => code::OFFSET_OUT_OF_RANGE,
-            "empty_batch" | "bad_producer" => code::INVALID_RECORD,
+            "empty_batch" | "bad_producer" | "key_required" => code::INVALID_RECORD,
             "record_too_large" => code::MESSAGE_TOO_LARGE,
             "no_such_log" | "no_such_topic" => code::UNKNOWN_TOPIC_OR_PARTITION,
             "log_exists" | "topic_exists" => code::TOPIC_ALREADY_EXISTS,

@@ -96,6 +96,7 @@ macro_rules! interface {
             fn lacks(&self) -> &'static [(Feature, &'static str)] {
                 &[
                     (Feature::ChangingSettings, "the log sets have no public method for it"),
+                    (Feature::StartingCompaction, "only the program serves Kafka's protocol"),
                     (Feature::Topics, "the log sets have only methods for single logs"),
                     (Feature::Groups, "only the program has a coordinator"),
                 ]

@@ -44,6 +44,8 @@ pub(crate) enum Feature {
     CoarseTruncation,
     Paging,
     ChangingSettings,
+    /// Turning compaction on for a log that has records. Rules do that through Kafka's protocol.
+    StartingCompaction,
     LogIds,
     /// Rejecting a change of a cursor: by an expected offset, because it is beyond the end, or has no cursor to delete.
     CheckedCursors,

@@ -97,6 +97,7 @@ rules! {
 
         producers::an_unknown_producer_starts_at_0: Producers, CheckedFirstSequences;
         producers::each_log_has_its_own_producers: Producers;
+        producers::a_retry_gets_its_offsets_under_stricter_settings: Producers, StartingCompaction;
     }
 
     AnyLog {

@@ -74,6 +74,22 @@ pub(super) fn a_rejected_batch_keeps_its_sequence(case: &Case<'_>) {
     assert_eq!(log.append_as(producer(0, 0), &[b"a"]), Ok((0, 0)));
 }
 
+pub(super) fn a_retry_gets_its_offsets_under_stricter_settings(case: &Case<'_>) {
+    for (setting, value, code) in [
+        ("cleanup.policy", "compact", "key_required"),
+        ("max.message.bytes", "100", "record_too_large"),
+    ] {
+        let log = case.log();
+        let producer = new_producer();
+        let send = |sequence| log.append_as(producer(0, sequence), &[b"a", &[7; 200]]);
+        assert_eq!([send(0), send(2)], [Ok((0, 1)), Ok((2, 3))]);
+        case.coordinator().set_config(log.name(), setting, value).expect("changed");
+        case.rejects(send(4), code);
+        assert_eq!([send(0), send(2)], [Ok((0, 1)), Ok((2, 3))], "{setting}");
+        assert_eq!(log.bounds(), Ok((0, 4)));
+    }
+}
+
 pub(super) fn an_epoch_out_of_range_is_rejected(case: &Case<'_>) {
     let log = case.log();
     let producer = new_producer();

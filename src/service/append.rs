@@ -1,0 +1,185 @@
+//! An append on its way to a log, and the rule by which a standalone server and a cluster's leader decide it.
+//!
+//! Invariant: a duplicate is recognized before any setting of the topic applies. So the retry of a stored batch gets
+//! its first offsets, whatever has changed since.
+
+use std::borrow::Cow;
+
+use crate::log::producers::{self, Claim, Content, ProducerTable};
+use crate::log::{
+    CompressedRecords, INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin,
+    ProducerError, TimeRules, TransactionError,
+};
+use crate::service::{Batch, BatchSize, NewRecord, Producer, ServiceError};
+use crate::text::time_rules::{following, leave_alone};
+
+/// The records of an append.
+#[derive(Clone, Debug)]
+pub(crate) enum Records {
+    Plain(Batch),
+    /// A Kafka producer's batch, which is stored as it came.
+    Compressed(Box<CompressedRecords>),
+}
+
+impl Records {
+    pub(crate) const fn count(&self) -> u64 {
+        match self {
+            Records::Plain(batch) => batch.records.len() as u64,
+            Records::Compressed(records) => records.summary().n_records,
+        }
+    }
+
+    /// A stored batch takes the memory of its frame and its index entries.
+    fn size(&self) -> BatchSize {
+        match self {
+            Records::Plain(batch) => batch.size(),
+            Records::Compressed(records) => BatchSize {
+                content_bytes: records.summary().content_bytes,
+                memory_bytes: records.bytes().len() as u64 + self.count() * INDEX_ENTRY_BYTES,
+            },
+        }
+    }
+
+    fn content(&self) -> Content {
+        match self {
+            Records::Plain(batch) => Content::of(batch.records.iter().map(NewRecord::borrowed)),
+            Records::Compressed(records) => records.content(),
+        }
+    }
+
+    fn plain(&self) -> Cow<'_, Batch> {
+        match self {
+            Records::Plain(batch) => Cow::Borrowed(batch),
+            Records::Compressed(records) => {
+                Cow::Owned(Batch { records: NewRecord::all_of(records), expected_offset: None })
+            }
+        }
+    }
+}
+
+/// What a topic demands of new records. The log that stores them checks their size and their expected offset.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TopicRules {
+    pub(crate) requires_keys: bool,
+    pub(crate) times: TimeRules,
+    pub(crate) stores_batches: bool,
+}
+
+impl TopicRules {
+    /// Whether the topic stores these records as their producer has compressed them.
+    pub(crate) fn may_store(self, records: &CompressedRecords, now_us: u64) -> bool {
+        self.stores_batches
+            && (records.has_all_keys() || !self.requires_keys)
+            && leave_alone(records, self.times, now_us)
+    }
+}
+
+/// Records that are stored together, and how.
+#[derive(Clone, Debug)]
+pub(crate) struct Append {
+    pub(crate) records: Records,
+    pub(crate) size: BatchSize,
+    /// The claim of an idempotent producer, and the fingerprint of the records.
+    pub(crate) producer: Option<(Claim, Content)>,
+    /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
+    pub(crate) record_limit: Option<u64>,
+    /// Whether the log stores each record as if [`NewRecord::keep_time_in_header`] had been called. Few records need
+    /// that header in the end, and making it for all would take three allocations for each.
+    pub(crate) keeps_times: bool,
+}
+
+pub(crate) enum Decision<'a> {
+    /// An earlier attempt has stored the records, from this offset on.
+    Duplicate(Offset),
+    /// The records are new, and the topic stores them in this form.
+    Store(Cow<'a, Append>),
+    /// The producer table has to be rebuilt before it can tell.
+    NeedsRebuild,
+}
+
+impl Append {
+    pub(crate) fn new(records: Records, producer: Option<Producer>) -> Append {
+        let producer = producer.map(|producer| (producer.claim, records.content()));
+        Append { size: records.size(), records, producer, record_limit: None, keeps_times: false }
+    }
+
+    /// Decides the append, for a log with these producers and transactions that continues at `next`.
+    #[inline]
+    pub(crate) fn decide(
+        &self,
+        producers: &ProducerTable,
+        transactions: &Numbers,
+        next: Offset,
+        rules: TopicRules,
+        now_us: fn() -> u64,
+    ) -> Result<Decision<'_>, ServiceError> {
+        if let Some((claim, content)) = &self.producer {
+            let joined_at = match claim.transaction {
+                0 => Some(Offset(0)),
+                number => transactions.joined_at(number),
+            };
+            let joined_at = joined_at.ok_or_else(|| LogError::from(TransactionError::NotOpen))?;
+            match producers.decide(claim, *content, next).map_err(LogError::from)? {
+                // That batch belongs to an earlier transaction, which may have been aborted.
+                Some(producers::Decision::Duplicate(first_offset)) if first_offset < joined_at => {
+                    return Err(
+                        LogError::from(ProducerError::SequenceReused { first_offset }).into()
+                    );
+                }
+                Some(producers::Decision::Duplicate(first)) => {
+                    return Ok(Decision::Duplicate(first));
+                }
+                Some(producers::Decision::Append) => {}
+                None => return Ok(Decision::NeedsRebuild),
+            }
+        }
+        self.fitted(rules, now_us).map(Decision::Store)
+    }
+
+    /// The append as its topic stores it. It is copied only if a record has to change.
+    fn fitted(
+        &self,
+        rules: TopicRules,
+        now_us: fn() -> u64,
+    ) -> Result<Cow<'_, Append>, ServiceError> {
+        if matches!(&self.records, Records::Compressed(it) if rules.may_store(it, now_us())) {
+            return Ok(Cow::Borrowed(self));
+        }
+        let mut batch = self.records.plain();
+        if rules.requires_keys {
+            NewRecord::check_keys(&batch.records)?;
+        }
+        if rules.times != TimeRules::default()
+            && let Cow::Owned(records) = following(&batch.records, rules.times, now_us())?
+        {
+            batch = Cow::Owned(Batch { records, ..*batch });
+        }
+        let Cow::Owned(batch) = batch else { return Ok(Cow::Borrowed(self)) };
+        Ok(Cow::Owned(Append { size: batch.size(), records: Records::Plain(batch), ..*self }))
+    }
+
+    pub(crate) fn origin(&self) -> Origin {
+        Origin {
+            producer: self.producer.map(|(claim, _)| claim.stamp),
+            transaction: self.producer.map_or(0, |(claim, _)| claim.transaction),
+            keeps_times: self.keeps_times,
+        }
+    }
+
+    /// The most bytes that the log adds to the content of the records.
+    pub(crate) const fn added_bytes(&self) -> u64 {
+        match self.records {
+            Records::Plain(_) if self.keeps_times => self.records.count() * MAX_CREATED_BYTES,
+            _ => 0,
+        }
+    }
+
+    /// The records for a receiver that knows neither stored batches nor `keeps_times`.
+    pub(crate) fn to_batch(&self) -> Batch {
+        let mut batch = self.records.plain().into_owned();
+        if self.keeps_times {
+            batch.records.iter_mut().for_each(NewRecord::keep_time_in_header);
+        }
+        batch
+    }
+}
