@@ -9,9 +9,9 @@ mod tests;
 #[cfg(not(feature = "zstd"))]
 pub(in crate::log) use compress as compress_large;
 #[cfg(feature = "zstd")]
-pub(in crate::log) use with_c_library::{compress, compress_large, decompress};
+pub(in crate::log) use with_c_library::{compress, compress_large, decode};
 #[cfg(not(feature = "zstd"))]
-pub(in crate::log) use with_ruzstd::decompress;
+pub(in crate::log) use with_ruzstd::decode;
 
 use crate::log::types::CorruptReason;
 
@@ -20,6 +20,13 @@ pub(in crate::log) const CAN_COMPRESS: bool = cfg!(feature = "zstd");
 
 /// What both decoders report for data that is damaged, or that doesn't decode to the expected length.
 const UNDECODABLE: CorruptReason = CorruptReason::Malformed("a block that zstd can't decode");
+
+/// Decodes exactly `n_bytes`.
+pub(in crate::log) fn decompress(data: &[u8], n_bytes: usize) -> Result<Vec<u8>, CorruptReason> {
+    let mut out = Vec::with_capacity(n_bytes);
+    decode(data, n_bytes, &mut out).ok_or(UNDECODABLE)?;
+    if out.len() == n_bytes { Ok(out) } else { Err(UNDECODABLE) }
+}
 
 /// Returns `None`, so that the block is stored raw.
 #[cfg(not(feature = "zstd"))]
@@ -32,9 +39,6 @@ mod with_c_library {
     use std::cell::RefCell;
 
     use ::zstd::zstd_safe::{CCtx, DCtx};
-
-    use super::UNDECODABLE;
-    use crate::log::types::CorruptReason;
 
     /// Higher levels save a few percent of a 32 KiB block, at half the speed.
     const LEVEL: i32 = 1;
@@ -63,16 +67,11 @@ mod with_c_library {
         (out.len() < bytes.len()).then_some(out)
     }
 
-    /// Decodes exactly `n_bytes`, and allocates no more.
-    pub(in crate::log) fn decompress(
-        data: &[u8],
-        n_bytes: usize,
-    ) -> Result<Vec<u8>, CorruptReason> {
-        let mut out = Vec::with_capacity(n_bytes);
-        match DECOMPRESSOR.with_borrow_mut(|context| context.decompress(&mut out, data)) {
-            Ok(n_decoded) if n_decoded == n_bytes => Ok(out),
-            _ => Err(UNDECODABLE),
-        }
+    /// Decodes at most `max_bytes` into the empty `out`, and allocates no more.
+    pub(in crate::log) fn decode(data: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Option<()> {
+        out.reserve_exact(max_bytes);
+        DECOMPRESSOR.with_borrow_mut(|context| context.decompress(out, data)).ok()?;
+        (out.len() <= max_bytes).then_some(())
     }
 }
 
@@ -81,21 +80,18 @@ mod with_ruzstd {
     use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
     use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
-    use super::UNDECODABLE;
-    use crate::log::types::CorruptReason;
-
-    /// Decodes exactly `n_bytes`. The decoder has a buffer of its own, so this needs a small multiple of `n_bytes` in
-    /// memory, whatever the data declares or would decode to.
-    pub(in crate::log) fn decompress(
+    /// Decodes at most `max_bytes` into the empty `out`. The decoder has a buffer of its own, so this needs a small
+    /// multiple of `max_bytes` in memory, whatever the data declares or would decode to.
+    pub(in crate::log) fn decode(
         mut data: &[u8],
-        n_bytes: usize,
-    ) -> Result<Vec<u8>, CorruptReason> {
-        let mut out = Vec::with_capacity(n_bytes);
+        max_bytes: usize,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
         // A pack's block is written as one zstd frame, but the C library accepts several.
         while !data.is_empty() {
-            decode_frame(&mut data, n_bytes - out.len(), &mut out).ok_or(UNDECODABLE)?;
+            decode_frame(&mut data, max_bytes - out.len(), out)?;
         }
-        if out.len() == n_bytes { Ok(out) } else { Err(UNDECODABLE) }
+        Some(())
     }
 
     /// Takes one zstd frame from `data`, and appends its content to `out`. Returns `None` if the frame is damaged, or

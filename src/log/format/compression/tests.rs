@@ -2,15 +2,21 @@
 
 use ::zstd::zstd_safe::{CCtx, CParameter};
 
-use super::{UNDECODABLE, compress, with_c_library, with_ruzstd};
+use super::{UNDECODABLE, compress, decompress, with_ruzstd};
 use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, split_frame};
 use crate::log::types::CorruptReason;
+
+fn decompress_in_rust(data: &[u8], n_bytes: usize) -> Result<Vec<u8>, CorruptReason> {
+    let mut out = Vec::new();
+    with_ruzstd::decode(data, n_bytes, &mut out).ok_or(UNDECODABLE)?;
+    if out.len() == n_bytes { Ok(out) } else { Err(UNDECODABLE) }
+}
 
 /// The result that both decoders agree on.
 #[track_caller]
 fn decode(data: &[u8], n_bytes: usize) -> Result<Vec<u8>, CorruptReason> {
-    let result = with_c_library::decompress(data, n_bytes);
-    assert!(result == with_ruzstd::decompress(data, n_bytes), "the decoders disagree");
+    let result = decompress(data, n_bytes);
+    assert!(result == decompress_in_rust(data, n_bytes), "the decoders disagree");
     result
 }
 
@@ -90,7 +96,7 @@ fn neither_decoder_returns_wrong_bytes_for_a_frame_with_a_checksum() {
     for position in 0..intact.len() {
         let mut data = intact.clone();
         data[position] ^= 0x10;
-        for decompress in [with_c_library::decompress, with_ruzstd::decompress] {
+        for decompress in [decompress, decompress_in_rust] {
             match decompress(&data, bytes.len()) {
                 Ok(decoded) => assert_eq!(decoded, bytes, "byte {position}"),
                 Err(reason) => assert_eq!(reason, UNDECODABLE, "byte {position}"),

@@ -105,17 +105,14 @@ pub(super) fn decompress(
     summary: &BatchSummary,
     compressed: &[u8],
 ) -> Result<Vec<u8>, CorruptReason> {
-    let n_bytes = summary.plain_bytes;
-    let plain = match summary.codec {
-        BatchCodec::Gzip => batch_decoders::gzip(compressed, n_bytes).ok(),
-        BatchCodec::Snappy => batch_decoders::snappy(compressed, n_bytes).ok(),
-        BatchCodec::Lz4 => batch_decoders::lz4(compressed, n_bytes).ok(),
-        BatchCodec::Zstd => match compression::decompress(compressed, n_bytes) {
-            // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch
-            // must not look like damage, which a repair would discard.
-            Err(_) if !compression::CAN_COMPRESS => return Err(CorruptReason::Newer),
-            plain => plain.ok(),
-        },
-    };
-    plain.filter(|plain| plain.len() == n_bytes).ok_or(UNDECODABLE)
+    let mut plain = Vec::new();
+    match batch_decoders::decompress(summary.codec, compressed, summary.plain_bytes, &mut plain) {
+        Ok(()) if plain.len() == summary.plain_bytes => Ok(plain),
+        // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch must
+        // not look like damage, which a repair would discard.
+        _ if summary.codec == BatchCodec::Zstd && !compression::CAN_COMPRESS => {
+            Err(CorruptReason::Newer)
+        }
+        _ => Err(UNDECODABLE),
+    }
 }
