@@ -195,6 +195,11 @@ impl Decider {
                 self.stored_batch_bytes += records.bytes().len();
             }
         }
+        debug_assert_eq!(
+            extent.next.since(next),
+            append.records.count(),
+            "the response would name other offsets than the records get"
+        );
         let tail = self.tail(*id);
         tail.extent = extent;
         if let Some((claim, content)) = append.producer {

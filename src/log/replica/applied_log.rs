@@ -163,6 +163,11 @@ impl AppliedLog {
         self.files().log().map_or(Ok(()), Log::sync_with_index)
     }
 
+    /// Whether the records below `end` are synced, as far as the log knows. Closing a log syncs it.
+    pub(super) fn is_durable_to(&self, end: Offset) -> bool {
+        self.files().log().is_none_or(|log| end <= log.durable_offset() || log.refusal().is_some())
+    }
+
     /// Syncs the log and closes it for writing. It can still be read.
     pub(super) fn stop(&self) -> Result<(), LogError> {
         self.files().log().map_or(Ok(()), Log::close)

@@ -201,6 +201,11 @@ impl Replica {
             let appended = log.producers.with_table(open, |producers| {
                 let received = ReceivedBatch::of_round(frames, Some(entry), source)?;
                 open.append_received(&received, buffer)?;
+                debug_assert_eq!(
+                    log.extent().next.plus(received.size.n_records),
+                    open.next_offset(),
+                    "this node would have other records than the round has given to its peers"
+                );
                 producers.note_received(open, &received);
                 Ok(())
             });

@@ -100,6 +100,10 @@ impl Replica {
             log.sync().map_err(|failure| self.fail(failure))?;
         }
         self.check_working()?;
+        debug_assert!(
+            logs.iter().all(|(log, stored)| log.is_durable_to(stored.extent.next)),
+            "a power cut would take records that the checkpoint counts on"
+        );
         self.save(checkpoint)?;
         self.state().deleted.drain(..deleted.len());
         self.state().saved_bytes -= saved_bytes;
@@ -176,6 +180,10 @@ impl Replica {
     }
 
     pub(super) fn remove_deleted(&self, log: &AppliedLog) -> Result<(), LogError> {
+        debug_assert!(
+            !self.durable().logs.contains_key(&log.id),
+            "a restart would miss a log of its checkpoint"
+        );
         self.discard_log(log);
         self.folder.remove(&log.dir.path)
     }
@@ -225,7 +233,14 @@ impl Replica {
         }
         match last.map(|last| self.wal.entry_of(last)).transpose() {
             Err(LogError::Corrupt(_)) => Ok(durable.last.map(|last| last.index)),
-            found => Ok(found?.map(|entry| entry.index)),
+            found => {
+                let index = found?.map(|entry| entry.index);
+                debug_assert!(
+                    index < Some(durable.next_index()),
+                    "a restart would miss entries that no checkpoint covers"
+                );
+                Ok(index)
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use super::pool::Job;
 use super::slot::Slot;
 use super::sync_load::SyncLoad;
 use crate::log::producers::LoadedTable;
-use crate::log::{Appended, Log, LogError, Offset, SyncPolicy, WriteBuffer};
+use crate::log::{Appended, Durability, Log, LogError, Offset, SyncPolicy, WriteBuffer};
 use crate::service::appends::append_span::AppendSpan;
 use crate::service::meter::{AppendStats, Meter};
 use crate::service::{Decision, NewRecord, Receipt, Records, ServiceError, TopicRules};
@@ -77,6 +77,10 @@ impl GroupWriter {
                 || jobs.iter().any(|job| job.append.origin().transaction != 0);
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
+            debug_assert!(
+                results.iter().flatten().all(|receipt| is_as_durable_as_told(log, receipt)),
+                "a power cut would take acknowledged records"
+            );
             tracing::debug!(batches = jobs.len(), "appended a group");
             self.send((jobs, results, slot.meter.clone()));
             slot.publish(log);
@@ -181,6 +185,13 @@ fn decide_and_write(
     let failure = of_staged.find_map(|(result, _)| result.as_ref().err().cloned());
     producers.advance(next, n_bytes);
     Written { plans, results, failure }
+}
+
+/// A log that was opened with damage doesn't know how much of it is durable.
+fn is_as_durable_as_told(log: &Log, Receipt { appended, .. }: &Receipt) -> bool {
+    appended.durability != Durability::Fsync
+        || appended.last_offset < log.durable_offset()
+        || matches!(log.refusal(), Some(LogError::Damaged { .. }))
 }
 
 /// The plan for a batch whose first attempt begins at `first_offset`.

@@ -55,6 +55,10 @@ impl Decider {
         let entry = self.catalog.find(name, Some(*id))?.clone();
         let first_local = self.tail(*id).extent.lowest;
         let end = end_of_segments(segments, before).max(first_local);
+        debug_assert!(
+            entry.numbers.stable_limit().is_none_or(|limit| end <= limit.max(first_local)),
+            "records would be removed while an open transaction hides them"
+        );
         let eviction = entry.eviction_after_truncation(before, first_local..end);
         self.remove_local(log, eviction, end)?;
         Ok(Outcome::Trimmed(
@@ -73,6 +77,7 @@ impl Decider {
         let Extent { lowest, last_timestamp_us, .. } = self.tail(*id).extent;
         let before = entry.numbers.stable_limit().map_or(before, |limit| limit.min(before));
         let end = end_of_segments(segments, before).max(lowest);
+        debug_assert!(end <= before.max(lowest), "records that the bucket lacks would be evicted");
         let eviction = entry.eviction.extended(lowest..end, last_timestamp_us);
         self.remove_local(log, Some(eviction), end)?;
         Ok(Outcome::Trimmed(eviction.log_start(end)))

@@ -48,7 +48,41 @@ impl Catalog {
                 Vec::from_iter(expires.then(|| Edit::SetTransaction(id.to_owned(), None)))
             }
         };
+        if cfg!(debug_assertions) {
+            edits.iter().for_each(|edit| self.assert_atomic(change, edit, &edits));
+        }
         Ok(edits)
+    }
+
+    /// Asserts that one of the `edits` of a change lets no transaction take effect in part.
+    fn assert_atomic(&self, change: &TransactionChange, edit: &Edit, edits: &[Edit]) {
+        let outcome = match change {
+            TransactionChange::End { outcome, .. } => Some(*outcome),
+            _ => None,
+        };
+        if let Edit::SetCursor(..) = edit {
+            debug_assert_eq!(
+                outcome,
+                Some(TransactionOutcome::Commit),
+                "a group would skip records whose results aren't committed"
+            );
+        }
+        let Edit::SetTransaction(id, new) = edit else { return };
+        let Some(TransactionState { producer, open: Some(open), .. }) = self.transaction(id) else {
+            return;
+        };
+        let keeps_producer = new.as_ref().is_some_and(|new| new.producer == *producer);
+        if new.as_ref().is_some_and(|new| new.open.is_some()) {
+            debug_assert!(keeps_producer, "a producer would commit the records of its predecessor");
+            return;
+        }
+        let closed =
+            edits.iter().filter(|it| matches!(it, Edit::Number(_, NumberEdit::Close { .. })));
+        debug_assert_eq!(closed.count(), open.logs.len(), "readers would wait forever");
+        debug_assert!(
+            outcome.is_some() || !keeps_producer,
+            "a producer would commit the rest of an aborted transaction"
+        );
     }
 
     /// Adds an id. If the ids have no room left, it replaces those that have been idle for the longest time.

@@ -19,6 +19,7 @@ impl Writer {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
+        debug_assert!(self.buffer.bytes().is_empty(), "staged records would miss their segment");
         self.seal().map_err(|failure| self.latch_once(failure))?;
         let started = start_segment(&self.dir, &self.config, self.next);
         let segment =

@@ -121,6 +121,11 @@ impl Writer {
         let n_bytes = self.buffer.bytes().len() as u64;
         let n_records = self.buffer.entries().len() as u64;
         let n_batches = self.buffer.n_batches();
+        debug_assert_eq!(
+            self.view.next().plus(n_records),
+            self.next,
+            "offsets would be skipped or used twice"
+        );
         self.buffer.clear();
         self.publish();
         if let Some(observer) = &self.config.observer {
@@ -129,6 +134,9 @@ impl Writer {
     }
 
     fn publish(&mut self) {
+        if self.syncs_appends() {
+            debug_assert_eq!(self.synced, self.next, "readers would see unsynced records");
+        }
         self.published_timestamp_us = self.last_timestamp_us;
         let n_records = self.next.since(self.active.base);
         self.active.publish(SegmentExtent { n_records, end: self.position });

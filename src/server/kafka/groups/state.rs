@@ -330,6 +330,10 @@ impl<T> Group<T> {
 
     /// Takes the state that has to be stored, and the replies that may be sent once that state is durable.
     pub(super) fn take_output(&mut self) -> (Option<Vec<u8>>, Vec<(T, Reply)>) {
+        debug_assert!(
+            self.phase != Phase::Stable || self.members.values().all(|it| it.waiting.is_none()),
+            "a member would wait forever, and nobody would read its partitions"
+        );
         (self.unstored.take(), mem::take(&mut self.replies))
     }
 

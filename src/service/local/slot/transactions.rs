@@ -76,6 +76,10 @@ impl Slot {
             let joining = Joining { slot: Arc::clone(self), end: hold.end };
             drop(hold);
             log.sync().inspect_err(|_| self.publish(log))?;
+            debug_assert!(
+                joining.end <= log.durable_offset(),
+                "a power cut would leave the log shorter than where its transaction begins"
+            );
             Ok(joining)
         })
     }

@@ -244,6 +244,10 @@ impl<'a> Upload<'a> {
     ) -> Result<(), LogError> {
         let pack = StoredPack { id: ObjectId::new(self.manifest.id.cycle), info: built.info };
         self.served.bucket.put(pack.key(log), built.bytes).await?;
+        debug_assert!(
+            (built.info.base..=built.info.end).contains(&copy.packed_to()),
+            "the bucket's packs would lack records before or after the new one"
+        );
         if built.info.end >= copy.end {
             copy.last_tag = built.last_tag;
         }

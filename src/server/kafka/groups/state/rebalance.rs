@@ -18,7 +18,12 @@ impl<T> Group<T> {
             Some((id.clone(), request))
         });
         for (id, request) in Vec::from_iter(waiting) {
-            self.replies.push((request, reply(self, &id)));
+            let reply = reply(self, &id);
+            debug_assert!(
+                self.unstored.is_some() || matches!(reply, Reply::Rejected(_)),
+                "a restart would forget a generation or an assignment that members act on"
+            );
+            self.replies.push((request, reply));
         }
     }
 
