@@ -149,5 +149,6 @@ pub use types::{
     Position, ProducerError, Recovery, RecoveryProgress, RelativeOffset, SyncPolicy, TornTail,
     TransactionError,
 };
+pub(crate) use types::{UnsafeRemoval, check_removal};
 pub use writing::batch::Append;
 pub use writing::writer::Appended;

@@ -9,7 +9,7 @@ use super::producers::TableCopies;
 use crate::log::catalog::{Checkpoint, StoredLog};
 use crate::log::member::Boundary;
 use crate::log::raft::RaftDir;
-use crate::log::types::{LogError, Offset};
+use crate::log::types::{LogError, Offset, check_removal};
 
 /// How long an applied entry may wait for a checkpoint.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -170,6 +170,12 @@ impl Replica {
         // it.
         let before = stored.extent.lowest.min(stored.segment);
         if log.second_base().is_none_or(|second| second > before) {
+            return Ok(());
+        }
+        let is_covered =
+            self.durable().logs.get(&log.id).is_some_and(|it| before <= it.extent.lowest);
+        if let Err(failure) = check_removal(is_covered, "the node's checkpoint still has them") {
+            tracing::error!(log = log.name.as_str(), "{failure}");
             return Ok(());
         }
         let remove = || self.with_log(log, |log| log.truncate_before(before));

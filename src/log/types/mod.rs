@@ -12,6 +12,7 @@ mod observer;
 mod offset;
 mod producer_error;
 mod recovery;
+mod removal_check;
 mod stopwatch;
 mod transaction_error;
 
@@ -29,5 +30,6 @@ pub use observer::{Commit, Observer, ObserverHandle, RecoveryProgress};
 pub use offset::{Offset, Position, RelativeOffset};
 pub use producer_error::ProducerError;
 pub use recovery::{Recovery, TornTail};
+pub(crate) use removal_check::{UnsafeRemoval, check_removal};
 pub(in crate::log) use stopwatch::{SPANS, Stopwatch};
 pub use transaction_error::TransactionError;

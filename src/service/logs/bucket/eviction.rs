@@ -17,7 +17,10 @@ use super::context::Context;
 use super::losses::{Losses, check_packs};
 use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
 use crate::log::bucket::Manifest;
-use crate::log::{CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo};
+use crate::log::{
+    CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo, UnsafeRemoval,
+    check_removal,
+};
 use crate::service::ServiceError;
 use crate::service::logs::backend::{LogRef, LogTable, ServedLog};
 use crate::text::time::now_us;
@@ -89,7 +92,7 @@ impl Evictor {
             for ((log, offsets), faults) in group.iter().zip(checked) {
                 let result = match losses.note_faults(faults) {
                     Some(reason) => LogEviction::Failed(reason),
-                    None => evict_log(context, log, offsets.end).await?,
+                    None => evict_log(context, manifest, log, offsets.end).await?,
                 };
                 match result {
                     LogEviction::Done => has_evicted |= !offsets.is_empty(),
@@ -164,9 +167,13 @@ impl Evictor {
 /// Evicts a log's segments below an offset. Fails only if no other log could evict either.
 async fn evict_log(
     context: Context<'_>,
+    manifest: &Manifest,
     log: &LogRef,
     before: Offset,
 ) -> Result<LogEviction, ServiceError> {
+    if let Err(failure) = check_eviction(context, manifest, log.1, before) {
+        return Ok(LogEviction::Failed(failure.to_string()));
+    }
     match context.logs.backend.evict(context.term, log, before).await {
         Ok(()) => {
             tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
@@ -182,6 +189,22 @@ async fn evict_log(
         }
         Err(error) => Ok(LogEviction::Failed(error.to_string())),
     }
+}
+
+/// Checks that a log's records below an offset can be read from the bucket, also after a restart.
+fn check_eviction(
+    context: Context<'_>,
+    manifest: &Manifest,
+    log: LogId,
+    before: Offset,
+) -> Result<(), UnsafeRemoval> {
+    let packed_to = manifest.logs.get(&log).map_or(Offset(0), |log| log.copy.packed_to());
+    check_removal(before <= packed_to, "the bucket has no pack with some of them")?;
+    // Nothing is evicted without a catalog.
+    let Some(catalog) = context.logs.backend.cached_catalog() else { return Ok(()) };
+    // Another leader may have confirmed a later manifest meanwhile.
+    let confirmed = catalog.bucket.as_ref().and_then(|state| state.confirmed);
+    check_removal(confirmed >= Some(manifest.id), "the catalog hasn't confirmed their manifest")
 }
 
 fn age(timestamp_us: u64) -> Duration {

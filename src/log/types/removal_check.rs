@@ -1,0 +1,11 @@
+//! The last check before retention, packing or eviction deletes records. Unlike assertions, it runs in every build.
+
+/// A removal would have lost records, and was left undone. The caller reports that, and goes on with other logs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a safety check has kept the records, because {0}. This is a bug in proglog")]
+pub(crate) struct UnsafeRemoval(&'static str);
+
+/// Fails unless the removal `is_safe`. `otherwise` says what is wrong then.
+pub(crate) fn check_removal(is_safe: bool, otherwise: &'static str) -> Result<(), UnsafeRemoval> {
+    if is_safe { Ok(()) } else { Err(UnsafeRemoval(otherwise)) }
+}
