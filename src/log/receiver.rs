@@ -152,6 +152,11 @@ impl Receiver {
         pack.source = self.source;
         // A pack that has taken only some of the frames is dropped.
         pack.put_copied(frames, self.is_standalone)?;
+        debug_assert!(
+            pack.head().compacted_to >= frames.compacted_to
+                && pack.head().purged_to >= frames.purged_to,
+            "the copy would hide what its source has compacted"
+        );
         self.pack = Some(pack);
         Ok(())
     }

@@ -15,7 +15,7 @@ pub(super) mod size;
 
 use std::time::Duration;
 
-use crate::log::{LogSettings, Offset};
+use crate::log::{LogSettings, Offset, UnsafeRemoval, check_removal};
 
 /// How much of a log is kept. Without a limit, records are kept forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -88,6 +88,27 @@ impl Retention {
         let n_too_many = sealed.partition_point(|segment| segment.next <= keep_from);
         let n_gone = too_old.unwrap_or(0).max(n_too_many);
         n_gone.checked_sub(1).map(|last| sealed[last].next)
+    }
+
+    /// Checks that a limit justifies removing the records below `start`. This takes no result from [`size`], but
+    /// measures the files that remain, since no segment counts more than those. So it notices a rule that keeps
+    /// too few bytes, but not a count that is too high.
+    fn check_start(
+        &self,
+        segments: &[SegmentFacts],
+        now_us: Option<u64>,
+        start: Offset,
+    ) -> Result<(), UnsafeRemoval> {
+        let rest: u64 = segments.iter().filter(|it| it.next > start).map(|it| it.bytes).sum();
+        let is_full = self.max_bytes.is_some_and(|limit| rest >= limit - limit / 8);
+        // No removed record is newer than the last of them, or than any later one.
+        let times =
+            segments.iter().filter(|it| it.next >= start).filter_map(|it| it.last_timestamp_us);
+        let age = now_us
+            .zip(times.min())
+            .map(|(now, time)| Duration::from_micros(now.saturating_sub(time)));
+        let is_old = self.max_age.is_some_and(|limit| age >= Some(limit));
+        check_removal(is_full || is_old, "they are within the log's limits of age and size")
     }
 }
 

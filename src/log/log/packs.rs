@@ -13,7 +13,7 @@ use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
-use crate::log::packing::{merge, new_start};
+use crate::log::packing::{merge, new_start, replacement};
 use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
@@ -99,6 +99,7 @@ impl Log {
         if pack.head.base < self.view.lowest() || !inputs.iter().all(is_listed) {
             return Ok(false);
         }
+        replacement::check(inputs, &pack.head).map_err(|failure| new.rejected(failure))?;
         let reclaim = self.dir.fs.prepare_removal(&self.dir.store_path(pack.head.base));
         self.commit_pack(new, &mut lock)?;
         // Retention must not remove the pack while inputs are left, so a failure stops all writing.
@@ -248,5 +249,30 @@ impl Log {
         drop(writer);
         self.tailing_readers.wake_all();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::{Append, LogConfig, NewRecord};
+
+    #[test]
+    fn a_pack_that_lacks_an_input_replaces_nothing_and_the_log_goes_on() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+        for value in [b"a", b"b"] {
+            log.append(&Append::new(&[NewRecord::new(value)])).unwrap();
+            log.seal().unwrap();
+        }
+        let inputs = Vec::from_iter(log.view.segments().iter().take(2).cloned());
+        let mut new = merge::write(&log.dir, &inputs[..1], PackLayout::default(), 0).unwrap();
+        let pack = new.finish().unwrap();
+        let error = log.swap(&inputs, &new, &pack).unwrap_err().to_string();
+        assert!(error.contains("a safety check has kept the records"), "{error}");
+        log.append(&Append::new(&[NewRecord::new(b"c")])).unwrap();
+        drop((new, log));
+        let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+        assert_eq!([0, 1, 2].map(|at| log.read(Offset(at)).unwrap().value), [b"a", b"b", b"c"]);
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::new_pack::NewPack;
 use super::options::MAX_ACTIVE_BYTES;
+use super::replacement;
 use crate::log::format::pack::{ONLY_GAPS, PackHead};
 use crate::log::segments::pack::writer::PackLayout;
 use crate::log::segments::segment::{Item, Segment};
@@ -87,6 +88,7 @@ pub(in crate::log) fn write(
         new.writer.extend_to(input.next());
         new.note_time(old.last_timestamp_us);
     }
+    replacement::check_count(inputs, &new, 0)?;
     Ok(new)
 }
 

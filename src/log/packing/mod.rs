@@ -151,3 +151,4 @@ pub(in crate::log) mod new_start;
 pub(in crate::log) mod options;
 pub(in crate::log) mod pass;
 mod plan;
+pub(super) mod replacement;

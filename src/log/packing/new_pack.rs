@@ -15,7 +15,7 @@ use crate::log::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::segments::pack::{Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
-use crate::log::types::{LogError, Offset};
+use crate::log::types::{LogError, Offset, UnsafeRemoval};
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]
@@ -58,6 +58,11 @@ impl NewPack {
     /// See [`PackWriter::note_time`].
     pub(in crate::log) fn note_time(&mut self, timestamp_us: u64) {
         self.writer.note_time(timestamp_us);
+    }
+
+    /// The error if this pack must not replace its inputs.
+    pub(in crate::log) fn rejected(&self, failure: UnsafeRemoval) -> LogError {
+        LogError::io("replace", &self.dir.store_path(self.head().base), io::Error::other(failure))
     }
 
     pub(super) fn write_failed(&self, error: io::Error) -> LogError {

@@ -20,6 +20,7 @@ use super::key_map::KeyMap;
 use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
+use super::replacement;
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
@@ -245,6 +246,10 @@ impl<'a> PackPass<'a> {
                 self.count(record.frame_bytes)?;
             }
         }
+        debug_assert!(
+            limit <= last.segment.next(),
+            "a record would be removed for a successor that isn't synced"
+        );
         let retain_deletes = self.options.retain_deletes;
         let limits = Compaction::new(inputs, (clean_to, limit), retain_deletes, self.now_us);
         Ok(Some(Filter { keys, limits, outcomes }))
@@ -266,6 +271,7 @@ impl<'a> PackPass<'a> {
         }
         let (mut new, n_removed) = self.fill_pack(group, head, filter, Output::Write)?;
         let pack = new.finish()?;
+replacement::check_count(&segments, &new, n_removed)?;
         // Syncing and verifying may have taken long, so the caller gets a last chance to stop.
         self.check()?;
         if !swap(&segments, &new, &pack)? {
@@ -452,6 +458,10 @@ impl Filter {
         }
         let is_purged = record.offset < self.limits.purge_to && record.is_delete_marker();
         if is_purged {
+            debug_assert!(
+                record.offset.next() < self.limits.limit,
+                "a copy would lack the last record, by which it recognizes its source"
+            );
             head.purged_to = head.purged_to.max(record.offset.next());
         }
         is_purged

@@ -63,6 +63,7 @@ impl LogCopy {
     }
 
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
+        debug_assert!(!self.is_stale_for(frames), "the copy would keep keys that are deleted");
         // The peer's active segment is compressed here, too. The peer will soon pack it, whereas this node packs
         // nothing until all logs are copied.
         if self.receiver.compresses {

@@ -75,6 +75,8 @@ pub(crate) struct RetentionEnforcer {
     last_check: Option<(Instant, Retention, Option<Offset>)>,
     /// [`KeepFrom::for_size`] at the last check.
     last_for_size: Offset,
+    /// Whether the last removal has failed its safety check, which is logged once.
+    has_failed_check: bool,
     /// The log start offset after the latest removal.
     pub(crate) removed_to: Offset,
 }
@@ -89,6 +91,7 @@ impl Default for RetentionEnforcer {
             started: Instant::now(),
             last_check: None,
             last_for_size: Offset(0),
+            has_failed_check: false,
             removed_to: Offset(0),
         }
     }
@@ -163,9 +166,20 @@ impl RetentionEnforcer {
         };
         let kept: Vec<SegmentFacts> = segments.iter().map(facts).collect();
         let stable = kept.iter().map(|kept| kept.next).take_while(|next| *next <= keep_from.stable);
-        if let Some(new_start) =
-            retention.new_start(&kept, now_us, keep_from.for_size).min(stable.last())
-        {
+        let stable = stable.last();
+        let start_for = |for_size| retention.new_start(&kept, now_us, for_size).min(stable);
+        let check = |start| retention.check_start(&kept, now_us, start);
+        let mut new_start = start_for(keep_from.for_size);
+        let failure = new_start.and_then(|start| check(start).err());
+        if let Some(failure) = failure {
+            if !self.has_failed_check {
+                tracing::error!("retention is held up: {failure}");
+            }
+            // The limit of age still applies if only that of size is at fault.
+            new_start = start_for(Offset(0)).filter(|start| check(*start).is_ok());
+        }
+        self.has_failed_check = failure.is_some();
+        if let Some(new_start) = new_start {
             let lowest = log.truncate_before(new_start)?;
             self.removed_to = lowest;
             let gone = &kept[..kept[..kept.len() - 1].partition_point(|kept| kept.next <= lowest)];

@@ -47,6 +47,8 @@ pub(in crate::log) struct PackWriter {
     frames: Vec<u8>,
     /// If above `block_start`: the end of a lost block that may still grow.
     lost_end: Offset,
+    /// The tombstones that have become lost offsets. The head doesn't count them as records.
+    pub(in crate::log) n_tombstones: u64,
     /// The end of the file, which isn't written yet.
     unwritten: Vec<u8>,
     n_written: u64,
@@ -82,6 +84,7 @@ impl PackWriter {
             n_block_records: 0,
             frames: Vec::new(),
             lost_end: head.base,
+            n_tombstones: 0,
             unwritten: Vec::new(),
             n_written: HEAD_BYTES,
             flushes_itself: true,
@@ -101,8 +104,10 @@ impl PackWriter {
 
     /// Adds a record after all others. The offsets in between count as removed.
     pub(in crate::log) fn put(&mut self, record: &RecordRef<'_>, frame: &[u8]) -> io::Result<()> {
+        debug_assert!(record.offset >= self.head.end, "the pack's records would be out of order");
         // A lost block is copied as a tombstone for each offset, and after compaction those may be millions.
         if record.record_type == TYPE_LOST && self.head.compacted_to > Offset(0) {
+            self.n_tombstones += 1;
             self.put_lost(record.offset..record.offset.next())?;
             self.note_time(record.timestamp_us.unwrap_or(0));
             return Ok(());
@@ -124,6 +129,7 @@ impl PackWriter {
     /// Adds a stored batch as a block of its own, without expanding it.
     pub(in crate::log) fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()> {
         let batch = &stored.batch;
+        debug_assert!(batch.offset >= self.head.end, "the pack's records would be out of order");
         self.extend_to(batch.offset);
         self.end_block()?;
         self.frames.extend_from_slice(stored.bytes);

@@ -122,6 +122,21 @@ fn it_checks_as_soon_as_the_limit_of_size_has_more_to_remove() {
 }
 
 #[test]
+fn a_removal_that_no_limit_justifies_is_left_undone() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let log = open(&dir);
+    fill(&log);
+    let (mut enforcer, _, retention) = enforcer(&log, Some(Duration::from_secs(3600)), Some(4096));
+    let reading = ClockReading { wall_us: NOW_US, running: Duration::ZERO };
+    // The last 4 records don't fill the limit, and the last 12 do.
+    for (for_size, lowest) in [(16, 0), (8, 8)] {
+        let keep_from = KeepFrom { for_size: Offset(for_size), ..FITS };
+        enforcer.check(&log, retention, keep_from, reading).expect("no failure");
+        assert_eq!(log.lowest_offset(), Offset(lowest));
+    }
+}
+
+#[test]
 fn it_checks_when_the_log_starts_a_segment() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = open(&dir);
