@@ -49,7 +49,7 @@ prove *NAMES:
 
 # All harnesses in numbers that take hours: 10,000 kills, 20,000 power cuts, every bit, range and cut.
 soak *NAMES:
-    cargo build --release --locked
+    cargo build --profile soak --locked
     tests/harness/prove soak {{ NAMES }}
 
 # The end-to-end checks, or only those named: `just e2e tokens_decide_who_gets_in`.
