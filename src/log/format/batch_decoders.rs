@@ -12,8 +12,8 @@ use super::compression;
 /// Java's clients write snappy in the xerial format: these magic bytes, two version numbers, and then blocks.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
-/// Replaces the content of `out` with the records. A batch passes through this function before it is stored and whenever
-/// it is expanded, so a log can read each batch that it has accepted.
+/// Replaces the content of `out` with the records. A batch passes through this function before it is stored and
+/// whenever it is expanded, so a log can read each batch that it has accepted.
 pub(crate) fn decompress(
     codec: BatchCodec,
     bytes: &[u8],

@@ -271,7 +271,7 @@ impl<'a> PackPass<'a> {
         }
         let (mut new, n_removed) = self.fill_pack(group, head, filter, Output::Write)?;
         let pack = new.finish()?;
-replacement::check_count(&segments, &new, n_removed)?;
+        replacement::check_count(&segments, &new, n_removed)?;
         // Syncing and verifying may have taken long, so the caller gets a last chance to stop.
         self.check()?;
         if !swap(&segments, &new, &pack)? {

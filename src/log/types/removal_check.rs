@@ -2,9 +2,7 @@
 
 /// A removal would have lost records, and was left undone. The caller reports that, and goes on with other logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "a safety check has kept the records, because {0}. This is probably a bug in proglog"
-)]
+#[error("a safety check has kept the records, because {0}. This is probably a bug in proglog")]
 pub(crate) struct UnsafeRemoval(&'static str);
 
 /// Fails unless the removal `is_safe`. `otherwise` says what is wrong then.

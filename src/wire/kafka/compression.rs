@@ -35,8 +35,8 @@ pub(super) fn decompress(codec: i16, bytes: &[u8], max_bytes: usize) -> Result<V
     })
 }
 
-/// Calls `work` with the decompressed records, if they have at most [`MAX_AHEAD_BYTES`]. Their buffer is reused, because
-/// a new one would take fresh pages from the system each time, which costs more than a copy.
+/// Calls `work` with the decompressed records, if they have at most [`MAX_AHEAD_BYTES`]. Their buffer is reused,
+/// because a new one would take fresh pages from the system each time, which costs more than a copy.
 pub(super) fn with_decompressed<T>(
     codec: BatchCodec,
     bytes: &[u8],
