@@ -18,8 +18,7 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
     let topics = TopicDefaults {
         n_partitions: 1,
         auto_create: false,
-        // Compression runs on threads, which a seed doesn't determine.
-        compresses_fetches: false,
+        compresses_fetches: true,
         settings: LogSettings::default(),
         syncs_appends: true,
         max_timestamp_ahead: None,

@@ -19,6 +19,11 @@ impl Background {
         pause: Duration,
         work: impl FnMut() + Send + 'static,
     ) -> io::Result<()> {
+        #[cfg(feature = "simulation")]
+        if turmoil::in_simulation() {
+            tokio::spawn(repeat_in_simulation(pause, work));
+            return Ok(());
+        }
         let thread = PeriodicThread::start(name, pause, work)?;
         self.0.lock().push(thread);
         Ok(())
@@ -27,6 +32,15 @@ impl Background {
     /// Takes the threads, for dropping them where waiting for their work may block.
     pub(crate) fn take(&self) -> Background {
         Background(Mutex::new(mem::take(&mut self.0.lock())))
+    }
+}
+
+/// A seed doesn't determine when a thread runs, so a simulation uses a task. It ends with its simulated machine.
+#[cfg(feature = "simulation")]
+async fn repeat_in_simulation(pause: Duration, mut work: impl FnMut()) {
+    loop {
+        work();
+        tokio::time::sleep(pause).await;
     }
 }
 

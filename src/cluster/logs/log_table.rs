@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use crate::cluster::health::monitor::Health;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::protocol::protocol_of;
-use crate::cluster::runtime::machine::now_us;
+use crate::cluster::runtime::machine::{may_sleep, now_us};
 use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
@@ -56,6 +56,18 @@ impl NodeLogs {
 
     fn replica(&self) -> &Replica {
         self.member.consensus.replica()
+    }
+
+    /// Blocks until a request has its result. A simulation can't block, so there the response is lost.
+    fn wait_for<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = Result<T, ServiceError>> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        if may_sleep() {
+            return self.runtime.block_on(request);
+        }
+        self.runtime.spawn(request);
+        Err(ServiceError::AnswerLost)
     }
 
     pub(super) fn applied(&self, name: &LogName, id: LogId) -> Result<Arc<AppliedLog>, LogError> {
@@ -145,7 +157,8 @@ impl LogTable for NodeLogs {
     }
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Result<(), ServiceError> {
-        self.runtime.block_on(self.member.commit_as_leader(term, change))
+        let member = self.member.clone();
+        self.wait_for(async move { member.commit_as_leader(term, change).await })
     }
 }
 
@@ -243,7 +256,8 @@ impl RetainedLog for NodeLog<'_> {
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let log = (self.log.name.clone(), self.log.id);
-        match self.table.runtime.block_on(self.table.member.truncate_before(log, offset)) {
+        let member = self.table.member.clone();
+        match self.table.wait_for(async move { member.truncate_before(log, offset).await }) {
             Ok(lowest) => Ok(lowest),
             Err(ServiceError::Failed(error)) => Err(error),
             Err(_) => Err(LogError::NoLeader),

@@ -7,8 +7,9 @@ use std::mem;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 
+use super::blocking::spawn_blocking;
 use super::partition_read::Found;
 use crate::log::BatchCodec;
 use crate::service::ServiceError;

@@ -14,8 +14,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 
+use super::blocking::spawn_blocking;
 use crate::log::BatchCodec;
 use crate::wire::kafka::batch::RecordBatch;
 

@@ -34,6 +34,7 @@
 //!   for an abort.
 
 mod api;
+mod blocking;
 mod broker;
 mod call;
 mod client_codecs;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use tokio::task::spawn_blocking;
 
 use super::stored_batches;
 use crate::log::{Appended, LogError, LogName, MAX_CREATED_BYTES, Offset, ProducerError};
 use crate::server::admission::Action;
+use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;

@@ -1,0 +1,14 @@
+//! Runs compression and decompression away from the threads that serve connections.
+
+use tokio::task::{self, JoinHandle};
+
+/// Like [`task::spawn_blocking`]. A simulation uses a task instead, since a seed doesn't determine when a thread ends.
+pub(super) fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
+    #[cfg(feature = "simulation")]
+    if turmoil::in_simulation() {
+        return task::spawn(async move { work() });
+    }
+    task::spawn_blocking(work)
+}
