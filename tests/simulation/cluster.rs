@@ -174,6 +174,7 @@ impl Cluster {
 
     pub(crate) fn order(&self, name: &str, order: Order) {
         self.world.state().hosts.get_mut(name).expect("a host").orders.push_back(order);
+        self.world.state().has_work.notify_waiters();
     }
 
     /// The log of a node that runs.

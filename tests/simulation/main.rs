@@ -16,6 +16,7 @@
 //! many there are.
 
 mod bucket;
+mod calls;
 mod cases;
 mod clients;
 mod cluster;

@@ -21,12 +21,12 @@ use crate::history::Batch;
 use crate::reading::read_from;
 use crate::runs::note;
 use crate::world::{Order, World, now};
-use crate::{bucket, clients, compaction, transacting};
+use crate::{bucket, calls, clients, compaction, transacting};
 
 pub(crate) const PORT: u16 = 8401;
 
-/// How often a node looks for orders.
-pub(crate) const ORDER_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause before each order, so that one which is repeated doesn't spin.
+const ORDER_PAUSE: Duration = Duration::from_millis(20);
 
 /// Segments are small, so that there are many.
 const SEGMENT_BYTES: u64 = 4096;
@@ -121,15 +121,16 @@ pub(crate) async fn run(
     let owners = world.state().owners.clone();
     tokio::spawn(owners.call(node.logs(), world.clone()));
     tokio::spawn(compaction::run(node.logs(), world.clone()));
-    spawn_local(bucket::serve_calls(name, node.logs(), world.clone()));
+    spawn_local(calls::serve_calls(name, node.logs(), world.clone()));
     transacting::serve(name, &node, world.clone()).await?;
     follow_orders(name, &node, &world).await
 }
 
 async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoil::Result {
     let owners = world.state().owners.clone();
+    let has_work = Arc::clone(&world.state().has_work);
     loop {
-        sleep(ORDER_INTERVAL).await;
+        sleep(ORDER_PAUSE).await;
         let order = world.state().hosts.get_mut(name).expect("a host").orders.pop_front();
         match order {
             Some(Order::Read) if !world.state().is_busy && !owners.check(&node.logs()).await => {
@@ -167,7 +168,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
             Some(Order::Change(change)) => {
                 let _ = node.log().change_cluster(change).await;
             }
-            None => {}
+            None => has_work.notified().await,
         }
     }
 }

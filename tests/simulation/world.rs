@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use proglog::cluster::ClusterLog;
 use proglog::service::ClusterChange;
+use tokio::sync::Notify;
 
 use crate::bucket::Backup;
+use crate::calls::Call;
 use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
 use crate::log_owner::N_LOGS;
 use crate::memory_disk::MemoryDisk;
@@ -28,6 +30,10 @@ pub(crate) struct World(Arc<Mutex<State>>);
 pub(crate) struct State {
     pub(crate) random: Random,
     pub(crate) hosts: BTreeMap<&'static str, Host>,
+    /// The test's calls that each node has yet to begin.
+    pub(crate) calls: BTreeMap<&'static str, Vec<Call>>,
+    /// Wakes the nodes after the test has added a call or an order.
+    pub(crate) has_work: Arc<Notify>,
     /// Whether clients send calls.
     pub(crate) is_busy: bool,
     pub(crate) n_acknowledged: u64,
@@ -104,6 +110,8 @@ impl World {
         World(Arc::new(Mutex::new(State {
             random: Random::new(seed),
             hosts: names.iter().map(host).collect(),
+            calls: BTreeMap::new(),
+            has_work: Arc::default(),
             is_busy: true,
             n_acknowledged: 0,
             owners: Owners::new(N_LOGS),

@@ -15,7 +15,7 @@ use turmoil::net::TcpListener;
 
 use super::checks::{is_fenced, name_of, read_whole};
 use super::requests::Health;
-use super::serve_calls;
+use crate::calls::serve_calls;
 use crate::cluster::Cluster;
 use crate::history::Records;
 use crate::memory_disk::MemoryDisk;
