@@ -247,7 +247,8 @@ impl Cluster {
             cluster.world.state().hosts[leader].end.is_some()
         });
         self.world.check()?;
-        for name in &self.names {
+        for name in self.names.clone() {
+            self.demand_topics(name);
             self.order(name, Order::Read);
         }
         self.run_until("all nodes respond", |cluster| {

@@ -38,6 +38,13 @@ impl Cluster {
         }
     }
 
+    /// Lets time pass until all nodes vote, and this one leads.
+    pub(crate) fn make_leader(&mut self, name: &'static str) {
+        self.complete();
+        let order = Order::Change(ClusterChange::Lead(Some(name.to_owned())));
+        self.run_until_ordered("the leadership is transferred", order, |it| it.leads(name));
+    }
+
     /// Lets time pass until a node with an old WAL follows again or is rejected, and gives it a new disk if it
     /// hasn't started.
     pub(crate) fn replace_if_damaged(&mut self, name: &'static str) {

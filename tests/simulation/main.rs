@@ -4,13 +4,14 @@
 //! - `random_faults`: many clusters, each with faults of its own
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
 //! - `transacting`: transactions through Kafka's protocol, in a case of their own and amid the random faults
+//! - `size_limits`: topics whose records are removed by size, by compaction and by DeleteRecords
 //! - `bucket`: clusters that keep a backup in a faulty bucket, and evict their records
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
 //!
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
 //! `server`, with their `firewall`, their `clients`, the `owners` of named logs and one log with `compaction`; the
 //! `reading` of whole logs; the `world` that they share with the test; and the `entropy` that the seed determines.
-//! `runs` starts a process for each cluster.
+//! The test makes `calls` on nodes, and requests with the `kafka_client`. `runs` starts a process for each cluster.
 //!
 //! For `random_faults` and `bucket::random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how
 //! many there are.
@@ -33,6 +34,7 @@ mod history;
 #[path = "../support/kafka/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "only `transactions` needs a part of it")]
 mod kafka;
+mod kafka_client;
 #[path = "../support/key_updates.rs"]
 mod key_updates;
 #[path = "../support/log_owner.rs"]
@@ -48,6 +50,7 @@ mod random_faults;
 mod reading;
 mod runs;
 mod server;
+mod size_limits;
 mod standstills;
 mod transacting;
 #[path = "../support/transactions/mod.rs"]

@@ -59,6 +59,18 @@ pub(crate) fn pick<T: Copy>(cluster: &mut Cluster, from: &[T]) -> T {
     from[cluster.random.within(0..=from.len() as u64 - 1) as usize]
 }
 
+pub(crate) fn shuffled<T, const N: usize>(cluster: &mut Cluster, mut items: [T; N]) -> [T; N] {
+    for last in 1..N {
+        items.swap(last, cluster.random.within(0..=last as u64) as usize);
+    }
+    items
+}
+
+pub(crate) fn run_for_random(cluster: &mut Cluster, max_ms: u64) {
+    let time = Duration::from_millis(cluster.random.within(0..=max_ms));
+    cluster.run_for(time);
+}
+
 /// Something goes wrong for a while. Often a person changes the cluster meanwhile. Returns whether that was a removal,
 /// which may still be in flight.
 fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
@@ -74,6 +86,8 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
         cluster.run_for(REMOVAL_WAIT);
         cluster.complete();
     }
+    cluster.begin_random_steps();
+    run_for_random(cluster, 300);
     inflict(cluster, fault, victim, other);
     let is_removing = change(cluster, fault, victim, other);
     let time = Duration::from_millis(cluster.random.within(100..=6000));
@@ -88,6 +102,11 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     cluster.complete();
     if !is_removing {
         cluster.demand_catching_up();
+        if matches!(fault, Fault::LostDisk | Fault::OldDisk | Fault::OldWal) {
+            // Retention then goes by a copy that has come as a snapshot.
+            cluster.make_leader(victim);
+        }
+        cluster.demand_topics(victim);
     }
     is_removing
 }
@@ -167,6 +186,7 @@ pub(crate) fn live(seed: u64) -> Outcome {
         if seed.is_multiple_of(4) { &["a", "b", "c", "d", "e"] } else { &["a", "b", "c"] };
     let mut cluster = Cluster::new(seed, names);
     cluster.start_transactions(400);
+    cluster.start_random_topics();
     cluster.run_until_appended(5);
     let mut is_removing = false;
     for _ in 0..N_ROUNDS {

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
-use crate::{bucket, cases, random_faults, standstills, transacting};
+use crate::{bucket, cases, random_faults, size_limits, standstills, transacting};
 
 /// A summary of what the clients of a cluster were told, or what was wrong.
 pub(crate) type Outcome = Result<String, String>;
@@ -14,7 +14,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 23] = [
+const SIMULATIONS: [(&str, Simulation); 25] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -31,6 +31,8 @@ const SIMULATIONS: [(&str, Simulation); 23] = [
     ("blocked follower", standstills::blocked_follower),
     ("blocked leader", standstills::blocked_leader),
     ("transactions", transacting::failovers_and_snapshots),
+    ("bursts", size_limits::cases::bursts),
+    ("replaced leader", size_limits::cases::replaced_leader),
     ("random faults with a bucket", bucket::random_faults::live),
     ("new writer", bucket::cases::new_writer),
     ("late root", bucket::cases::late_root),

@@ -6,11 +6,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use proglog::cli::simulation::serve_kafka;
 use proglog::cluster::simulation::{Machine, start_node_behind, start_node_with_bucket};
 use proglog::cluster::{ClusterLog, Node, NodeConfig, Peer, Seeds, Timing};
 use proglog::log::{LogConfig, LogError, LogName};
 use proglog::service::{
-    CommitLog, DiskUse, DiskWatch, Offset, ProgressNote, ServiceError, Watermarks,
+    CommitLog, DiskUse, DiskWatch, Offset, Packing, ProgressNote, Retention, ServiceError,
+    Watermarks,
 };
 use tokio::task::spawn_local;
 use tokio::time::sleep;
@@ -21,12 +23,18 @@ use crate::history::Batch;
 use crate::reading::read_from;
 use crate::runs::note;
 use crate::world::{Order, World, now};
-use crate::{bucket, calls, clients, compaction, transacting};
+use crate::{bucket, calls, clients, compaction, kafka_client, transacting};
 
 pub(crate) const PORT: u16 = 8401;
 
 /// The pause before each order, so that one which is repeated doesn't spin.
 const ORDER_PAUSE: Duration = Duration::from_millis(20);
+
+/// The longest time between the start of a node and that of its packer.
+pub(crate) const MAX_PACKER_DELAY: Duration = Duration::from_secs(8);
+
+/// The time between sealing a segment and compacting it.
+pub(crate) const COMPACTION_DELAY: Duration = Duration::from_secs(4);
 
 /// Segments are small, so that there are many.
 const SEGMENT_BYTES: u64 = 4096;
@@ -122,8 +130,22 @@ pub(crate) async fn run(
     tokio::spawn(owners.call(node.logs(), world.clone()));
     tokio::spawn(compaction::run(node.logs(), world.clone()));
     spawn_local(calls::serve_calls(name, node.logs(), world.clone()));
-    transacting::serve(name, &node, world.clone()).await?;
+    spawn_local(transacting::look_after(name, node.logs(), world.clone()));
+    let kafka = TcpListener::bind((Ipv4Addr::UNSPECIFIED, kafka_client::PORT)).await?;
+    spawn_local(serve_kafka(&node, kafka));
+    node.log().retain(Retention::default())?;
+    tokio::spawn(start_packer(node.log(), world.clone()));
     follow_orders(name, &node, &world).await
+}
+
+/// Starts the packer late, as if it were busy with another log, so that retention meets records which wait for it.
+async fn start_packer(log: Arc<ClusterLog>, world: World) {
+    let delay_ms = world.state().random.within(0..=MAX_PACKER_DELAY.as_millis() as u64);
+    sleep(Duration::from_millis(delay_ms)).await;
+    let mut packing = Packing::default();
+    packing.delay = COMPACTION_DELAY;
+    packing.memory_bytes = 1 << 16;
+    log.pack(packing).expect("a simulation starts no thread");
 }
 
 async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoil::Result {

@@ -1,31 +1,24 @@
 //! The workload of `transactions` in a simulated cluster. Its clients run on a machine of their own, which never fails
-//! and reaches every node. Each node also reads, packs and truncates its own copy of the outputs.
+//! and reaches every node. Each node also reads and truncates its own copy of the outputs.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proglog::cli::simulation::serve_kafka;
-use proglog::cluster::simulation::pack;
-use proglog::cluster::{ClusterLogSet, Node};
-use proglog::log::{LogName, PackOptions};
+use proglog::cluster::ClusterLogSet;
+use proglog::log::LogName;
 use proglog::service::{CommitLog, Offset, ServiceError};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::task::{JoinSet, spawn_local};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use turmoil::net::{TcpListener, TcpStream};
 
 use crate::cases::{THREE, begin, run};
 use crate::cluster::Cluster;
+use crate::kafka_client::{Client, Simulated};
 use crate::memory_disk::End;
 use crate::reading::read_from;
 use crate::runs::Outcome;
-use crate::transactions::{self, Ledger, N_TASKS, Network, Output, Plan, Workload};
+use crate::transactions::{self, Ledger, N_TASKS, Output, Plan, Workload, requests};
 use crate::world::World;
-
-const PORT: u16 = 9092;
 
 /// The offsets that a truncation usually leaves of the output that isn't compacted.
 const KEPT_OFFSETS: u64 = 200;
@@ -41,33 +34,12 @@ pub(crate) struct Transacting {
     reached: BTreeMap<&'static str, [u64; 2]>,
 }
 
-#[derive(Clone)]
-struct Simulated(Vec<&'static str>);
-
-impl Network for Simulated {
-    type Connection = TcpStream;
-
-    async fn connect(&self, server: usize) -> io::Result<TcpStream> {
-        timeout(Simulated::TIMEOUT, TcpStream::connect((self.0[server % self.0.len()], PORT)))
-            .await?
-    }
-
-    async fn exchange(stream: &mut TcpStream, frame: &[u8]) -> io::Result<Vec<u8>> {
-        let exchange = async {
-            stream.write_all(frame).await?;
-            let mut response = vec![0; stream.read_u32().await? as usize];
-            stream.read_exact(&mut response).await.map(|_| response)
-        };
-        timeout(Simulated::TIMEOUT, exchange).await?
-    }
-
-    async fn sleep(time: Duration) {
-        sleep(time).await;
-    }
-}
-
 /// Runs the workload until it is ended, and then its last check.
 async fn run_clients(world: World, workload: Arc<Workload>, network: Simulated) -> turmoil::Result {
+    // The results get no size limit here, so that only a truncation may raise their log start offset.
+    let results =
+        requests::create_topic_with(Output::Results.topic(), &[("segment.bytes", "8192")]);
+    Client::new(network.clone()).call(&results).await;
     let mut tasks = JoinSet::new();
     for task in 0..N_TASKS {
         let (workload, network) = (Arc::clone(&workload), network.clone());
@@ -79,31 +51,15 @@ async fn run_clients(world: World, workload: Arc<Workload>, network: Simulated) 
     std::future::pending().await
 }
 
-/// Serves Kafka's protocol on a node and looks after its outputs, once there is a workload.
-pub(crate) async fn serve(name: &'static str, node: &Node, world: World) -> io::Result<()> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
-    let (served, logs) = (serve_kafka(node, listener), node.logs());
-    spawn_local(async move {
-        let started = || world.state().transacting.as_ref().map(|it| Arc::clone(&it.workload));
-        let workload = loop {
-            match started() {
-                Some(workload) => break workload,
-                None => sleep(Duration::from_secs(1)).await,
-            }
-        };
-        spawn_local(served);
-        look_after(name, &logs, &world, &workload).await;
-    });
-    Ok(())
-}
-
-async fn look_after(name: &'static str, logs: &ClusterLogSet, world: &World, workload: &Workload) {
+/// Reads and truncates a node's outputs, once there is a workload.
+pub(crate) async fn look_after(name: &'static str, logs: ClusterLogSet, world: World) {
     loop {
         let pause = Duration::from_secs(world.state().pause_factor);
         sleep(pause).await;
+        let workload = world.state().transacting.as_ref().map(|it| Arc::clone(&it.workload));
+        let Some(workload) = workload else { continue };
         for output in Output::BOTH {
-            let shrinks = world.state().random.happens(25);
-            let step = step(name, logs, output, shrinks, (world, workload));
+            let step = step(name, &logs, output, &world, &workload);
             // Any call may fail.
             if let Ok(Ok(end)) = timeout(Duration::from_secs(2), step).await {
                 let mut state = world.state();
@@ -114,21 +70,16 @@ async fn look_after(name: &'static str, logs: &ClusterLogSet, world: &World, wor
     }
 }
 
-/// Does the work of a server's packer or retention if `shrinks`. Then reads the output, and returns how far it got.
+/// Sometimes truncates the results. Then reads the output, and returns how far it got.
 async fn step(
     name: &str,
     logs: &ClusterLogSet,
     output: Output,
-    shrinks: bool,
-    (world, workload): (&World, &Workload),
+    world: &World,
+    workload: &Workload,
 ) -> Result<u64, ServiceError> {
     let log = logs.get(&LogName::new(output.topic()).expect("a name"), None).await?;
-    if shrinks && output == Output::Totals {
-        let mut options = PackOptions::default();
-        options.compact = true;
-        options.memory_bytes = 1 << 16;
-        pack(logs, log.id(), options).await?;
-    } else if shrinks {
+    if output == Output::Results && world.state().random.happens(25) {
         let kept_offsets = world.state().transacting.as_ref().expect("a workload").kept_offsets;
         let before = log.append_offset().0.saturating_sub(kept_offsets);
         world.allow_truncation(output.topic(), before);

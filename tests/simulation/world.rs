@@ -15,6 +15,7 @@ use crate::log_owner::N_LOGS;
 use crate::memory_disk::MemoryDisk;
 use crate::owners::Owners;
 use crate::random::Random;
+use crate::size_limits::LimitedTopic;
 use crate::transacting::Transacting;
 
 /// The longest time that a call takes which may wait for an intact disk.
@@ -40,6 +41,8 @@ pub(crate) struct State {
     pub(crate) owners: Owners,
     /// `None` in a simulation without transactions.
     pub(crate) transacting: Option<Transacting>,
+    /// Empty in a simulation without size limits.
+    pub(crate) topics: Vec<LimitedTopic>,
     /// `None` in a simulation without a bucket.
     pub(crate) backup: Option<Backup>,
     /// The clients' pauses are this many times as long as usual.
@@ -116,6 +119,7 @@ impl World {
             n_acknowledged: 0,
             owners: Owners::new(N_LOGS),
             transacting: None,
+            topics: Vec::new(),
             backup: None,
             pause_factor: 1,
             truncations: BTreeMap::new(),

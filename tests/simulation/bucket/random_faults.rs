@@ -12,7 +12,7 @@ use super::requests::Health;
 use crate::cases::THREE;
 use crate::cluster::Cluster;
 use crate::memory_disk::End;
-use crate::random_faults::{Fault, inflict, pick, run_seeds};
+use crate::random_faults::{Fault, inflict, pick, run_for_random, run_seeds, shuffled};
 use crate::runs::{Outcome, note};
 use crate::world::Order;
 
@@ -46,18 +46,6 @@ struct Counts {
     n_cold_results: usize,
 }
 
-fn shuffled<T, const N: usize>(cluster: &mut Cluster, mut items: [T; N]) -> [T; N] {
-    for last in 1..N {
-        items.swap(last, cluster.random.within(0..=last as u64) as usize);
-    }
-    items
-}
-
-fn run_for_random(cluster: &mut Cluster, max_ms: u64) {
-    let time = Duration::from_millis(cluster.random.within(0..=max_ms));
-    cluster.run_for(time);
-}
-
 fn drill(cluster: &Cluster, counts: &mut Counts) {
     counts.cuts.insert(cluster.drill()[&LogName::default()].offsets.end);
 }
@@ -65,6 +53,7 @@ fn drill(cluster: &Cluster, counts: &mut Counts) {
 fn read_through(cluster: &mut Cluster, node: &'static str, counts: &mut Counts) {
     counts.n_cold_records += cluster.demand_records(node);
     counts.n_cold_results += cluster.demand_results(node);
+    cluster.demand_topics(node);
 }
 
 /// A node fails, often amid a flush. Afterwards the backup has to continue, and that node has to serve all records.
@@ -74,6 +63,7 @@ fn round(cluster: &mut Cluster, fault: Fault, health: Health, counts: &mut Count
     run_for_random(cluster, 1500);
     let asked = pick(cluster, &THREE);
     cluster.begin_call(asked, async |logs| flush_bucket(&logs).await);
+    cluster.begin_random_steps();
     run_for_random(cluster, 800);
     let is_leader = matches!(fault, Fault::CutOff | Fault::Delayed) || cluster.random.happens(50);
     let victim = if is_leader { cluster.wait_for_leader() } else { pick(cluster, &THREE) };
@@ -92,6 +82,9 @@ fn round(cluster: &mut Cluster, fault: Fault, health: Health, counts: &mut Count
     drill(cluster, counts);
     cluster.heal();
     cluster.demand_progress();
+    if matches!(fault, Fault::LostDisk) {
+        cluster.make_leader(victim);
+    }
     drill(cluster, counts);
     cluster.set_bucket_health(Health::Healthy);
     cluster.demand_commits(1);
@@ -118,6 +111,7 @@ pub(crate) fn live(seed: u64) -> Outcome {
     let mut counts = Counts::default();
     counts.leaders.insert(cluster.wait_for_leader());
     cluster.start_transactions(1000);
+    cluster.start_random_topics();
     cluster.demand_commits(1);
     let faults = shuffled(&mut cluster, FAULTS);
     for (faults, health) in faults.into_iter().zip(shuffled(&mut cluster, HEALTHS)) {

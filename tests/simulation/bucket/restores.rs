@@ -87,6 +87,9 @@ impl Cluster {
         let default = &logs[&LogName::default()];
         self.world.see_start(LogName::default().as_str(), default.offsets.start);
         self.see_default("a restore", default.clone());
+        for topic in self.topics() {
+            logs.get(&topic.name()).inspect(|content| topic.see_restored(content));
+        }
         let Some(workload) = self.world.state().transacting.as_ref().map(|it| it.workload.clone())
         else {
             return Ok(logs);

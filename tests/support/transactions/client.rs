@@ -14,7 +14,7 @@ pub(super) const OVER: i16 = i16::MIN;
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(30);
 
 /// The errors after which Kafka's clients retry.
-const RETRIABLE: [i16; 9] = [
+pub(crate) const RETRIABLE: [i16; 9] = [
     code::UNKNOWN_TOPIC_OR_PARTITION,
     LEADER_NOT_AVAILABLE,
     code::NOT_LEADER_OR_FOLLOWER,
@@ -36,6 +36,9 @@ pub(crate) trait Network: Clone {
 
     /// How long a client waits for a connection or a response.
     const TIMEOUT: Duration = Duration::from_secs(3);
+
+    /// How long a client waits before it tries the next server.
+    const RETRY_PAUSE: Duration = RETRY_PAUSE;
 
     /// Connects to the server with this number, modulo the number of servers.
     async fn connect(&self, server: usize) -> io::Result<Self::Connection>;
@@ -93,7 +96,7 @@ impl<'a, N: Network> Client<'a, N> {
                 return outcome;
             }
             self.retries_left = self.retries_left.map(|left| left - 1);
-            N::sleep(RETRY_PAUSE).await;
+            N::sleep(N::RETRY_PAUSE).await;
         }
         Err(OVER)
     }

@@ -16,11 +16,11 @@
 //! - `observers`: the readers, the plain appends, and the last check of a run
 //! - `threads` and `commands`: for the real program, the workload over TCP and the reading of directories
 
-mod client;
+pub(crate) mod client;
 pub(crate) mod commands;
 mod ledger;
 mod observers;
-mod requests;
+pub(crate) mod requests;
 #[cfg(test)]
 mod tests;
 pub(crate) mod threads;

@@ -15,12 +15,12 @@ pub(crate) fn input_of(worker: usize) -> String {
 }
 
 /// A request with its length, and the parser of its response.
-pub(super) struct Request<T> {
-    pub(super) frame: Vec<u8>,
-    pub(super) parse: fn(&mut Response) -> Outcome<T>,
+pub(crate) struct Request<T> {
+    pub(crate) frame: Vec<u8>,
+    pub(crate) parse: fn(&mut Response) -> Outcome<T>,
 }
 
-fn request<T>(
+pub(crate) fn request<T>(
     (api, version): (i16, i16),
     body: &Fields,
     parse: fn(&mut Response) -> Outcome<T>,
@@ -46,9 +46,13 @@ pub(super) fn create_topic(topic: &str) -> Request<()> {
         true => vec![("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")],
         false => vec![("retention.bytes", "65536")],
     };
-    let configs = [limit, vec![("segment.bytes", "8192")]].concat();
+    create_topic_with(topic, &[limit, vec![("segment.bytes", "8192")]].concat())
+}
+
+/// Creates a topic with these settings, unless it exists.
+pub(crate) fn create_topic_with(topic: &str, configs: &[(&str, &str)]) -> Request<()> {
     let head = Fields::default().i32(1).string(topic).i32(1).i16(-1).i32(0);
-    let topics = head.array(&configs, |out, (name, value)| out.string(name).string(value));
+    let topics = head.array(configs, |out, (name, value)| out.string(name).string(value));
     request((api::CREATE_TOPICS, 4), &topics.i32(TIMEOUT_MS).i8(0), |response| {
         response.skip_throttle_time().skip(4).string();
         response.outcome().or_else(|it| (it == code::TOPIC_ALREADY_EXISTS).then_some(()).ok_or(it))
@@ -59,7 +63,7 @@ pub(super) fn record(key: &str, value: &str) -> Record {
     Record { key: Some(key.into()), ..Record::of(value.as_bytes()) }
 }
 
-fn produce(id: Option<&str>, topic: &str, batch: &Batch) -> Request<u64> {
+pub(crate) fn produce(id: Option<&str>, topic: &str, batch: &Batch) -> Request<u64> {
     let head = Fields::default().nullable_string(id).i16(-1).i32(TIMEOUT_MS);
     request((api::PRODUCE, 8), &head.partition(topic, 0).bytes(&batch.encode()), |response| {
         response.skip_partition().outcome().map(|()| response.i64().cast_unsigned())
@@ -129,7 +133,7 @@ fn end_of(batches: Vec<u8>) -> u64 {
 }
 
 /// `timestamp` is `EARLIEST` or `LATEST`. The latter gives the end, and not the stable offset.
-pub(super) fn list_offset(topic: &str, timestamp: i64) -> Request<u64> {
+pub(crate) fn list_offset(topic: &str, timestamp: i64) -> Request<u64> {
     let body = Fields::default().i32(-1).i8(0).partition(topic, 0).i32(-1).i64(timestamp);
     request((api::LIST_OFFSETS, 5), &body, |response| {
         outcome_of_partition(response).map(|()| response.skip(8).i64().cast_unsigned())
