@@ -6,25 +6,25 @@ use std::time::Duration;
 use proglog::cluster::ClusterLog;
 use proglog::log::LogName;
 use proglog::service::{self, CommitLog, NewRecord, Offset, ServiceError};
-use tokio::time::sleep;
 
 use crate::history::{Batch, Found, Response};
+use crate::pace::{self, Pace};
 use crate::world::{World, now};
 
 /// The longest pause of a client between two calls.
 const MAX_PAUSE_MS: u64 = 150;
 
-async fn pause(world: &World) {
+async fn pause(world: &World, pace: &Pace) {
     let longest = MAX_PAUSE_MS * world.state().pause_factor;
     let pause = world.state().random.within(0..=longest);
-    sleep(Duration::from_millis(pause)).await;
+    pace.pause(Duration::from_millis(pause)).await;
 }
 
 /// Appends batches whose names begin with `name`. If `expects`, each names the offset that it has to get.
 pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, expects: bool) {
     let mut next = 0;
     for number in 0_u64.. {
-        pause(&world).await;
+        pause(&world, &pace::APPENDS).await;
         if !world.state().is_busy {
             return;
         }
@@ -55,11 +55,10 @@ pub(crate) async fn send(log: &ClusterLog, world: &World, batch: Batch) -> Respo
     response
 }
 
-/// Reads records one after the other, again and again the one that isn't there yet, and sometimes an earlier one.
+/// Reads the first record that the node doesn't have yet, and sometimes an earlier one.
 pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
-    let mut next = log.info().next.0;
     while world.state().is_busy {
-        pause(&world).await;
+        pause(&world, &pace::OTHERS).await;
         if world.state().random.happens(20) {
             let begun = now();
             if let Ok(info) = log.latest_info().await {
@@ -67,6 +66,7 @@ pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
             }
             continue;
         }
+        let next = log.info().next.0;
         let is_earlier = world.state().random.happens(20);
         let offset = if is_earlier { world.state().random.within(0..=next) } else { next };
         let begun = now();
@@ -79,9 +79,6 @@ pub(crate) async fn read(log: Arc<ClusterLog>, world: World) {
             }
             Err(_) => continue,
         };
-        if offset == next && found != Found::Nothing {
-            next += 1;
-        }
         world.read(offset, begun, found);
     }
 }

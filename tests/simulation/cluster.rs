@@ -9,6 +9,7 @@ use turmoil::Sim;
 
 use crate::entropy;
 use crate::memory_disk::{End, MemoryDisk};
+use crate::pace;
 use crate::random::Random;
 use crate::runs::{Outcome, note};
 use crate::server;
@@ -25,6 +26,8 @@ pub(crate) struct Cluster {
     pub(crate) names: Vec<&'static str>,
     pub(crate) world: World,
     pub(crate) random: Random,
+    /// The nodes that took themselves for the leader after the last step.
+    leaders: Vec<&'static str>,
 }
 
 impl Cluster {
@@ -45,7 +48,13 @@ impl Cluster {
             let world = world.clone();
             sim.host(name, move || server::run(name, initial_voters.clone(), world.clone()));
         }
-        Cluster { sim, names: names.to_vec(), world, random: Random::new(!seed) }
+        Cluster {
+            sim,
+            names: names.to_vec(),
+            world,
+            random: Random::new(!seed),
+            leaders: Vec::new(),
+        }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
@@ -56,6 +65,11 @@ impl Cluster {
     pub(crate) fn step(&mut self) {
         self.sim.step().expect("no node ends by itself");
         entropy::set_elapsed(self.elapsed());
+        let leaders = Vec::from_iter(self.names.iter().copied().filter(|name| self.leads(name)));
+        if leaders != self.leaders {
+            self.leaders = leaders;
+            pace::rush();
+        }
         for name in self.names.clone() {
             if self.world.state().hosts[name].disk.has_ended() && self.sim.is_host_running(name) {
                 self.crash(name, End::PowerCut);
@@ -83,6 +97,7 @@ impl Cluster {
     pub(crate) fn run_until_appended(&mut self, n_batches: u64) {
         let enough = self.world.state().n_acknowledged + n_batches;
         self.run_until("appends are acknowledged", |cluster| {
+            pace::APPENDS.hurry(Duration::ZERO);
             cluster.world.state().n_acknowledged >= enough
         });
     }
@@ -154,6 +169,7 @@ impl Cluster {
 
     /// Ends all faults of the network, the disks and the power.
     pub(crate) fn heal(&mut self) {
+        pace::rush();
         let names = self.names.clone();
         for (number, one) in names.iter().enumerate() {
             for other in &names[number + 1..] {
@@ -198,6 +214,7 @@ impl Cluster {
 
     /// Cuts all links of a node.
     pub(crate) fn isolate(&self, name: &str) {
+        pace::rush();
         for other in self.names.iter().filter(|other| **other != name) {
             self.sim.partition(name, *other);
         }

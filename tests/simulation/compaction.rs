@@ -6,9 +6,10 @@ use proglog::cluster::simulation::pack;
 use proglog::cluster::{ClusterLog, ClusterLogSet};
 use proglog::log::{Header, LogName, LogSettings, PackOptions};
 use proglog::service::{Batch, CommitLog, NewRecord, Offset, Record, ScanLimits, ServiceError};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::key_updates::{self, LOG, key_at, value_at};
+use crate::pace;
 use crate::world::World;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -17,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) async fn run(logs: ClusterLogSet, world: World) {
     while world.state().is_busy {
         let number = world.state().random.number();
-        sleep(Duration::from_millis(number % 1000)).await;
+        pace::OTHERS.pause(Duration::from_millis(number % 1000)).await;
         let _ = timeout(TIMEOUT, step(&logs, &world, number / 1000)).await;
     }
 }

@@ -8,6 +8,7 @@ use tokio::time::{sleep, timeout};
 use turmoil::net::TcpStream;
 
 use crate::kafka::Response;
+use crate::pace;
 use crate::transactions::client::{Network, RETRIABLE};
 use crate::transactions::requests::Request;
 
@@ -39,6 +40,10 @@ impl Network for Simulated {
 
     async fn sleep(time: Duration) {
         sleep(time).await;
+    }
+
+    async fn pause(time: Duration) {
+        pace::TRANSACTIONS.pause(time).await;
     }
 }
 

@@ -11,7 +11,8 @@
 //! Helpers: the `cluster`, which `healing` makes whole again and of which `progress` is demanded; its nodes in
 //! `server`, with their `firewall`, their `clients`, the `owners` of named logs and one log with `compaction`; the
 //! `reading` of whole logs; the `world` that they share with the test; and the `entropy` that the seed determines.
-//! The test makes `calls` on nodes, and requests with the `kafka_client`. `runs` starts a process for each cluster.
+//! The test makes `calls` on nodes, and requests with the `kafka_client`, and it sets the clients' `pace`.
+//! `runs` starts a process for each cluster.
 //!
 //! For `random_faults` and `bucket::random_faults`, `PROGLOG_SEED` repeats a cluster, and `PROGLOG_CLUSTERS` sets how
 //! many there are.
@@ -43,6 +44,7 @@ mod log_owner;
 #[allow(dead_code, reason = "these tests need only a part of it")]
 mod memory_disk;
 mod owners;
+mod pace;
 mod progress;
 #[path = "../support/random.rs"]
 mod random;

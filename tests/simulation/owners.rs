@@ -6,9 +6,10 @@ use std::time::Duration;
 use proglog::cluster::ClusterLogSet;
 use proglog::log::{CursorUpdate, Expected, LogId, LogName, LogSettings};
 use proglog::service::{Batch, CommitLog, NewRecord, Offset, Producer, ServiceError};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::log_owner::{Answer, CURSOR, Call, Owner, summary};
+use crate::pace;
 use crate::reading::read_from;
 use crate::world::World;
 
@@ -94,7 +95,7 @@ impl Owners {
                 busy.answer = send(&logs, &busy.owner, &busy.owner.call).await;
             }
             let longest = 200 * world.state().pause_factor;
-            sleep(Duration::from_millis(pause % longest)).await;
+            pace::OTHERS.pause(Duration::from_millis(pause % longest)).await;
         }
     }
 

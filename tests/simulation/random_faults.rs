@@ -8,6 +8,7 @@ use proglog::service::ClusterChange;
 use crate::cluster::Cluster;
 use crate::firewall::MTU;
 use crate::memory_disk::End;
+use crate::pace;
 use crate::runs::{Outcome, Run, note};
 use crate::world::Order;
 
@@ -81,13 +82,12 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     let victim = leader.unwrap_or_else(|| pick(cluster, &names));
     let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     let other = pick(cluster, &others);
-    if is_removing || matches!(fault, Fault::LostDisk | Fault::OldDisk | Fault::OldWal) {
+    if is_removing {
         // A removal may still be in flight. With two nodes left, none of them may be lost.
         cluster.run_for(REMOVAL_WAIT);
         cluster.complete();
     }
     cluster.begin_random_steps();
-    run_for_random(cluster, 300);
     inflict(cluster, fault, victim, other);
     let is_removing = change(cluster, fault, victim, other);
     let time = Duration::from_millis(cluster.random.within(100..=6000));
@@ -113,6 +113,9 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
 
 /// Begins a fault. Some faults concern the link to an `other` node.
 pub(crate) fn inflict(cluster: &mut Cluster, fault: Fault, victim: &'static str, other: &str) {
+    // The fault meets requests in flight.
+    pace::rush();
+    run_for_random(cluster, pace::RUSH.as_millis() as u64);
     let names = cluster.names.clone();
     let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     note(&format!("{:>8} ms: {fault:?} {victim} {other}", cluster.elapsed().as_millis()));
@@ -206,7 +209,7 @@ fn from_environment(name: &str) -> Option<u64> {
 
 /// Runs a simulation with as many seeds as `PROGLOG_CLUSTERS` says, or `n_clusters`, and prints their sums.
 pub(crate) fn run_seeds(simulation: &'static str, n_clusters: u64, n_faults: u64) {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time").as_secs();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time").as_millis() as u64;
     let first = from_environment("PROGLOG_SEED").unwrap_or(now);
     let n_clusters = from_environment("PROGLOG_CLUSTERS").unwrap_or(n_clusters);
     let mut running = VecDeque::new();

@@ -71,7 +71,14 @@ impl Run {
         let output = process.wait_with_output().expect("its output");
         let said = String::from_utf8_lossy(&output.stdout);
         let complaint = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{name}, PROGLOG_SEED={seed}\n{said}\n{complaint}");
+        let command = format!(
+            "{NAME}='{name}' {SEED}={seed} cargo test --locked --features simulation --test simulation \
+             one_simulation -- --ignored --nocapture"
+        );
+        assert!(
+            output.status.success(),
+            "{said}\n{complaint}\nThis command repeats the failure:\n{command}"
+        );
         assert!(said.contains("1 passed"), "the filter matches no test\n{said}");
         let lines = said.lines().filter_map(|line| line.strip_prefix(PREFIX));
         lines.collect::<Vec<_>>().join("\n")

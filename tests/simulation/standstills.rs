@@ -8,6 +8,7 @@ use crate::cases::{THREE, begin, run};
 use crate::cluster::Cluster;
 use crate::firewall::MTU;
 use crate::memory_disk::End;
+use crate::pace;
 use crate::runs::Outcome;
 use crate::world::Order;
 
@@ -47,8 +48,10 @@ pub(crate) fn full_disks(seed: u64) -> Outcome {
         let refusal = cluster.log(name).and_then(|log| log.info().refusal);
         refusal.is_some_and(|refusal| refusal.code() == "disk_nearly_full")
     };
-    cluster
-        .run_until("appends are rejected", |it| it.leader().is_some_and(|name| rejects(it, name)));
+    cluster.run_until("appends are rejected", |it| {
+        pace::APPENDS.hurry(Duration::ZERO);
+        it.leader().is_some_and(|name| rejects(it, name))
+    });
     let leader = cluster.wait_for_leader();
     cluster.crash(leader, End::Killed);
     cluster.sim.bounce(leader);

@@ -9,12 +9,13 @@ use proglog::cluster::ClusterLogSet;
 use proglog::log::LogName;
 use proglog::service::{CommitLog, Offset, ServiceError};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::cases::{THREE, begin, run};
 use crate::cluster::Cluster;
 use crate::kafka_client::{Client, Simulated};
 use crate::memory_disk::End;
+use crate::pace;
 use crate::reading::read_from;
 use crate::runs::Outcome;
 use crate::transactions::{self, Ledger, N_TASKS, Output, Plan, Workload, requests};
@@ -55,7 +56,7 @@ async fn run_clients(world: World, workload: Arc<Workload>, network: Simulated) 
 pub(crate) async fn look_after(name: &'static str, logs: ClusterLogSet, world: World) {
     loop {
         let pause = Duration::from_secs(world.state().pause_factor);
-        sleep(pause).await;
+        pace::OTHERS.pause(pause).await;
         let workload = world.state().transacting.as_ref().map(|it| Arc::clone(&it.workload));
         let Some(workload) = workload else { continue };
         for output in Output::BOTH {
@@ -116,6 +117,7 @@ impl Cluster {
         let workload = self.transacting(|it| Arc::clone(&it.workload));
         let enough = workload.ledger().counts.n_committed + n_commits;
         self.run_until("STANDSTILL: transactions are committed", |_| {
+            pace::TRANSACTIONS.hurry(Duration::ZERO);
             let ledger = workload.ledger();
             ledger.check().unwrap_or_else(|fault| panic!("{fault}"));
             ledger.counts.n_committed >= enough
@@ -127,6 +129,7 @@ impl Cluster {
         self.demand_commits(3);
         let workload = self.transacting(|it| Arc::clone(&it.workload));
         workload.end();
+        pace::rush();
         self.run_until("the last check of transactions", |it| {
             it.transacting(|it| it.ends.is_some())
         });

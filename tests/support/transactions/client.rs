@@ -47,6 +47,11 @@ pub(crate) trait Network: Clone {
     async fn exchange(connection: &mut Self::Connection, frame: &[u8]) -> io::Result<Vec<u8>>;
 
     async fn sleep(time: Duration);
+
+    /// Waits between two transactions, appends or reads. This may take longer than `time`.
+    async fn pause(time: Duration) {
+        Self::sleep(time).await;
+    }
 }
 
 pub(super) struct Client<'a, N: Network> {
@@ -102,7 +107,7 @@ impl<'a, N: Network> Client<'a, N> {
     }
 
     pub(super) async fn pause(&self, random: &mut Random) {
-        N::sleep(Duration::from_millis(random.within(0..=self.workload.plan.max_pause_ms))).await;
+        N::pause(Duration::from_millis(random.within(0..=self.workload.plan.max_pause_ms))).await;
     }
 
     /// Reports an error that no server may give to `who`.
