@@ -44,6 +44,7 @@ pub(crate) async fn append(log: Arc<ClusterLog>, world: World, name: String, exp
 pub(crate) async fn send(log: &ClusterLog, world: &World, batch: Batch) -> Response {
     let records = batch.values(60).into_iter().map(NewRecord::new).collect();
     let sent = service::Batch { records, expected_offset: batch.expected_offset.map(Offset) };
+    let _in_flight = Arc::clone(&world.state().in_flight);
     let call = world.begin_append(batch);
     let response = match log.append(sent).await {
         Ok(appended) => Response::Appended(appended.first_offset.0),

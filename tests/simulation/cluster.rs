@@ -21,12 +21,14 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 /// The nodes run in turns of this length. Shorter ones take the simulation more time than all else.
 const TICK: Duration = Duration::from_millis(4);
 
+const LEADER_CHECK_INTERVAL: Duration = TICK.saturating_mul(10);
+
 pub(crate) struct Cluster {
     pub(crate) sim: Sim<'static>,
     pub(crate) names: Vec<&'static str>,
     pub(crate) world: World,
     pub(crate) random: Random,
-    /// The nodes that took themselves for the leader after the last step.
+    /// The nodes that took themselves for the leader at the last check.
     leaders: Vec<&'static str>,
 }
 
@@ -65,16 +67,33 @@ impl Cluster {
     pub(crate) fn step(&mut self) {
         self.sim.step().expect("no node ends by itself");
         entropy::set_elapsed(self.elapsed());
-        let leaders = Vec::from_iter(self.names.iter().copied().filter(|name| self.leads(name)));
-        if leaders != self.leaders {
-            self.leaders = leaders;
-            pace::rush();
+        if self.elapsed().as_millis().is_multiple_of(LEADER_CHECK_INTERVAL.as_millis()) {
+            self.rush_after_election();
         }
         for name in self.names.clone() {
             if self.world.state().hosts[name].disk.has_ended() && self.sim.is_host_running(name) {
                 self.crash(name, End::PowerCut);
             }
         }
+    }
+
+    fn rush_after_election(&mut self) {
+        let leaders = Vec::from_iter(self.names.iter().copied().filter(|name| self.leads(name)));
+        if leaders.iter().any(|name| !self.leaders.contains(name)) {
+            pace::rush();
+        }
+        self.leaders = leaders;
+    }
+
+    /// Lets time pass in a healed cluster until no append and no change of the cluster is in flight.
+    pub(crate) fn finish_calls(&mut self) {
+        self.run_until("STANDSTILL: all calls return", |cluster| {
+            let state = cluster.world.state();
+            Arc::strong_count(&state.in_flight) == 1
+                && state.hosts.values().all(|host| host.orders.is_empty())
+        });
+        // The leader may still work on a call whose caller has stopped or given up.
+        self.run_for(Duration::from_secs(1));
     }
 
     pub(crate) fn run_for(&mut self, time: Duration) {
@@ -233,7 +252,8 @@ impl Cluster {
             if let Some(leader) = self.leader() {
                 self.order(leader, order.clone());
             }
-            self.run_for(Duration::from_secs(2));
+            let next_order = self.elapsed() + Duration::from_secs(2);
+            self.run_until(what, |cluster| is_so(cluster) || cluster.elapsed() >= next_order);
         }
     }
 
@@ -251,12 +271,14 @@ impl Cluster {
             note(&self.conclude_transactions()?);
         }
         self.world.state().is_busy = false;
-        // The longest that a call waits for a leader or a response.
-        self.run_for(Duration::from_secs(15));
+        self.finish_calls();
         // A membership change may have been in progress for longer than its caller waited.
         self.complete();
         let owners = self.world.state().owners.clone();
-        self.run_until("all calls about named logs have a response", |_| owners.are_settled());
+        self.run_until("all calls about named logs have a response", |_| {
+            pace::OTHERS.hurry(Duration::ZERO);
+            owners.are_settled()
+        });
         // If clients were told something untrue, some nodes may never agree with the others again.
         let leader = self.wait_for_leader();
         self.order(leader, Order::Read);

@@ -26,15 +26,20 @@ impl Cluster {
         while let Some(repair) = self.next_to_heal() {
             assert!(self.elapsed() < end, "{repair:?}: not healed within {:?}", 2 * TIMEOUT);
             match repair {
-                Repair::EmptyDisk(name) => self.lose_disk(name),
+                Repair::EmptyDisk(name) => {
+                    self.lose_disk(name);
+                    // The node has to join before the next check, or it would lose its disk again.
+                    self.run_for(Duration::from_secs(2));
+                }
                 Repair::Vote(change) => {
                     if let Some(leader) = self.leader() {
                         self.order(leader, Order::Change(change));
+                        self.run_for(Duration::from_millis(500));
                     }
                 }
                 Repair::Wait => {}
             }
-            self.run_for(Duration::from_secs(3));
+            self.run_for(Duration::from_millis(500));
         }
     }
 

@@ -39,6 +39,7 @@ mod kafka_client;
 #[path = "../support/key_updates.rs"]
 mod key_updates;
 #[path = "../support/log_owner.rs"]
+#[allow(dead_code, reason = "a simulation has its own number of logs")]
 mod log_owner;
 #[path = "../support/memory_disk.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]

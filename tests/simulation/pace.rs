@@ -10,10 +10,10 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 /// The appends to the default log.
-pub(crate) static APPENDS: Pace = Pace::new(Duration::from_secs(2));
-pub(crate) static TRANSACTIONS: Pace = Pace::new(Duration::from_secs(5));
+pub(crate) static APPENDS: Pace = Pace::new(Duration::from_secs(4));
+pub(crate) static TRANSACTIONS: Pace = Pace::new(Duration::from_secs(10));
 /// The reads, and the calls about named logs.
-pub(crate) static OTHERS: Pace = Pace::new(Duration::from_secs(3));
+pub(crate) static OTHERS: Pace = Pace::new(Duration::from_secs(5));
 
 /// How long all clients are fast after a change.
 pub(crate) const RUSH: Duration = Duration::from_millis(300);

@@ -14,9 +14,6 @@ use crate::world::Order;
 
 const N_ROUNDS: u64 = 8;
 
-/// How long the removal of a node may take that somebody has asked for.
-const REMOVAL_WAIT: Duration = Duration::from_secs(20);
-
 /// How many clusters are simulated at a time.
 const N_AT_ONCE: usize = 3;
 
@@ -72,9 +69,8 @@ pub(crate) fn run_for_random(cluster: &mut Cluster, max_ms: u64) {
     cluster.run_for(time);
 }
 
-/// Something goes wrong for a while. Often a person changes the cluster meanwhile. Returns whether that was a removal,
-/// which may still be in flight.
-fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
+/// Something goes wrong for a while. Often a person changes the cluster meanwhile.
+fn round(cluster: &mut Cluster) {
     let names = cluster.names.clone();
     let fault = pick(cluster, &FAULTS);
     let is_leader = cluster.random.happens(50);
@@ -82,11 +78,6 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     let victim = leader.unwrap_or_else(|| pick(cluster, &names));
     let others: Vec<_> = names.iter().copied().filter(|name| *name != victim).collect();
     let other = pick(cluster, &others);
-    if is_removing {
-        // A removal may still be in flight. With two nodes left, none of them may be lost.
-        cluster.run_for(REMOVAL_WAIT);
-        cluster.complete();
-    }
     cluster.begin_random_steps();
     inflict(cluster, fault, victim, other);
     let is_removing = change(cluster, fault, victim, other);
@@ -100,15 +91,17 @@ fn round(cluster: &mut Cluster, is_removing: bool) -> bool {
     cluster.run_until_appended(5);
     cluster.demand_commits(1);
     cluster.complete();
-    if !is_removing {
-        cluster.demand_catching_up();
-        if matches!(fault, Fault::LostDisk | Fault::OldDisk | Fault::OldWal) {
-            // Retention then goes by a copy that has come as a snapshot.
-            cluster.make_leader(victim);
-        }
-        cluster.demand_topics(victim);
+    if is_removing {
+        // With two nodes left, none of them may be lost in the next round.
+        cluster.finish_calls();
+        cluster.complete();
     }
-    is_removing
+    cluster.demand_catching_up();
+    if matches!(fault, Fault::LostDisk | Fault::OldDisk | Fault::OldWal) {
+        // Retention then goes by a copy that has come as a snapshot.
+        cluster.make_leader(victim);
+    }
+    cluster.demand_topics(victim);
 }
 
 /// Begins a fault. Some faults concern the link to an `other` node.
@@ -191,13 +184,8 @@ pub(crate) fn live(seed: u64) -> Outcome {
     cluster.start_transactions(400);
     cluster.start_random_topics();
     cluster.run_until_appended(5);
-    let mut is_removing = false;
     for _ in 0..N_ROUNDS {
-        is_removing = round(&mut cluster, is_removing);
-    }
-    if is_removing {
-        // As before each round: a node that is removed after the healing would never catch up.
-        cluster.run_for(REMOVAL_WAIT);
+        round(&mut cluster);
     }
     cluster.conclude()
 }

@@ -188,6 +188,7 @@ async fn follow_orders(name: &'static str, node: &Node, world: &World) -> turmoi
                 tokio::spawn(async move { clients::send(&log, &world, batch).await });
             }
             Some(Order::Change(change)) => {
+                let _in_flight = Arc::clone(&world.state().in_flight);
                 let _ = node.log().change_cluster(change).await;
             }
             None => has_work.notified().await,

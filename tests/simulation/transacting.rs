@@ -136,6 +136,7 @@ impl Cluster {
         let ends = self.transacting(|it| it.ends.clone()).expect("a last check")?;
         let has_all = |reached: &[u64; 2]| reached[0] >= ends[0] && reached[1] >= ends[1];
         self.run_until("STANDSTILL: each node reads all transactions", |cluster| {
+            pace::OTHERS.hurry(Duration::ZERO);
             let names = &cluster.names;
             cluster.transacting(|it| {
                 names.iter().all(|name| it.reached.get(name).is_some_and(has_all))

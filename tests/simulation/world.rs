@@ -11,7 +11,6 @@ use tokio::sync::Notify;
 use crate::bucket::Backup;
 use crate::calls::Call;
 use crate::history::{Batch, Found, History, Records, Response, Span, Summary};
-use crate::log_owner::N_LOGS;
 use crate::memory_disk::MemoryDisk;
 use crate::owners::Owners;
 use crate::random::Random;
@@ -23,6 +22,9 @@ pub(crate) const DISK_WAIT: Duration = Duration::from_millis(2);
 
 /// The size of a disk that is far from full.
 pub(crate) const DISK_BYTES: u64 = 1 << 30;
+
+/// With the other logs, these are more than a node keeps open.
+const N_OWNERS: u64 = 8;
 
 /// Clones are the same one.
 #[derive(Clone)]
@@ -38,6 +40,8 @@ pub(crate) struct State {
     /// Whether clients send calls.
     pub(crate) is_busy: bool,
     pub(crate) n_acknowledged: u64,
+    /// Each append and each change of the cluster holds a clone of this, until it returns or its machine stops.
+    pub(crate) in_flight: Arc<()>,
     pub(crate) owners: Owners,
     /// `None` in a simulation without transactions.
     pub(crate) transacting: Option<Transacting>,
@@ -117,7 +121,8 @@ impl World {
             has_work: Arc::default(),
             is_busy: true,
             n_acknowledged: 0,
-            owners: Owners::new(N_LOGS),
+            in_flight: Arc::default(),
+            owners: Owners::new(N_OWNERS),
             transacting: None,
             topics: Vec::new(),
             backup: None,

@@ -20,7 +20,8 @@ pub(crate) enum Kind {
     Plain,
     /// The server compresses its records, so they are far larger while they wait for the packer.
     Packed,
-    /// It has stored batches of long, similar records. A copy in small blocks is several times as large.
+    /// It has stored batches of long, similar records. A copy in small blocks is twice as large. The server stores
+    /// a batch as it came only up to a ratio of 32, and these have 30.
     Documents,
     /// It has stored batches of tiny records. A copy is larger, since it gives each record a frame.
     Events,
@@ -77,15 +78,15 @@ impl Kind {
     fn records(self, first: u64, random: &mut Random) -> Vec<Record> {
         let n_records = match self {
             Kind::Plain | Kind::Packed | Kind::Table => 2,
-            Kind::Documents => 4,
-            Kind::Events => 60,
+            Kind::Documents => 3,
+            Kind::Events => 100,
         };
         let shared = noise(1600, random);
         let record = |offset: u64| {
             let value = match self {
                 Kind::Plain | Kind::Table => noise(800, random),
                 Kind::Packed => [noise(800, random), vec![b' '; 8000]].concat(),
-                Kind::Documents => [shared.clone(), noise(8, random), vec![b' '; 30_000]].concat(),
+                Kind::Documents => [shared.clone(), noise(8, random), vec![b' '; 15_000]].concat(),
                 Kind::Events if offset == first => shared.clone(),
                 Kind::Events => vec![offset as u8],
             };
