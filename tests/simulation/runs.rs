@@ -103,6 +103,12 @@ fn one_simulation() {
         let level: LevelFilter = level;
         tracing_subscriber::fmt().with_max_level(level).with_ansi(false).init();
     }
+    // A runtime catches the panics of its tasks, so a failed assertion in a node might otherwise go unnoticed.
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        report(panic);
+        std::process::exit(1);
+    }));
     let (_, run) = SIMULATIONS.iter().find(|(known, _)| *known == name).expect("a simulation");
     match simulate(seed, || run(seed)) {
         Ok(summary) => note(&format!("{name}: {summary}")),
