@@ -6,7 +6,7 @@ on:
     tags: ["v*"]
   pull_request:
   schedule:
-    # New advisories appear without a change.
+    # New advisories appear without a change, and new seeds may find old bugs.
     - cron: "17 4 * * 1"
 
 permissions:
@@ -40,6 +40,17 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run ${{ matrix.jobs }}
+
+  seeds:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install
+      - run: .ci/run seeds
+        env:
+          PROGLOG_CLUSTERS: 100
 
   advisories:
     runs-on: ubuntu-24.04
