@@ -3,7 +3,9 @@
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use crate::decoding::{Decoded, Embedding, FileSchema, Part, SchemaIndex, Side, Subjects};
+use crate::decoding::{
+    Decoded, Embedding, FileSchema, Framed, Part, SchemaIndex, SchemaText, Side, Style, Subjects,
+};
 
 /// Splits `bytes` at the first 0xFF into a schema and a record, and tries them as each type of schema.
 ///
@@ -18,24 +20,36 @@ pub(crate) fn decoding(bytes: &[u8]) {
     let text = String::from_utf8_lossy(schema);
     let values = ["AVRO", "PROTOBUF", "JSON"]
         .map(|kind| json!({"id": 1, "schemaType": kind, "schema": text}).to_string());
+    let is_odd = bytes.len() % 2 == 1;
+    let style = Style { prints_defaults: is_odd, has_debezium_types: is_odd, is_searched: true };
+    // The payload is also tried as the header with the id.
+    let framings = [&[], payload]
+        .map(|header| Framed::of(&record, Side::Value, [("__value_schema_id", header)]));
     let mut index = SchemaIndex::default();
     // The input may also be a whole record of the topic, with references.
     for value in values.iter().map(String::as_bytes).chain([schema]) {
         index.apply(0, key, value);
-        let found = index.find(1, &Subjects::of_topic("t", false), Side::Value);
-        check(Part::with_id(&record, 1, found, "is unknown"));
+        for framed in framings.iter().flatten().flatten() {
+            let found = index.find(framed, &Subjects::of_topic("t", false));
+            check(Part::with_id(framed, found, "is unknown", style));
+        }
     }
-    if let Ok(file) = FileSchema::descriptor_set(schema, None) {
-        check(Part::with_file(payload, &file, Part::Plain));
+    let file =
+        |text: &str| SchemaText { path: "a".to_owned(), text: text.to_owned(), is_named: true };
+    let files = Vec::from_iter(text.splitn(3, '\n').map(file));
+    for file in
+        [FileSchema::descriptor_set(schema, None), FileSchema::avro(&files, None)].iter().flatten()
+    {
+        check(Part::with_file(payload, file, Part::Plain, style));
     }
 }
 
 fn check(value: Part) {
-    match &value {
-        Part::Plain => panic!("a record with an id is plain"),
-        Part::Json(json, _) => assert!(str::from_utf8(json).is_ok_and(|it| !it.contains('\n'))),
-        Part::NoSchema(cause) | Part::Broken(cause) => assert!(cause.len() < 500, "{cause}"),
-    }
+    assert!(!matches!(value, Part::Plain), "a record with an id is plain");
+    assert!(
+        value.json().is_none_or(|json| str::from_utf8(json).is_ok_and(|it| !it.contains('\n')))
+    );
+    assert!(value.error().is_none_or(|error| error.brief().len() < 500));
     let mut line = br#"{"offset":0"#.to_vec();
     Decoded { key: Part::Plain, value }.write_field(Embedding::Json, &mut line);
     line.push(b'}');

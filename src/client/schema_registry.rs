@@ -12,13 +12,13 @@ use hyper::client::conn::http1::handshake;
 use hyper::header::{ACCEPT, AUTHORIZATION, HOST};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 
 use super::address::is_loopback;
 use super::error::innermost;
 use super::token::Token;
-use crate::decoding::{Definition, MAX_SCHEMA_BYTES};
+use crate::decoding::{Definition, MAX_SCHEMA_BYTES, SchemaId, split_context};
 use crate::net;
 use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, TlsConnector};
 
@@ -27,6 +27,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A schema is a string in its response, so its quotes are escaped.
 const MAX_RESPONSE_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
+
+const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Why a registry hasn't said whether it has a schema.
 #[derive(Debug, thiserror::Error)]
@@ -54,6 +56,14 @@ pub(crate) struct SchemaRegistry {
 #[derive(Deserialize)]
 struct ErrorBody {
     error_code: u32,
+}
+
+/// One place where a schema is registered. The list for a number has subjects, and that for a GUID has contexts.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Registration {
+    subject: String,
+    context: String,
 }
 
 impl SchemaRegistry {
@@ -92,13 +102,80 @@ impl SchemaRegistry {
         &self.authority
     }
 
-    /// `None` if the registry has no such schema.
-    pub(crate) async fn by_id(&self, id: u32) -> Result<Option<Definition>, RegistryError> {
-        // A registry rejects larger ids with other errors.
-        if i32::try_from(id).is_err() {
-            return Ok(None);
+    /// `None` if the registry has no such schema. It looks for a number in the context that has `subject`.
+    pub(crate) async fn by_id(
+        &self,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<Option<Definition>, RegistryError> {
+        let Some(path) = self.path_of(id) else { return Ok(None) };
+        let subject = utf8_percent_encode(subject, ESCAPED_IN_QUERY);
+        if matches!(id, SchemaId::Number(_))
+            && let Some(found) = self.definition(format!("{path}?subject={subject}")).await?
+        {
+            return Ok(Some(found));
         }
-        self.definition(format!("{}/schemas/ids/{id}", self.prefix)).await
+        // A registry may take the subject as a filter, and a dead-letter topic has the schemas of other subjects.
+        match (self.definition(path).await, id) {
+            // Only newer registries have the route for GUIDs.
+            (
+                Err(RegistryError::Unexpected { status: StatusCode::NOT_FOUND, .. }),
+                SchemaId::Guid(_),
+            ) => Ok(None),
+            (found, _) => found,
+        }
+    }
+
+    /// The subjects of the schema that [`SchemaRegistry::by_id`] finds for a number.
+    pub(crate) async fn subjects_of(
+        &self,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<Vec<String>, RegistryError> {
+        Ok(self.registrations(id, subject).await?.into_iter().map(|it| it.subject).collect())
+    }
+
+    /// The prefix of subjects in the context where [`SchemaRegistry::by_id`] finds a schema.
+    pub(crate) async fn context_of(
+        &self,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<String, RegistryError> {
+        let first = self.registrations(id, subject).await?.into_iter().next().unwrap_or_default();
+        Ok(match &*first.context {
+            "" | "." => split_context(&first.subject).0.to_owned(),
+            context => format!(":{context}:"),
+        })
+    }
+
+    /// The list is empty if the registry doesn't offer it, or not to this user.
+    async fn registrations(
+        &self,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<Vec<Registration>, RegistryError> {
+        let Some(path) = self.path_of(id) else { return Ok(Vec::new()) };
+        let subject = utf8_percent_encode(subject, ESCAPED_IN_QUERY);
+        let path = match id {
+            SchemaId::Number(_) => format!("{path}/versions?subject={subject}&deleted=true"),
+            SchemaId::Guid(_) => format!("{path}/ids"),
+        };
+        match self.request(&path).await? {
+            (status @ StatusCode::UNAUTHORIZED, _) => Err(RegistryError::Denied(status)),
+            (status, _) if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+                Err(RegistryError::Unexpected { path, status })
+            }
+            (_, body) => Ok(serde_json::from_slice(&body).unwrap_or_default()),
+        }
+    }
+
+    /// `None` for a number that is too large, which a registry would reject with other errors.
+    fn path_of(&self, id: SchemaId) -> Option<String> {
+        match id {
+            SchemaId::Number(number) if i32::try_from(number).is_err() => None,
+            SchemaId::Number(_) => Some(format!("{}/schemas/ids/{id}", self.prefix)),
+            SchemaId::Guid(_) => Some(format!("{}/schemas/guids/{id}", self.prefix)),
+        }
     }
 
     /// Also finds a version that was soft-deleted.
@@ -113,8 +190,7 @@ impl SchemaRegistry {
     }
 
     async fn definition(&self, path: String) -> Result<Option<Definition>, RegistryError> {
-        let response = net::within(RESPONSE_TIMEOUT, self.get(&path)).await;
-        let (status, body) = response.map_err(RegistryError::Unreachable)?;
+        let (status, body) = self.request(&path).await?;
         let is_absent = |error: ErrorBody| error.error_code / 100 == 404;
         match status {
             StatusCode::OK if let Ok(found) = serde_json::from_slice(&body) => Ok(Some(found)),
@@ -122,6 +198,10 @@ impl SchemaRegistry {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Err(RegistryError::Denied(status)),
             _ => Err(RegistryError::Unexpected { path, status }),
         }
+    }
+
+    async fn request(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
+        net::within(RESPONSE_TIMEOUT, self.get(path)).await.map_err(RegistryError::Unreachable)
     }
 
     async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), String> {

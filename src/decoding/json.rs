@@ -1,11 +1,13 @@
 //! Writes the JSON of one key or value, within limits on its length and depth.
 
-use std::io::{self, Write};
+use std::io::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::IgnoredAny;
+
+use super::error::{DecodeError, Result, mismatch};
 
 /// The deepest nesting of a record. It bounds the stack, and many parsers of JSON accept no more than 128 levels.
 const MAX_DEPTH: usize = 100;
@@ -30,14 +32,17 @@ impl Json {
     }
 
     /// Fails unless there is room for this many more bytes.
-    pub(super) fn check_room(&self, n_bytes: usize) -> Result<(), String> {
+    pub(super) fn check_room(&self, n_bytes: usize) -> Result<()> {
         if self.text.len().saturating_add(n_bytes) > self.max_bytes {
-            return Err(format!("its JSON would be longer than {} KiB", self.max_bytes >> 10));
+            return Err(DecodeError::OverLimit(format!(
+                "its JSON would be longer than {} KiB",
+                self.max_bytes >> 10
+            )));
         }
         Ok(())
     }
 
-    pub(super) fn finish(self) -> Result<Vec<u8>, String> {
+    pub(super) fn finish(self) -> Result<Vec<u8>> {
         self.check_room(0)?;
         Ok(self.text)
     }
@@ -80,29 +85,19 @@ impl Json {
     }
 }
 
-/// For a library that writes JSON itself.
-impl Write for Json {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.check_room(bytes.len()).map_err(io::Error::other)?;
-        self.text.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-pub(super) fn check_depth(depth: usize) -> Result<(), String> {
+pub(super) fn check_depth(depth: usize) -> Result<()> {
     if depth > MAX_DEPTH {
-        return Err(format!("it is nested more than {MAX_DEPTH} levels deep"));
+        return Err(DecodeError::OverLimit(format!(
+            "it is nested more than {MAX_DEPTH} levels deep"
+        )));
     }
     Ok(())
 }
 
 /// Rewrites JSON as one line, and with `ü` in place of `\u00fc`, so that a search finds it. Numbers keep their digits.
-pub(super) fn compact(bytes: &[u8]) -> Result<Vec<u8>, String> {
-    let not_json = |error: serde_json::Error| format!("it isn't JSON: {error}");
-    let mut rest = str::from_utf8(bytes).map_err(|_| "it isn't UTF-8")?;
+pub(super) fn compact(bytes: &[u8]) -> Result<Vec<u8>> {
+    let not_json = |error: serde_json::Error| mismatch(format!("it isn't JSON: {error}"));
+    let mut rest = str::from_utf8(bytes).map_err(|_| mismatch("it isn't UTF-8"))?;
     serde_json::from_str::<IgnoredAny>(rest).map_err(not_json)?;
     let mut json = Json::for_record(bytes);
     let mut depth = 0;

@@ -1,23 +1,39 @@
 //! Shows Avro, Protobuf and JSON Schema records as JSON, with the schemas of a schema registry.
 //!
-//! - `record` knows Confluent's wire format, and holds the outcome for a key and a value.
+//! - `framing` finds the id in a key or a value, and `record` holds the outcome for both.
 //! - `index` finds a schema by its id. It is filled from a registry's topic, or from a registry's responses.
-//! - `schema` compiles a schema with those that it references, for `avro`, `protobuf` or `json`.
+//! - `schema` compiles a schema with those that it references, for `avro`, `protobuf` or `json`. `cache` keeps it.
+//! - `files` makes a schema of the user's files.
 //!
-//! Invariants: schemas and records are untrusted input, so time, memory and stack are bounded for each. A record is
-//! either decoded whole or not at all. This layer does no I/O and imports no other, so the fuzzer builds it alone.
+//! Invariants: schemas and records are untrusted input, so time, memory and stack are bounded for each. Bytes that can
+//! be read in two ways aren't decoded. This layer does no I/O and imports no other, so the fuzzer builds it alone.
 
 mod avro;
+mod cache;
+mod definition;
+mod error;
+mod files;
+mod framing;
+mod guid;
 mod index;
 mod json;
 mod limits;
 mod protobuf;
+mod reading;
 mod record;
 mod schema;
+mod schema_id;
+mod subjects;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex, Subjects};
+pub(crate) use definition::{Definition, split_context};
+pub(crate) use error::DecodeError;
+pub(crate) use files::{FileSchema, SchemaText};
+pub(crate) use framing::{Framed, Side};
+pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex};
 pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
-pub(crate) use record::{Decoded, Embedding, Part, Side, schema_id};
-pub(crate) use schema::{Definition, FileSchema};
+pub(crate) use reading::Style;
+pub(crate) use record::{Decoded, Embedding, Part};
+pub(crate) use schema_id::SchemaId;
+pub(crate) use subjects::Subjects;

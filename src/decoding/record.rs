@@ -1,66 +1,55 @@
-//! The decoded key and value of a record.
-//!
-//! In Confluent's wire format, each begins with a zero byte and the id of its schema, in four bytes, big-endian.
+//! The decoded key and value of a record, and their form in the record's JSON.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::Arc;
 
-use super::schema::{Definition, FileSchema, Schema};
+use serde::Serialize;
 
-const PREFIX_BYTES: usize = 5;
-
-/// Causes quote schemas and records, which can be long.
-const MAX_CAUSE_BYTES: usize = 400;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
-    Key,
-    Value,
-}
-
-impl Side {
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Side::Key => "key",
-            Side::Value => "value",
-        }
-    }
-}
-
-/// The id of the schema that a key or a value names. No registry assigns 0, and a small number in eight bytes, which
-/// is a common key, begins like that.
-pub(crate) fn schema_id(bytes: &[u8]) -> Option<u32> {
-    let [0, id @ ..] = *bytes.first_chunk::<PREFIX_BYTES>()? else { return None };
-    Some(u32::from_be_bytes(id)).filter(|id| *id != 0)
-}
+use super::definition::Definition;
+use super::error::{DecodeError, Result};
+use super::files::FileSchema;
+use super::framing::{Framed, Side};
+use super::guid::GuidSource;
+use super::reading::{Reading, Style};
+use super::schema::Schema;
+use super::schema_id::SchemaId;
 
 /// A schema in a registry.
 #[derive(Debug)]
 pub(crate) struct Registered {
-    pub(super) id: Option<u32>,
-    /// The subject and the version.
-    pub(super) version: Option<(String, i32)>,
+    pub(super) id: Option<SchemaId>,
+    pub(super) guid: Option<GuidSource>,
+    /// Without a version, this is only the subject with which a registry was asked.
+    pub(super) subject: String,
+    pub(super) version: Option<i32>,
     pub(super) definition: Definition,
 }
 
 impl Registered {
-    pub(super) fn subject(&self) -> &str {
-        self.version.as_ref().map_or("", |(subject, _)| subject)
+    pub(super) fn guid(&self) -> Option<SchemaId> {
+        Some(SchemaId::Guid(self.guid.as_ref()?.guid(&self.definition)))
+    }
+
+    /// Writes the object that names this schema.
+    fn write_name(&self, out: &mut Vec<u8>) {
+        let _ = match self.id {
+            Some(id @ SchemaId::Number(_)) => write!(out, "{{\"id\":{id},"),
+            Some(id @ SchemaId::Guid(_)) => write!(out, "{{\"guid\":\"{id}\","),
+            None => write!(out, "{{"),
+        };
+        let _ = write!(out, "\"type\":\"{}\"", self.definition.schema_type());
+        if let Some(version) = self.version {
+            out.extend_from_slice(b",\"subject\":");
+            let _ = serde_json::to_writer(&mut *out, &self.subject);
+            let _ = write!(out, ",\"version\":{version}");
+        }
+        out.push(b'}');
     }
 }
 
 /// The compiled schema of an id, or why it can't be used.
-pub(crate) struct Found(Result<(Arc<Registered>, Arc<Schema>), String>);
-
-impl Found {
-    pub(super) fn new(registered: Arc<Registered>, schema: Result<Arc<Schema>, String>) -> Found {
-        Found(schema.map(|schema| (registered, schema)))
-    }
-
-    pub(super) const fn unusable(cause: String) -> Found {
-        Found(Err(cause))
-    }
-}
+pub(crate) struct Found(pub(super) Result<(Arc<Registered>, Arc<Schema>)>);
 
 /// What has become of a key or a value.
 #[derive(Debug, Default)]
@@ -69,81 +58,112 @@ pub(crate) enum Part {
     #[default]
     Plain,
     /// The decoded JSON, and its schema unless that came from a file.
-    Json(Vec<u8>, Option<Arc<Registered>>),
-    /// Why the schema is missing or can't be used. That holds for all records with the same id.
-    NoSchema(String),
-    /// Why the bytes don't fit their schema.
-    Broken(String),
+    Json(Reading, Option<Arc<Registered>>),
+    Failed(DecodeError),
 }
 
 impl Part {
-    /// Decodes bytes for which [`schema_id`] has returned `id`. `if_unknown` continues the sentence "schema 7 ...".
-    pub(crate) fn with_id(bytes: &[u8], id: u32, found: Option<Found>, if_unknown: &str) -> Part {
-        match found {
-            None => Part::NoSchema(format!("schema {id} {if_unknown}")),
-            Some(Found(Err(cause))) => {
-                Part::NoSchema(shortened(format!("schema {id} can't be used: {cause}")))
-            }
-            Some(Found(Ok((registered, schema)))) => match schema.decode(&bytes[PREFIX_BYTES..]) {
-                Ok(json) => Part::Json(json, Some(registered)),
-                Err(cause) => Part::Broken(shortened(format!("with schema {id}, {cause}"))),
+    /// Decodes with the schema that was found for the id. `if_unknown` continues the sentence "schema 7 ...".
+    pub(crate) fn with_id(
+        framed: &Framed<'_>,
+        found: Option<Found>,
+        if_unknown: &str,
+        style: Style,
+    ) -> Part {
+        let id = framed.id;
+        Part::Failed(match found {
+            None if framed.may_be_number => DecodeError::MayBeNumber,
+            None => DecodeError::UnknownSchema { id, reason: if_unknown.into() },
+            Some(Found(Err(cause))) => DecodeError::UnusableSchema { id, cause: cause.into() },
+            Some(Found(Ok((registered, schema)))) => match schema.decode(framed, style) {
+                Ok(reading) => return Part::Json(reading, Some(registered)),
+                Err(cause) => DecodeError::WithSchema { id, cause: cause.into() },
             },
+        })
+    }
+
+    /// Decodes with the schema of a file, whatever the id is.
+    pub(crate) fn despite_id(framed: &Framed<'_>, schema: &FileSchema, style: Style) -> Part {
+        match schema.decode_framed(framed, style) {
+            Ok(reading) => Part::Json(reading, None),
+            Err(cause) => Part::Failed(DecodeError::WithFile(cause.into())),
         }
     }
 
-    /// Decodes with the schema of a file. Plain Avro can begin like an id by chance, so `by_id` is what has become of
-    /// the same bytes that way, and the outcome is the one that fits.
-    pub(crate) fn with_file(bytes: &[u8], schema: &FileSchema, by_id: Part) -> Part {
-        match (schema.decode(bytes), by_id) {
-            (Ok(_), Part::Json(..)) => {
-                Part::Broken("it fits both the schema's file and the id at its start".to_owned())
-            }
-            (Ok(json), _) => Part::Json(json, None),
-            (Err(cause), Part::Plain) => {
-                Part::Broken(shortened(format!("with the schema's file, {cause}")))
-            }
+    /// Decodes all bytes with the schema of a file. Plain Avro can begin like an id by chance, so `by_id` is what has
+    /// become of the same bytes that way, and the outcome is the one that fits.
+    pub(crate) fn with_file(bytes: &[u8], schema: &FileSchema, by_id: Part, style: Style) -> Part {
+        match (schema.decode(bytes, style), by_id) {
+            (Ok(_), Part::Json(..)) => Part::Failed(DecodeError::Ambiguous(
+                "the schema's file and the id at its start".to_owned(),
+            )),
+            (Ok(reading), _) => Part::Json(reading, None),
+            (Err(cause), Part::Plain) => Part::Failed(DecodeError::WithFile(cause.into())),
             (Err(_), by_id) => by_id,
         }
     }
 
     pub(crate) fn json(&self) -> Option<&[u8]> {
         match self {
-            Part::Json(json, _) => Some(json),
+            Part::Json(reading, _) => Some(&reading.json),
             _ => None,
+        }
+    }
+
+    /// The second form that a search has to try, if the JSON leaves out Protobuf's defaults.
+    pub(crate) fn json_with_defaults(&self) -> Option<&[u8]> {
+        match self {
+            Part::Json(reading, _) => reading.with_defaults.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Why all of it, or one of its fields, stays bytes.
+    pub(crate) const fn error(&self) -> Option<&DecodeError> {
+        match self {
+            Part::Plain => None,
+            Part::Json(reading, _) => reading.warning.as_ref(),
+            Part::Failed(error) => Some(error),
         }
     }
 
     /// Writes the fields for one side, each followed by a comma. Writing to a `Vec` never fails.
     fn write_fields(&self, side: Side, embedding: Embedding, out: &mut Vec<u8>) {
-        let name = side.name();
-        let (json, schema) = match self {
+        let (reading, schema) = match self {
             Part::Plain => return,
-            Part::Json(json, schema) => (json, schema),
-            Part::NoSchema(cause) | Part::Broken(cause) => {
-                let _ = write!(out, "\"{name}_error\":");
-                let _ = serde_json::to_writer(&mut *out, cause);
-                return out.push(b',');
-            }
+            Part::Json(reading, schema) => (reading, schema),
+            Part::Failed(error) => return write_field(side, "_error", error.brief(), out),
         };
-        let _ = write!(out, "\"{name}\":");
         match embedding {
-            Embedding::Json => out.extend_from_slice(json),
-            Embedding::Text => {
-                let _ = serde_json::to_writer(&mut *out, &String::from_utf8_lossy(json));
+            Embedding::Json => {
+                let _ = write!(out, "\"{}\":", side.name());
+                out.extend_from_slice(&reading.json);
+                out.push(b',');
             }
+            Embedding::Text => write_field(side, "", String::from_utf8_lossy(&reading.json), out),
         }
-        if let Some(Registered { id: Some(id), version, definition }) = schema.as_deref() {
-            let kind = definition.schema_type();
-            let _ = write!(out, ",\"{name}_schema\":{{\"id\":{id},\"type\":\"{kind}\"");
-            if let Some((subject, version)) = version {
-                out.extend_from_slice(b",\"subject\":");
-                let _ = serde_json::to_writer(&mut *out, subject);
-                let _ = write!(out, ",\"version\":{version}");
-            }
-            out.push(b'}');
+        if let Some(name) = &reading.type_name {
+            write_field(side, "_type", &**name, out);
         }
-        out.push(b',');
+        if !reading.branches.is_empty() {
+            let branches = reading.branches.iter().map(|it| (&it.pointer, &*it.type_name));
+            write_field(side, "_branches", BTreeMap::from_iter(branches), out);
+        }
+        if let Some(warning) = &reading.warning {
+            write_field(side, "_warning", warning.brief(), out);
+        }
+        if let Some(schema) = schema {
+            let _ = write!(out, "\"{}_schema\":", side.name());
+            schema.write_name(out);
+            out.push(b',');
+        }
     }
+}
+
+fn write_field(side: Side, suffix: &str, value: impl Serialize, out: &mut Vec<u8>) {
+    let _ = write!(out, "\"{}{suffix}\":", side.name());
+    let _ = serde_json::to_writer(&mut *out, &value);
+    out.push(b',');
 }
 
 /// How decoded JSON stands inside the JSON of its record.
@@ -165,6 +185,7 @@ impl Decoded {
     pub(crate) fn has_key(&self, wanted: &[u8]) -> bool {
         self.key.json().is_some_and(|json| {
             json == wanted
+                || self.key.json_with_defaults() == Some(wanted)
                 || (json.starts_with(b"\"")
                     && serde_json::from_slice(json).is_ok_and(|it: String| it.as_bytes() == wanted))
         })
@@ -182,11 +203,4 @@ impl Decoded {
         out.pop();
         out.push(b'}');
     }
-}
-
-fn shortened(mut cause: String) -> String {
-    if cause.len() > MAX_CAUSE_BYTES {
-        cause = format!("{}...", &cause[..cause.floor_char_boundary(MAX_CAUSE_BYTES)]);
-    }
-    cause
 }

@@ -1,144 +1,98 @@
-//! Schemas of the three types: as a registry or a file defines them, and compiled.
+//! A registry's schemas of the three types, compiled.
+//!
+//! Each text is parsed by itself, and the texts of a schema are then linked. So schemas share what they reference.
 
-use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
-use serde::Deserialize;
+use std::sync::Arc;
 
-use super::avro::{self, AvroSchema};
-use super::{json, protobuf};
+use super::avro::{self, AvroSchema, Document};
+use super::definition::Definition;
+use super::error::{Result, invalid};
+use super::framing::Framed;
+use super::json;
+use super::protobuf::{self, ProtoFile, ProtoSchema};
+use super::reading::{Reading, Style};
 
-/// The name of a registered `.proto`, which has none of its own. No import can have it.
-const ROOT_FILE: &str = "<schema>";
+/// About how much memory a parsed schema takes for each byte of its text, apart from the full names of its types.
+const GROWTH: usize = 8;
 
-/// A schema as a registry has it, both in its topic and in its responses.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Definition {
-    pub(super) schema: String,
-    schema_type: Option<String>,
-    references: Option<Vec<Reference>>,
+/// One text, in which the types of other texts are only names.
+#[derive(Clone, Debug)]
+pub(super) enum Parsed {
+    Avro(Arc<Document>),
+    Protobuf(Arc<ProtoFile>),
+    Json,
 }
 
-/// Another schema that a schema uses.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Reference {
-    /// For Protobuf, the name by which it is imported.
-    pub(super) name: String,
-    pub(crate) subject: String,
-    /// -1 stands for the newest.
-    pub(crate) version: i32,
-}
-
-impl Definition {
-    pub(super) fn schema_type(&self) -> &str {
-        self.schema_type.as_deref().unwrap_or("AVRO")
+impl Parsed {
+    /// `name` is for messages.
+    pub(super) fn new(name: &str, definition: &Definition) -> Result<Parsed> {
+        let text = &definition.schema;
+        match definition.schema_type() {
+            "AVRO" => Ok(Parsed::Avro(Document::parse(text)?.into())),
+            "PROTOBUF" => Ok(Parsed::Protobuf(ProtoFile::parse(name, text)?.into())),
+            "JSON" => Ok(Parsed::Json),
+            other => Err(invalid(format!("its type {other} is none of AVRO, PROTOBUF and JSON"))),
+        }
     }
 
-    /// The schemas that decoding needs besides this one. JSON can be read without any.
-    pub(crate) fn references(&self) -> &[Reference] {
-        match &self.references {
-            Some(references) if self.schema_type() != "JSON" => references,
-            _ => &[],
+    pub(super) fn memory_bytes(&self, text_bytes: usize) -> usize {
+        match self {
+            Parsed::Avro(document) => GROWTH * text_bytes + document.name_bytes(),
+            Parsed::Protobuf(file) => GROWTH * text_bytes + file.name_bytes(),
+            Parsed::Json => 0,
         }
     }
 }
 
-/// A compiled schema of a registry.
 #[derive(Debug)]
 pub(super) enum Schema {
     Avro(AvroSchema),
-    Protobuf(FileDescriptor),
+    Protobuf(ProtoSchema),
     Json,
 }
 
 impl Schema {
-    /// `referenced` has the names and texts of other schemas, each after those that it uses itself.
-    pub(super) fn compile(root: &Definition, referenced: &[(&str, &str)]) -> Result<Self, String> {
-        match root.schema_type() {
-            "AVRO" => {
-                let texts = Vec::from_iter(referenced.iter().map(|(_, text)| *text));
-                AvroSchema::parse(&root.schema, &texts).map(Schema::Avro)
+    /// Each text has its name, and comes after those that it uses. So the last is the schema's own.
+    pub(super) fn link(texts: &[(&str, Parsed)]) -> Result<Schema> {
+        match texts.last() {
+            Some((_, Parsed::Avro(_))) => {
+                let documents = texts.iter().filter_map(|(_, text)| match text {
+                    Parsed::Avro(document) => Some(Arc::clone(document)),
+                    _ => None,
+                });
+                AvroSchema::link_in_order(documents.collect()).map(Schema::Avro)
             }
-            "PROTOBUF" => {
+            Some((name, Parsed::Protobuf(root))) => {
                 // Of two versions of one file, the one that is closer to the root counts.
-                let import = |wanted: &str| {
-                    let found = referenced.iter().rfind(|(name, _)| *name == wanted);
-                    Ok(found.map(|(_, text)| (*text).to_owned()))
+                let import = |wanted: &str| match texts.iter().rfind(|(name, _)| *name == wanted) {
+                    Some((_, Parsed::Protobuf(file))) => Ok(Some(Arc::clone(file))),
+                    _ => Ok(None),
                 };
-                protobuf::compile(ROOT_FILE, &root.schema, &import).map(Schema::Protobuf)
+                let root = ((*name).to_owned(), Arc::clone(root));
+                ProtoSchema::link(vec![root], &import).map(Schema::Protobuf)
             }
-            "JSON" => Ok(Schema::Json),
-            other => Err(format!("its type {other} is none of AVRO, PROTOBUF and JSON")),
+            Some((_, Parsed::Json)) | None => Ok(Schema::Json),
         }
     }
 
-    /// Decodes the bytes that follow a schema's id.
-    pub(super) fn decode(&self, bytes: &[u8]) -> Result<Vec<u8>, String> {
+    /// The number of names that linking has resolved.
+    pub(super) fn n_links(&self) -> usize {
         match self {
-            Schema::Avro(schema) => avro::decode(schema, bytes),
-            Schema::Protobuf(file) => protobuf::decode_indexed(file, bytes),
-            Schema::Json => json::compact(bytes),
+            Schema::Avro(schema) => schema.n_links(),
+            Schema::Protobuf(schema) => schema.n_links(),
+            Schema::Json => 0,
         }
     }
-}
 
-/// The schema in a file, for records without an id.
-#[derive(Debug)]
-pub(crate) struct FileSchema(FileType);
-
-#[derive(Debug)]
-enum FileType {
-    Avro(AvroSchema),
-    Protobuf(MessageDescriptor),
-}
-
-impl FileSchema {
-    pub(crate) fn avro(text: &str) -> Result<FileSchema, String> {
-        Ok(FileSchema(FileType::Avro(AvroSchema::parse(text, &[])?)))
-    }
-
-    /// `import` returns the text of an imported file, if there is one. A file with one message needs no `message`.
-    pub(crate) fn proto(
-        name: &str,
-        text: &str,
-        import: &dyn Fn(&str) -> Result<Option<String>, String>,
-        message: Option<&str>,
-    ) -> Result<FileSchema, String> {
-        let file = protobuf::compile(name, text, import)?;
-        choose(file.parent_pool(), file.messages().collect(), message)
-    }
-
-    pub(crate) fn descriptor_set(bytes: &[u8], message: Option<&str>) -> Result<Self, String> {
-        let pool = protobuf::read_descriptor_set(bytes)?;
-        let is_usual = |it: &MessageDescriptor| {
-            it.parent_message().is_none() && it.package_name() != "google.protobuf"
-        };
-        choose(&pool, pool.all_messages().filter(is_usual).collect(), message)
-    }
-
-    pub(super) fn decode(&self, bytes: &[u8]) -> Result<Vec<u8>, String> {
-        match &self.0 {
-            FileType::Avro(schema) => avro::decode(schema, bytes),
-            FileType::Protobuf(message) => protobuf::decode(message, bytes),
+    pub(super) fn decode(&self, framed: &Framed<'_>, style: Style) -> Result<Reading> {
+        match self {
+            Schema::Avro(schema) => avro::decode_framed(schema, framed.payload, style),
+            Schema::Protobuf(schema) => {
+                protobuf::decode_framed(schema, schema.root(), framed, style)
+            }
+            Schema::Json => {
+                Ok(Reading { json: json::compact(framed.payload)?, ..Reading::default() })
+            }
         }
     }
-}
-
-/// Finds a message by its full name. One of the `usual` messages is also found by its short name.
-fn choose(
-    pool: &DescriptorPool,
-    usual: Vec<MessageDescriptor>,
-    name: Option<&str>,
-) -> Result<FileSchema, String> {
-    if let Some(message) = name.and_then(|name| pool.get_message_by_name(name)) {
-        return Ok(FileSchema(FileType::Protobuf(message)));
-    }
-    let fitting = usual.iter().filter(|message| name.is_none_or(|name| message.name() == name));
-    if let [only] = Vec::from_iter(fitting)[..] {
-        return Ok(FileSchema(FileType::Protobuf(only.clone())));
-    }
-    if usual.is_empty() {
-        return Err("it has no message".to_owned());
-    }
-    let names = Vec::from_iter(usual.iter().map(MessageDescriptor::full_name));
-    Err(format!("--message has to name one of its messages: {}", names.join(", ")))
 }

@@ -2,8 +2,27 @@
 
 use super::filter::RecordFilter;
 use super::format::RecordFormat;
-use crate::decoding::{Decoded, Embedding};
-use crate::log::{Position, RecordRef};
+use crate::decoding::{DecodeError, Decoded, Embedding, Framed, Side};
+use crate::log::{Position, RecordRef, Reserved};
+
+/// Like [`Framed::of`]. A null names no schema, whatever headers it has.
+pub(crate) fn framed<'a>(
+    record: &RecordRef<'a>,
+    side: Side,
+) -> Result<Option<Framed<'a>>, DecodeError> {
+    match (side, record.key) {
+        (Side::Key, Some(key)) => Framed::of(key, side, record.headers.iter()),
+        (Side::Value, _) if !is_value_null(record) => {
+            Framed::of(record.value, side, record.headers.iter())
+        }
+        _ => Ok(None),
+    }
+}
+
+pub(crate) fn is_value_null(record: &RecordRef<'_>) -> bool {
+    record.value.is_empty()
+        && Reserved::take(record.value, &mut Vec::from_iter(record.headers.iter())).is_value_null
+}
 
 pub(crate) struct DecodedRecord<'a> {
     pub(crate) stored: RecordRef<'a>,
@@ -20,13 +39,21 @@ impl<'a> DecodedRecord<'a> {
         }
     }
 
-    /// A pattern has to match the value as it is shown. A key may be given in either form.
+    /// A pattern has to match the value as it is shown, or with Protobuf's defaults. A key may be given in any form.
     pub(crate) fn matches(&self, filter: &RecordFilter) -> bool {
         let key = match filter.key.as_deref() {
             Some(wanted) if self.decoded.has_key(wanted) => Some(wanted),
             _ => self.stored.key,
         };
-        filter.matches(&RecordRef { key, ..self.shown() })
+        let matches = |value| filter.matches(&RecordRef { key, value, ..self.stored });
+        matches(self.shown().value) || self.decoded.value.json_with_defaults().is_some_and(matches)
+    }
+
+    /// Whether a filter sees bytes where it should have seen JSON, so that it may miss this record.
+    pub(crate) fn is_undecoded_for(&self, filter: &RecordFilter) -> bool {
+        let lacks_key = filter.key.is_some() && self.decoded.key.error().is_some();
+        let lacks_value = filter.grep.is_some() && self.decoded.value.error().is_some();
+        (lacks_key || lacks_value) && filter.matches_headers(&self.stored)
     }
 
     /// Like [`RecordFormat::write`], or with a partition like [`RecordFormat::write_of_partition`]. Formats that are

@@ -70,12 +70,15 @@ impl RecordFilter {
     #[must_use]
     #[inline]
     pub fn matches(&self, record: &RecordRef<'_>) -> bool {
-        let has = |wanted: &Header| {
-            record.headers.iter().any(|header| header == (&*wanted.name, &*wanted.value))
-        };
         self.key.as_deref().is_none_or(|key| record.key == Some(key))
-            && self.headers.iter().all(has)
+            && self.matches_headers(record)
             && self.grep.as_ref().is_none_or(|pattern| pattern.regex.is_match(record.value))
+    }
+
+    pub(crate) fn matches_headers(&self, record: &RecordRef<'_>) -> bool {
+        self.headers.iter().all(|wanted| {
+            record.headers.iter().any(|header| header == (&*wanted.name, &*wanted.value))
+        })
     }
 
     /// `None` without a condition.

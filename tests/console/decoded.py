@@ -11,13 +11,14 @@ MARKUP = "<img src=x onerror=alert(1)>"
 SUBJECT = "<script>alert(2)</script>"
 FIELDS = {"id": "long", "<b>note</b>": "string", "utc_offset": "float"}
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": name, "type": kind} for name, kind in FIELDS.items()]}
-LARGEST = f'{{"id":{2**63 - 1},"<b>note</b>":"{MARKUP}","utc_offset":1.5}}'
-ORDER_4711 = '{"id":4711,"<b>note</b>":"plain","utc_offset":1.5}'
+LARGEST = f'Order {{"id":{2**63 - 1},"<b>note</b>":"{MARKUP}","utc_offset":1.5}}'
+ORDER_4711 = 'Order {"id":4711,"<b>note</b>":"plain","utc_offset":1.5}'
 
 
-def register(subject: str, schema_id: int, schema: object) -> None:
+def register(subject: str, schema_id: int, schema: object, kind: str = "AVRO") -> None:
     key = {"keytype": "SCHEMA", "subject": subject, "version": 3, "magic": 1}
-    value = {"subject": subject, "version": 3, "id": schema_id, "schema": json.dumps(schema)}
+    text = json.dumps(schema) if kind == "AVRO" else schema
+    value = {"subject": subject, "version": 3, "id": schema_id, "schemaType": kind, "schema": text}
     produce("_schemas", 0, [{"key": json.dumps(key), "text": json.dumps(value)}])
 
 
@@ -76,3 +77,24 @@ def check_a_decoded_record_is_sent_again_as_its_bytes() -> None:
             expect(details.locator(".good")).to_be_visible()
         original, (copy,) = exported("orders")[-1], exported("copy")
         assert (copy["key"], copy["value"]) == (original["key"], original["value"])
+
+
+def check_events_show_their_types_and_a_search_counts_what_it_could_not_decode() -> None:
+    day = {"name": "day", "type": {"type": "int", "connect.name": "io.debezium.time.Date"}}
+    payment = 'syntax = "proto3"; message Payment { Method method = 1; enum Method { CASH = 0; } }'
+    with server():
+        for topic in "_schemas", "events":
+            create_topic(topic, 1)
+        register("a", 1, [{"type": "record", "name": f"shop.{it}", "fields": [day]} for it in ("Placed", "Cancelled")])
+        register("b", 2, payment, "PROTOBUF")
+        produce("events", 0, [binary(b"\0\0\0\0" + it) for it in (b"\x09?", b"\x09!", b"\2\0", b"\1\2\2")])
+        with visit(f"{CONSOLE}#/topics/events") as page:
+            expect(values(page).first).to_have_text('Cancelled {"day":"1970-01-02"}')
+            expect(opened(page, 0)).to_contain_text("shop.Cancelled")
+            search(page, value="CASH")
+            expect(values(page)).to_have_text(['Payment {"method":"CASH"}'])
+            look(page, "undecoded")
+            search(page, value="4711")
+            expect(values(page)).to_have_count(0)
+            expect(page.get_by_role("alert")).to_contain_text("2 records couldn't be decoded")
+            expect(page.get_by_text("No record matches")).to_have_count(0)

@@ -9,6 +9,7 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import threading
 import urllib.error
 import urllib.request
@@ -30,6 +31,8 @@ Respond = Callable[[str, str, bytes], Response]
 
 
 def name_of(method: str, path: str, body: bytes) -> str:
+    # Karapace has no contexts, and ignores this parameter.
+    path = re.sub(r"\?subject=[^&]*$", "", path)
     return f"{method} {path} {hashlib.sha256(body).hexdigest()[:8] if body else ''}".strip()
 
 

@@ -6,7 +6,7 @@ use crate::cli::reporting::failure::Failure;
 
 /// The words that need the feature `program`. `--server` and `--http` are flags of both builds, since the environment
 /// may set them.
-const OF_PROGRAM: [&str; 27] = [
+const OF_PROGRAM: [&str; 30] = [
     "top",
     "serve",
     "dev",
@@ -27,6 +27,8 @@ const OF_PROGRAM: [&str; 27] = [
     "--user",
     "--password-file",
     "--decode",
+    "--print-defaults",
+    "--debezium-types",
     "--schemas-topic",
     "--schema-registry",
     "--schema-registry-user",
@@ -34,6 +36,7 @@ const OF_PROGRAM: [&str; 27] = [
     "--schema-registry-ca",
     "--schema",
     "--message",
+    "--schema-overrides-id",
 ];
 
 /// Whether other builds know this subcommand or flag, but not this one.

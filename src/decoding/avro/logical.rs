@@ -1,11 +1,16 @@
 //! Avro's logical types, as text. As the specification demands, one that is unknown or invalid is ignored.
+//!
+//! Debezium and Kafka Connect have logical types of their own, which a schema names in the attribute `connect.name`.
 
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 use num_bigint::BigInt;
 use serde_json::{Map, Value};
 
+use crate::decoding::error::{DecodeError, Result};
 use crate::decoding::json::Json;
+use crate::decoding::reading::Style;
+use crate::decoding::schema_id::uuid_text;
 
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 const DAY_SECONDS: i64 = 86_400;
@@ -28,8 +33,30 @@ pub(super) enum NumberAs {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BytesAs {
     Base64,
-    Decimal { scale: usize },
+    Decimal { scale: i64 },
     Uuid,
+}
+
+/// How a type is shown, without and with Debezium's types.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Shown<T> {
+    plain: T,
+    with_debezium: T,
+}
+
+impl<T> Shown<T> {
+    pub(super) fn by(self, style: Style) -> T {
+        if style.has_debezium_types { self.with_debezium } else { self.plain }
+    }
+}
+
+fn connect_name(object: &Map<String, Value>) -> &str {
+    object.get("connect.name").and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Whether a record is Debezium's decimal that carries its own scale.
+pub(super) fn is_variable_decimal(full_name: &str, object: &Map<String, Value>) -> bool {
+    [full_name, connect_name(object)].contains(&"io.debezium.data.VariableScaleDecimal")
 }
 
 fn logical_type(object: &Map<String, Value>) -> &str {
@@ -56,6 +83,25 @@ impl NumberAs {
             "local-timestamp-nanos" => NumberAs::LocalTimestamp { digits: 9 },
             _ => NumberAs::Number,
         }
+    }
+
+    /// Debezium's timestamps are those of columns without a time zone.
+    pub(super) fn or_of_debezium(self, object: &Map<String, Value>) -> Shown<NumberAs> {
+        let with_debezium = match connect_name(object) {
+            _ if !matches!(self, NumberAs::Number) => self,
+            "io.debezium.time.Date" | "org.apache.kafka.connect.data.Date" => NumberAs::Date,
+            "io.debezium.time.Time" | "org.apache.kafka.connect.data.Time" => {
+                NumberAs::Time { digits: 3 }
+            }
+            "io.debezium.time.MicroTime" => NumberAs::Time { digits: 6 },
+            "io.debezium.time.NanoTime" => NumberAs::Time { digits: 9 },
+            "io.debezium.time.Timestamp" => NumberAs::LocalTimestamp { digits: 3 },
+            "io.debezium.time.MicroTimestamp" => NumberAs::LocalTimestamp { digits: 6 },
+            "io.debezium.time.NanoTimestamp" => NumberAs::LocalTimestamp { digits: 9 },
+            "org.apache.kafka.connect.data.Timestamp" => NumberAs::Timestamp { digits: 3 },
+            _ => self,
+        };
+        Shown { plain: self, with_debezium }
     }
 
     /// A time that the calendar or the clock doesn't have stays a number. Programs use such values for "never".
@@ -96,38 +142,71 @@ impl BytesAs {
     pub(super) fn of(object: &Map<String, Value>, size: Option<usize>) -> BytesAs {
         let scale = object.get("scale").map_or(Some(0), Value::as_u64);
         match (logical_type(object), scale) {
-            ("decimal", Some(scale @ ..=MAX_SCALE)) => BytesAs::Decimal { scale: scale as usize },
+            ("decimal", Some(scale @ ..=MAX_SCALE)) => {
+                BytesAs::Decimal { scale: scale.cast_signed() }
+            }
             ("uuid", _) if size == Some(16) => BytesAs::Uuid,
             _ => BytesAs::Base64,
         }
     }
 
-    pub(super) fn write(self, bytes: &[u8], json: &mut Json) -> Result<(), String> {
+    pub(super) fn or_of_debezium(self, object: &Map<String, Value>) -> Shown<BytesAs> {
+        let scale =
+            object.get("connect.parameters").and_then(|it| it["scale"].as_str()?.parse().ok());
+        let with_debezium = match (connect_name(object), scale) {
+            ("org.apache.kafka.connect.data.Decimal", Some(scale)) => BytesAs::Decimal { scale },
+            _ => self,
+        };
+        Shown { plain: self, with_debezium }
+    }
+
+    pub(super) fn write(self, bytes: &[u8], json: &mut Json) -> Result<()> {
         match self {
             BytesAs::Base64 => json.base64(bytes),
-            BytesAs::Decimal { scale } => json.quoted(decimal(bytes, scale)?),
-            BytesAs::Uuid => {
-                let number = bytes.iter().fold(0, |high, low| high << 8 | u128::from(*low));
-                let mut text = format!("{number:032x}");
-                for at in [20, 16, 12, 8] {
-                    text.insert(at, '-');
-                }
-                json.quoted(text);
-            }
+            BytesAs::Decimal { scale } => write_decimal(bytes, scale, json)?,
+            BytesAs::Uuid => json.quoted(uuid_text(bytes)),
         }
         Ok(())
     }
 }
 
-fn decimal(unscaled: &[u8], scale: usize) -> Result<String, String> {
+fn write_decimal(unscaled: &[u8], scale: i64, json: &mut Json) -> Result<()> {
     if unscaled.len() > MAX_DECIMAL_BYTES {
-        return Err(format!("a decimal has more than {MAX_DECIMAL_BYTES} bytes"));
+        return Err(DecodeError::OverLimit(format!(
+            "a decimal has more than {MAX_DECIMAL_BYTES} bytes"
+        )));
     }
-    let digits = BigInt::from_signed_bytes_be(unscaled).to_string();
-    let (sign, digits) = digits.split_at(usize::from(digits.starts_with('-')));
-    let mut text = format!("{sign}{digits:0>width$}", width = scale + 1);
+    if scale.unsigned_abs() > MAX_SCALE {
+        return Err(DecodeError::OverLimit(format!("a decimal has the scale {scale}")));
+    }
+    let number = integer_text(unscaled);
+    let (sign, digits) = number.split_at(usize::from(number.starts_with('-')));
+    let n_places = scale.unsigned_abs() as usize;
+    json.raw("\"");
+    json.raw(sign);
     if scale > 0 {
-        text.insert(text.len() - scale, '.');
+        let (whole, fraction) = digits.split_at(digits.len().saturating_sub(n_places));
+        json.raw(if whole.is_empty() { "0" } else { whole });
+        json.raw(".");
+        (fraction.len()..n_places).for_each(|_| json.raw("0"));
+        json.raw(fraction);
+    } else {
+        json.raw(digits);
+        if digits != "0" {
+            (0..n_places).for_each(|_| json.raw("0"));
+        }
     }
-    Ok(text)
+    json.raw("\"");
+    Ok(())
+}
+
+/// The digits of a signed big-endian number. Most fit into an `i64`, which needs fewer allocations.
+fn integer_text(bytes: &[u8]) -> String {
+    match bytes {
+        [first, rest @ ..] if bytes.len() <= size_of::<i64>() => {
+            let highest = i64::from(first.cast_signed());
+            rest.iter().fold(highest, |high, low| high << 8 | i64::from(*low)).to_string()
+        }
+        _ => BigInt::from_signed_bytes_be(bytes).to_string(),
+    }
 }

@@ -1,5 +1,7 @@
 //! Schemas for the OpenAPI description of JSON that is read and written without a type of its own.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -37,11 +39,23 @@ pub(super) struct JsonRecord {
 pub(super) struct Decoded {
     /// The key as JSON; with `decode=text`, as a string that holds that JSON.
     key: Option<serde_json::Value>,
+    /// The full name of the key's Avro record or Protobuf message.
+    key_type: Option<String>,
+    /// The types in the key's nested unions of several Avro records, by JSON pointer.
+    key_branches: Option<BTreeMap<String, String>>,
+    /// Why a field of the key stays bytes.
+    key_warning: Option<String>,
     key_schema: Option<SchemaName>,
     /// Why the key can't be decoded.
     key_error: Option<String>,
     /// The value as JSON; with `decode=text`, as a string that holds that JSON.
     value: Option<serde_json::Value>,
+    /// The full name of the value's Avro record or Protobuf message.
+    value_type: Option<String>,
+    /// The types in the value's nested unions of several Avro records, by JSON pointer.
+    value_branches: Option<BTreeMap<String, String>>,
+    /// Why a field of the value stays bytes.
+    value_warning: Option<String>,
     value_schema: Option<SchemaName>,
     /// Why the value can't be decoded.
     value_error: Option<String>,
@@ -110,6 +124,8 @@ pub(super) struct Page {
     more: Option<bool>,
     /// If it has: the offset before which the range ends.
     end_offset: Option<u64>,
+    /// With `decode` and a filter: how many of the scanned records couldn't be decoded. Left out if there are none.
+    undecoded: Option<u64>,
 }
 
 /// Some records of a topic, merged by time, and where the next page begins.
@@ -123,6 +139,8 @@ pub(super) struct TopicPage {
     resume: String,
     /// Whether the range has records that this request hasn't scanned.
     more: bool,
+    /// With `decode` and a filter: how many of the scanned records couldn't be decoded. Left out if there are none.
+    undecoded: Option<u64>,
 }
 
 /// Records that can't be read any more.

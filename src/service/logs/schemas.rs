@@ -9,11 +9,12 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 use crate::decoding::{
-    DEFAULT_TOPIC, Decoded, Embedding, Part, SchemaIndex, Side, Subjects, schema_id,
+    DEFAULT_TOPIC, Decoded, Embedding, Part, SchemaIndex, Side, Style, Subjects,
 };
 use crate::locks::Mutex;
 use crate::log::{LogError, LogId, LogName};
 use crate::service::{LogHandle, LogRegistry, Offset, Record, ScanLimits, ServiceError};
+use crate::text::decoded_record::framed;
 
 /// How much of the topic is read at a time.
 const SCAN_BYTES: usize = 1 << 20;
@@ -36,6 +37,7 @@ pub(crate) struct Decoder {
     pub(crate) log: LogName,
     /// Whether the caller may consume a log now. A stream outlasts changes of the ACL.
     pub(crate) may_consume: Arc<dyn Fn(&LogName) -> bool + Send + Sync>,
+    pub(crate) style: Style,
     pub(crate) embedding: Embedding,
 }
 
@@ -45,6 +47,7 @@ pub(crate) struct PreparedDecoder {
     subjects: Subjects,
     /// Whether the newest schemas couldn't be read.
     is_behind: bool,
+    style: Style,
     pub(crate) embedding: Embedding,
 }
 
@@ -69,7 +72,13 @@ impl Decoder {
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
         let subjects = Subjects::of_topic(self.log.topic(), (self.may_consume)(&topic));
         let schemas = Arc::clone(&self.schemas);
-        Ok(Some(PreparedDecoder { schemas, subjects, is_behind, embedding: self.embedding }))
+        Ok(Some(PreparedDecoder {
+            schemas,
+            subjects,
+            is_behind,
+            style: self.style,
+            embedding: self.embedding,
+        }))
     }
 
     /// The field `decoded` of one record's JSON, after a comma. It is empty if the record names no schema.
@@ -89,15 +98,16 @@ impl Decoder {
 
 impl PreparedDecoder {
     pub(crate) fn decode(&self, record: &Record) -> Decoded {
-        Decoded {
-            key: self.part(record.key.as_deref().unwrap_or_default(), Side::Key),
-            value: self.part(&record.value, Side::Value),
-        }
+        Decoded { key: self.part(record, Side::Key), value: self.part(record, Side::Value) }
     }
 
-    fn part(&self, bytes: &[u8], side: Side) -> Part {
-        let Some(id) = schema_id(bytes) else { return Part::Plain };
-        let found = self.schemas.index.lock().find(id, &self.subjects, side);
+    fn part(&self, record: &Record, side: Side) -> Part {
+        let framed = match framed(&record.borrowed(), side) {
+            Ok(Some(framed)) => framed,
+            Ok(None) => return Part::Plain,
+            Err(error) => return Part::Failed(error),
+        };
+        let found = self.schemas.index.lock().find(&framed, &self.subjects);
         // The last text doesn't tell whether the schema exists.
         let if_unknown = if self.is_behind {
             "is unknown, since the topic _schemas can't be read now"
@@ -106,7 +116,7 @@ impl PreparedDecoder {
         } else {
             "belongs to no subject of this topic, and others need permission to consume _schemas"
         };
-        Part::with_id(bytes, id, found, if_unknown)
+        Part::with_id(&framed, found, if_unknown, self.style)
     }
 }
 
@@ -174,7 +184,9 @@ impl Schemas {
 }
 
 fn names_a_schema(record: &Record) -> bool {
-    schema_id(&record.value).is_some() || record.key.as_deref().and_then(schema_id).is_some()
+    [Side::Key, Side::Value]
+        .into_iter()
+        .any(|side| !matches!(framed(&record.borrowed(), side), Ok(None)))
 }
 
 fn internal(error: tokio::task::JoinError) -> ServiceError {

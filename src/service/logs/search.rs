@@ -31,9 +31,16 @@ pub(crate) type DecodedFields = BTreeMap<Offset, Vec<u8>>;
 pub(crate) struct Found {
     pub(crate) chunk: Chunk,
     pub(crate) decoded: DecodedFields,
+    /// The records that a filter has seen as bytes because they couldn't be decoded, in order, whether they match or not.
+    pub(crate) undecoded: Vec<Offset>,
 }
 
 impl Found {
+    /// How many of the records before `end` couldn't be decoded. Those from there on will be searched again.
+    pub(crate) fn n_undecoded_before(&self, end: Offset) -> usize {
+        self.undecoded.partition_point(|offset| *offset < end)
+    }
+
     pub(crate) fn memory_bytes(&self) -> usize {
         memory_bytes(&self.chunk) + self.decoded.values().map(Vec::len).sum::<usize>()
     }
@@ -122,16 +129,21 @@ async fn select_apart(
     spawn_blocking(run).await.map_err(|error| ServiceError::Internal { message: error.to_string() })
 }
 
-/// If a record matches: its field `decoded`, which may be empty.
+/// If a record matches: its field `decoded`, which may be empty. Adds to [`Found::undecoded`].
 fn matched(
     record: &Record,
     filter: &RecordFilter,
     decoder: Option<&PreparedDecoder>,
+    undecoded: &mut Vec<Offset>,
 ) -> Option<Vec<u8>> {
     let stored = record.borrowed();
     let Some(decoder) = decoder else { return filter.matches(&stored).then(Vec::new) };
     let decoded = &decoder.decode(record);
-    if !(DecodedRecord { stored, decoded }).matches(filter) {
+    let shown = DecodedRecord { stored, decoded };
+    if shown.is_undecoded_for(filter) {
+        undecoded.push(record.offset);
+    }
+    if !shown.matches(filter) {
         return None;
     }
     let mut field = Vec::new();
@@ -150,7 +162,7 @@ fn select(
 ) -> Found {
     let deadline = Instant::now() + max_time;
     let mut selected_bytes = earlier.memory_bytes();
-    let Found { chunk: mut found, mut decoded } = earlier;
+    let Found { chunk: mut found, mut decoded, mut undecoded } = earlier;
     let mut untimed_bytes = 0;
     found.next = scanned.next;
     found.missing.extend(scanned.missing);
@@ -162,7 +174,11 @@ fn select(
         if decoder.is_some() {
             untimed_bytes = CLOCK_BYTES;
         }
-        let field = if is_late { Some(Vec::new()) } else { matched(&record, filter, decoder) };
+        let field = if is_late {
+            Some(Vec::new())
+        } else {
+            matched(&record, filter, decoder, &mut undecoded)
+        };
         let Some(field) = field else { continue };
         selected_bytes += n_bytes + field.len();
         let is_full =
@@ -170,6 +186,7 @@ fn select(
         if is_late || (is_full && !found.records.is_empty()) {
             found.next = record.offset;
             found.missing.retain(|missing| missing.offsets.start < record.offset);
+            undecoded.retain(|offset| *offset < record.offset);
             break;
         }
         if !field.is_empty() {
@@ -177,7 +194,7 @@ fn select(
         }
         found.records.push(record);
     }
-    Found { chunk: found, decoded }
+    Found { chunk: found, decoded, undecoded }
 }
 
 #[cfg(test)]

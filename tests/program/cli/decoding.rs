@@ -14,13 +14,18 @@ use crate::cli::support::{Place, wait};
 
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
 
+pub(crate) const PAYMENT: &str = "syntax = 'proto3'; enum Method { CASH = 0; CARD = 1; }
+    message Payment { int32 id = 1; Method method = 2; } message Refund { int32 cents = 1; }";
+
 /// 4711 in Avro.
 const ID_4711: [u8; 2] = [0xCE, 0x49];
 
 /// A line that appends a schema to a registry's topic.
 pub(crate) fn schema_line(subject: &str, id: u8, schema: &str) -> String {
+    let kind = if schema.starts_with("syntax") { "PROTOBUF" } else { "AVRO" };
     let key = json!({"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1});
-    let value = json!({"subject": subject, "version": 1, "id": id, "schema": schema});
+    let value =
+        json!({"subject": subject, "version": 1, "id": id, "schemaType": kind, "schema": schema});
     format!("{}\n", json!({"key": key.to_string(), "text": value.to_string()}))
 }
 
@@ -38,6 +43,11 @@ pub(crate) fn order_line(key: u8, schema_id: u8, payload: &[u8]) -> String {
         "{}\n",
         json!({"key": {"value": framed(2, &[2, key])}, "value": framed(schema_id, payload)})
     )
+}
+
+/// Lines that append these values.
+pub(crate) fn value_lines(values: &[&[u8]]) -> String {
+    values.iter().map(|it| format!("{}\n", json!({"value": STANDARD.encode(it)}))).collect()
 }
 
 /// Creates the topic `orders`: three orders, of which the last replaces the first, and records that aren't orders.
@@ -154,16 +164,16 @@ fn the_topic_of_schemas_may_have_another_name() {
 #[test]
 fn a_file_has_the_schema_of_values_without_an_id() {
     let place = Place::new();
-    let lines = |values: &[&[u8]]| {
-        String::from_iter(
-            values.iter().map(|it| format!("{}\n", json!({"value": STANDARD.encode(it)}))),
-        )
-    };
     place.write("order.avsc", &format!("\u{feff}{ORDER}\r\n"), 0o644);
-    append(&place, "@default", &(lines(&[&ID_4711]) + "{\"key\":\"k\",\"value\":null}\n"), "");
+    append(
+        &place,
+        "@default",
+        &(value_lines(&[&ID_4711]) + "{\"key\":\"k\",\"value\":null}\n"),
+        "",
+    );
     assert_eq!(place.run("read --schema order.avsc").success(), "{\"id\":4711}\n\n");
 
-    append(&place, "@default", &lines(&[&[10, 2, 8, 7], &[]]), "");
+    append(&place, "@default", &value_lines(&[&[10, 2, 8, 7], &[]]), "");
     place.write("money.proto", "syntax = 'proto3'; message Money { int32 cents = 1; }", 0o644);
     let shop = "syntax = 'proto3'; package shop; import 'money.proto';
                 message Other {} message Order { Money net_total = 1; }";
@@ -172,11 +182,72 @@ fn a_file_has_the_schema_of_values_without_an_id() {
         let read = place.run(&format!("read -o 2 --schema shop.proto --message {name}"));
         assert_eq!(read.success(), "{\"net_total\":{\"cents\":7}}\n{}\n");
     }
-    assert_fails(place.run("read --schema shop.proto"), 2, "shop.Other, shop.Order");
+    assert_fails(place.run("read --schema shop.proto"), 2, "shop.Order, shop.Other");
     place.write("bad.proto", "syntax = 'proto3';\nmessage {", 0o644);
     assert_fails(place.run("read --schema bad.proto"), 2, "bad.proto:2:9");
     place.write("order.txt", ORDER, 0o644);
     assert_fails(place.run("read --schema order.txt"), 2, "takes an .avsc");
+}
+
+#[test]
+fn a_type_may_be_defined_in_another_file() {
+    let place = Place::new();
+    append(&place, "@default", &value_lines(&[&ID_4711, &[10, 2, 8, 7]]), "");
+    std::fs::create_dir_all(place.log().with_file_name("all").join("common")).expect("a folder");
+    let sale = r#"{"type":"record","name":"shop.Sale","fields":[{"name":"order","type":"Order"}]}"#;
+    place.write("all/sale.avsc", sale, 0o644);
+    place.write("all/common/order.avsc", ORDER, 0o644);
+    let read = |flags: &str| place.run(&format!("read -n 1 --schema {flags}"));
+    let assert_sale =
+        |flags: &str| assert_eq!(read(flags).success(), "{\"order\":{\"id\":4711}}\n");
+    assert_fails(read("all/sale.avsc"), 2, "`Order` isn't defined");
+    assert_sale("all");
+    assert_sale("all/common/order.avsc --schema all/sale.avsc");
+    assert_eq!(read("all --message Order").success(), "{\"id\":4711}\n");
+
+    place.write("all/other.avsc", &sale.replace("Sale", "Other"), 0o644);
+    assert_fails(read("all"), 2, "shop.Other, shop.Sale");
+    place.write("all/copy.avsc", ORDER, 0o644);
+    place.write("all/broken.avsc", "{", 0o644);
+    assert_sale("all --message Sale");
+    assert_sale("all --schema all/sale.avsc");
+    place.write("all/copy.avsc", &ORDER.replace("id", "cents"), 0o644);
+    assert_fails(read("all --message Sale"), 2, "define `Order`");
+    assert_sale("all --message Sale --schema all/common/order.avsc");
+
+    place.write(
+        "all/common/money.proto",
+        "syntax = 'proto3'; message Money { int32 cents = 1; }",
+        0o644,
+    );
+    place.write(
+        "a.proto",
+        "syntax = 'proto3'; import 'money.proto'; message A { Money net = 1; }",
+        0o644,
+    );
+    assert_fails(read("a.proto"), 2, "the import money.proto is missing");
+    assert_fails(read("all"), 2, "different types");
+    for other in ["all", "all/common", "all/common/money.proto"] {
+        assert_eq!(
+            read(&format!("{other} --schema a.proto -o 1")).success(),
+            "{\"net\":{\"cents\":7}}\n"
+        );
+    }
+}
+
+#[test]
+fn a_file_can_override_the_id() {
+    let place = Place::new();
+    let values: [&[u8]; 3] =
+        [b"\0\0\0\0\x07\x02", b"\0\0\0\0\x08\0\x08\x01", b"\0\0\0\0\x08\x02\x02\x08\x05"];
+    append(&place, "@default", &value_lines(&values), "");
+    place.write("order.avsc", ORDER, 0o644);
+    place.write("payment.proto", PAYMENT, 0o644);
+    assert_fails(place.run("read -n 1 --schema order.avsc"), 0, "schema 7 is unknown");
+    let read = |flags: &str| place.run(&format!("read --schema-overrides-id --schema {flags}"));
+    assert_eq!(read("order.avsc -n 1").success(), "{\"id\":1}\n");
+    assert_eq!(read("payment.proto -o 1").success(), "{\"id\":1}\n{\"cents\":5}\n");
+    assert_fails(read("payment.proto -o 2 --message Payment"), 0, "name Refund, not Payment");
 }
 
 /// Starts a registry below the path `/api`, for the user `ann`. Also returns the paths that it is asked for.
@@ -193,10 +264,23 @@ fn registry() -> (SocketAddr, Receiver<String>) {
             let path = head[0].split(' ').nth(1).expect("a valid result");
             let (status, body) = match path {
                 _ if !head.contains(&login) => (401, json!({"error_code": 401})),
-                "/api/schemas/ids/1" => {
+                "/api/schemas/ids/1?subject=orders-value"
+                | "/api/schemas/guids/01010101-0101-0101-0101-010101010101" => {
                     (200, json!({"schema": "\"Order\"", "references": [reference]}))
                 }
-                "/api/subjects/a%2Fb/versions/3?deleted=true" => (200, json!({"schema": ORDER})),
+                // The orders are in another context than the default one, which has these ids.
+                "/api/schemas/ids/1" | "/api/schemas/ids/3" | "/api/schemas/ids/4" => {
+                    (200, json!({"schema": "\"long\""}))
+                }
+                "/api/subjects/%3A%2Eshop%3Aa%2Fb/versions/3?deleted=true" => {
+                    (200, json!({"schema": ORDER}))
+                }
+                _ if path.contains("/1/versions?subject=orders-value") => {
+                    (200, json!([{"subject": ":.shop:orders-value"}]))
+                }
+                _ if path.ends_with("0101/ids") => (200, json!([{"context": ".shop"}])),
+                _ if path.contains("/3/versions") => (200, json!([{"subject": "orders-key"}])),
+                _ if path.contains("/4/versions") => (200, json!([{"subject": "other-key"}])),
                 _ if path.starts_with("/api/") => (404, json!({"error_code": 40403})),
                 _ => (404, json!("no such page")),
             };
@@ -208,7 +292,7 @@ fn registry() -> (SocketAddr, Receiver<String>) {
 }
 
 #[test]
-fn a_registry_is_asked_once_for_each_id() {
+fn a_registry_is_asked_in_the_topics_context_and_not_for_each_record() {
     in_both_modes(|place, to| {
         fill(place, to);
         place.write("password", "open-sesame\n", 0o600);
@@ -219,13 +303,36 @@ fn a_registry_is_asked_once_for_each_id() {
         let found = read(&format!("http://{address}/api/ {login} --grep 4711"));
         assert!(found.stderr.contains("schema 9 isn't in the schema registry"), "{}", found.stderr);
         assert_eq!(found.success(), "{\"id\":4711}\n");
-        // The ids 1, 2 and 9, and the reference.
-        assert_eq!(asked.try_iter().count(), 4);
+        // Id 1 with its context and its reference, and the unknown ids 2 and 9 with and without the subject.
+        assert_eq!(asked.try_iter().count(), 7);
 
         assert_fails(read(&format!("http://{address}/api")), 1, "has denied access");
         assert_fails(read(&format!("http://{address} {login}")), 1, "without a schema");
         assert_fails(read(&format!("http://ann:open-sesame@{address}")), 2, "can't have a login");
     });
+}
+
+#[test]
+fn numbers_as_keys_cause_few_requests_and_one_note() {
+    let place = Place::new();
+    place.run("topics create orders").success();
+    place.write("password", "open-sesame\n", 0o600);
+    let key = |id: u64| json!({"value": STANDARD.encode((id << 24 | 0x80_80_01).to_be_bytes())});
+    let lines = (3..1003).map(|id| format!("{}\n", json!({"key": key(id), "text": "x"})));
+    let header = json!({"name": "__value_schema_id", "value": STANDARD.encode([1; 17])});
+    let last = json!({"headers": [header], "value": STANDARD.encode(ID_4711)});
+    append(&place, "orders", &format!("{}{last}\n", String::from_iter(lines)), "");
+    let (address, asked) = registry();
+    let output = place.run(&format!(
+        "read --topic orders --format json --schema-registry http://{address}/api \
+         --schema-registry-user ann --schema-registry-password-file password"
+    ));
+    assert_eq!(output.stderr.matches("Java's Long").count(), 1, "{}", output.stderr);
+    let text = output.success();
+    assert_eq!(text.matches(r#""key":8192"#).count(), 1);
+    assert_eq!(text.matches("key_error").count(), 999);
+    assert!(text.contains(r#""value":{"id":4711}"#));
+    assert!(asked.try_iter().count() < 100);
 }
 
 #[test]

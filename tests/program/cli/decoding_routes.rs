@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use crate::cli::decoding::{append, fill, framed, order_line, schema_line};
+use crate::cli::decoding::{PAYMENT, append, fill, framed, order_line, schema_line, value_lines};
 use crate::cli::http::call;
 use crate::cli::support::Place;
 use crate::serving::Serving;
@@ -16,12 +16,16 @@ fn get(server: &Serving, path: &str) -> Value {
 
 /// The records of a response in NDJSON or server-sent events.
 fn streamed(server: &Serving, path: &str, media_type: &str) -> Value {
+    parsed(&response(server, path, media_type))
+}
+
+fn response(server: &Serving, path: &str, media_type: &str) -> String {
     let mut stream = TcpStream::connect(server.http).expect("a valid result");
     write!(stream, "GET /v1/{path} HTTP/1.0\r\nHost: localhost\r\nAccept: {media_type}\r\n\r\n")
         .expect("a valid result");
     let mut text = String::new();
     stream.read_to_string(&mut text).expect("a valid result");
-    parsed(&text)
+    text
 }
 
 fn parsed(text: &str) -> Value {
@@ -59,6 +63,73 @@ fn each_route_decodes_and_searches_like_the_command() {
     assert_eq!(get(&server, "logs/orders/records/1").get("decoded"), None);
     assert_eq!(get(&server, "logs/orders/records?grep=4711")["records"], json!([]));
     call(server.http, "GET /v1/logs/orders/records?decode=yes", &[], "", 400);
+}
+
+#[test]
+fn a_search_counts_each_record_that_it_could_not_decode_once() {
+    let place = Place::new();
+    fill(&place, "");
+    append(&place, "orders~1", &[9, 1, 9, 1, 9].map(|id| order_line(b'z', id, &[2])).concat(), "");
+    let notes = place.run("read --log orders -o 6 --decode --grep none").stderr;
+    assert!(notes.contains("1 record couldn't be decoded"), "{notes}");
+    let server = place.serve();
+    let of_log = "logs/orders/records?offset=0:8&decode=true&grep=none";
+    for media_type in ["application/json", "application/x-ndjson", "text/event-stream"] {
+        assert!(
+            response(&server, of_log, media_type).contains(r#""undecoded":3}"#),
+            "{media_type}"
+        );
+    }
+    let of_topic =
+        response(&server, "topics/orders/records?decode=true&grep=none", "application/x-ndjson");
+    assert!(of_topic.contains(r#""undecoded":6}"#), "{of_topic}");
+    assert_eq!(get(&server, "logs/orders/records?decode=true&key=none").get("undecoded"), None);
+
+    for (route, parameter, field, expected) in
+        [("logs", "offset", "next_offset", 3), ("topics", "resume", "resume", 6)]
+    {
+        for size in ["limit=1", "limit=2", "max_bytes=20"] {
+            let path = format!("{route}/orders/records?decode=true&grep=id&{size}");
+            let pages = std::iter::successors(Some(get(&server, &path)), |page| {
+                let next = page[field].to_string().replace('"', "");
+                (page["more"] == true).then(|| get(&server, &format!("{path}&{parameter}={next}")))
+            });
+            assert_eq!(
+                pages.filter_map(|page| page["undecoded"].as_u64()).sum::<u64>(),
+                expected,
+                "{path}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_search_sees_protobufs_defaults_and_they_are_printed_on_request() {
+    let place = Place::new();
+    place.run("topics create _schemas").success();
+    append(&place, "_schemas", &schema_line("any", 1, PAYMENT), "");
+    append(
+        &place,
+        "@default",
+        &value_lines(&[b"\0\0\0\0\x01\0\x10\x01", b"\0\0\0\0\x01\0\x08\x07"]),
+        "",
+    );
+    let server = place.serve();
+    for (flags, query, expected) in [
+        ("--decode --grep CASH", "decode=true&grep=CASH", json!({"id": 7})),
+        ("--decode --grep 7.$", "decode=true&grep=7.$", json!({"id": 7})),
+        (
+            "--print-defaults -o 1",
+            "print_defaults=true&offset=1",
+            json!({"id": 7, "method": "CASH"}),
+        ),
+    ] {
+        assert_eq!(place.run(&format!("read {flags}")).success(), format!("{expected}\n"));
+        assert_eq!(
+            get(&server, &format!("records?{query}"))["records"][0]["decoded"]["value"],
+            expected
+        );
+    }
 }
 
 #[test]

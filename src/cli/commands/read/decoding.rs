@@ -4,9 +4,12 @@
 
 mod args;
 mod decoder;
+mod misses;
 mod notes;
+mod outside_runtime;
+mod registry;
 mod schema_file;
-mod source;
+mod topic;
 
 pub(super) use self::args::DecodeArgs;
 pub(super) use self::decoder::Decoder;

@@ -30,7 +30,8 @@ import { hex } from "./format.js";
 /** @typedef {{id: number, type: string, subject: string, version: number}} Schema */
 /**
  * @typedef {{key?: string, key_schema?: Schema, key_error?: string, value?: string, value_schema?: Schema,
- *   value_error?: string}} Decoded
+ *   value_error?: string, key_type?: string, value_type?: string, key_branches?: Record<string, string>,
+ *   value_branches?: Record<string, string>, key_warning?: string, value_warning?: string}} Decoded
  */
 /**
  * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, type?: number, tag: string,
@@ -38,7 +39,8 @@ import { hex } from "./format.js";
  */
 /** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**
- * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: bigint, more?: boolean, end_offset?: bigint}} Page
+ * @typedef {{records: LogRecord[], missing?: Missing[], next_offset: bigint, more?: boolean, end_offset?: bigint,
+ *   undecoded?: number}} Page
  */
 /** @typedef {Record<string, string | number | bigint | boolean | Uint8Array | null | undefined>} Query */
 

@@ -3,7 +3,7 @@
 import { ApiError, errorView, logPath, request } from "./api.js";
 import { deleteKey, sendAgain, writableTopics } from "./append.js";
 import { keyBytes, writtenName } from "./bytes.js";
-import { DECODE, hiddenKey, schemaText, shownRecord } from "./decoded.js";
+import { DECODE, hiddenKey, schemaText, shownRecord, typeText } from "./decoded.js";
 import { button, element, muted, row } from "./dom.js";
 import { count, time, visible } from "./format.js";
 import { chip } from "./parts.js";
@@ -21,7 +21,7 @@ const NO_TIMESTAMP = -1;
 export async function detailsView({ log, offset, tag }) {
   /** @type {LogRecord} */
   const record = await request(`v1/${logPath(log.name)}/records/${offset}`, {
-    query: { log_id: log.log_id, tags: true, decode: DECODE },
+    query: { log_id: log.log_id, tags: true, ...DECODE },
   });
   if (record.tag !== tag) throw new ApiError(409, { detail: "the log has another record here now", hint: "reload" });
   const { key, decoded } = record;
@@ -62,10 +62,14 @@ function fieldsOf(record) {
     ["Time", [timestamp && time(timestamp)], "stored"],
     ["Producer's timestamp", [created_ms !== NO_TIMESTAMP && time(created_ms)], "created"],
     ["Key", [key !== undefined && chip(keyBytes(key))]],
+    ["Key's type", [visible(typeText(decoded.key_type, decoded.key_branches))], "schema"],
+    ["Not decoded in the key", [visible(decoded.key_warning ?? "")], "schema"],
     ["Key's schema", [keySchema && visible(keySchema)], "schema"],
     ["Key's bytes", [storedKey && chip(storedKey)]],
     ["Headers", [chips.length > 0 && row(...chips, more)]],
     ["Value", valueView(shownRecord(record))],
+    ["Value's type", [visible(typeText(decoded.value_type, decoded.value_branches))], "schema"],
+    ["Not decoded in the value", [visible(decoded.value_warning ?? "")], "schema"],
     ["Value's schema", [valueSchema && visible(valueSchema)], "schema"],
     ["Value's bytes", [decoded.value !== undefined && bytesButton(record)]],
   ];

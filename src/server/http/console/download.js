@@ -2,6 +2,7 @@
 // server wrote them, because parsing would round their numbers.
 
 import { ApiError, DEFAULT_LOG, parse } from "./api.js";
+import { DECODE, undecodedText } from "./decoded.js";
 import { element, problem, save, success } from "./dom.js";
 import { count, counted } from "./format.js";
 import { placeOf, titleOf } from "./links.js";
@@ -27,6 +28,8 @@ export class Download {
    */
   #gaps = new Set();
   #nBytes = 0;
+  #nUndecoded = 0;
+  #isSearch;
   #filter;
   #signal;
   #report;
@@ -38,7 +41,8 @@ export class Download {
    */
   constructor(filter, signal, report) {
     // Only the response to a filter says where to continue.
-    this.#filter = { ...(filter ?? { grep: "^" }), decode: true };
+    this.#filter = { ...(filter ?? { grep: "^" }), ...DECODE, decode: true };
+    this.#isSearch = filter !== undefined;
     this.#signal = signal;
     this.#report = report;
   }
@@ -54,6 +58,7 @@ export class Download {
     this.#lines.sort((one, other) =>
       one.time === other.time ? one.partition - other.partition : one.time < other.time ? -1 : 1,
     );
+    if (this.#isSearch && this.#nUndecoded) this.#gaps.add(`${undecodedText(this.#nUndecoded)}.`);
     const fileName = `${name}${this.#gaps.size ? "-incomplete" : ""}.jsonl`;
     save(fileName, [this.#lines.map(({ line }) => line).join("")]);
     const saved = `${fileName} has ${counted(this.#lines.length, "record")}`;
@@ -103,7 +108,8 @@ export class Download {
     const partition = Number(placeOf(name).partition);
     const start = name === DEFAULT_LOG ? "{" : `{"partition":${partition},`;
     const lines = text.trimEnd().split("\n");
-    const { next_offset } = parse(lines.pop() ?? "");
+    const { next_offset, undecoded = 0 } = parse(lines.pop() ?? "");
+    this.#nUndecoded += undecoded;
     for (const line of lines) {
       if (line.startsWith('{"missing":')) {
         const { first_offset, end_offset, reason } = parse(line).missing;

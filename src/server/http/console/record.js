@@ -3,10 +3,10 @@
 
 import { errorView } from "./api.js";
 import { keyBytes } from "./bytes.js";
-import { shownRecord } from "./decoded.js";
+import { shortTypes, shownRecord } from "./decoded.js";
 import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
-import { counted, time } from "./format.js";
+import { counted, time, visible } from "./format.js";
 import { logLink, titleOf } from "./links.js";
 import { chip } from "./parts.js";
 import { valueLine } from "./value.js";
@@ -51,6 +51,7 @@ export function heldBackView(partitions) {
 export function recordItem(log, record) {
   const shown = shownRecord(record);
   const { offset, tag, timestamp, key } = shown;
+  const types = visible(shortTypes(record));
   const opener = element("button", { class: "opener", "aria-label": `Record ${offset}`, "aria-expanded": "false" });
   const item = element(
     "li",
@@ -60,7 +61,7 @@ export function recordItem(log, record) {
     element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
     element("time", { datetime: timestamp }, timestamp && time(timestamp)),
     element("span", { class: "key" }, key !== undefined && chip(keyBytes(key))),
-    element("span", { class: "value" }, valueLine(shown)),
+    element("span", { class: "value" }, types !== "" && muted(`${types} `), valueLine(shown)),
   );
   item.addEventListener("click", toggler(item, opener, { log, offset, tag }));
   return item;

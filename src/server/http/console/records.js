@@ -2,13 +2,14 @@
 
 import { ApiError, errorView, isTransient, pause, sleep, unitOf } from "./api.js";
 import { HEX_PREFIX } from "./bytes.js";
-import { button, card, element, empty, show } from "./dom.js";
+import { undecodedText } from "./decoded.js";
+import { button, card, element, empty, problem, show } from "./dom.js";
 import { Download } from "./download.js";
 import { count, counted } from "./format.js";
 import { filterOf, offsetOf } from "./input.js";
 import { drain, failureViews, firstBatch, merge } from "./merge.js";
 import { heldBackView } from "./record.js";
-import { max, min, rangeOf, Scan } from "./scan.js";
+import { max, min, nUndecodedOf, rangeOf, Scan } from "./scan.js";
 import { searchForm } from "./search.js";
 import { LIVE_RECORDS, Tail } from "./tail.js";
 
@@ -34,6 +35,10 @@ const sum = (numbers) => numbers.reduce((total, number) => total + number, 0n);
 
 /** @param {Partition[]} partitions */
 const nOffsetsOf = (partitions) => sum(partitions.map((each) => each.next_offset - each.lowest_offset));
+
+/** @param {number} nRecords */
+const undecodedView = (nRecords) =>
+  nRecords > 0 && problem(undecodedText(nRecords), "Clear the search and open such a record to see the cause.");
 
 /**
  * The newest record comes first, unless the parameter `offset` names a start. `before` or `after` has an offset for each
@@ -151,7 +156,8 @@ export class RecordsView {
     };
     const { entries, failures } = await merge(scans, PAGE_RECORDS, this.#progress(scans, showAll));
     showAll(entries);
-    this.#notify(...failureViews(failures), !entries.length && empty(this.#nothing(partitions)));
+    const undecoded = undecodedView(nUndecodedOf(scans));
+    this.#notify(...failureViews(failures), undecoded || (!entries.length && empty(this.#nothing(partitions))));
     const hasMore = scans.some((scan) => scan.nLeft > 0 && !failures.has(scan));
     const nShown = entries.filter((entry) => entry.tag).length;
     const found = `${counted(nShown, "record")} found${hasMore ? " so far" : ""}`;
@@ -255,7 +261,11 @@ export class RecordsView {
         }
         this.#list.prepend(...entries.map((entry) => entry.item));
         [...this.#list.children].slice(LIVE_RECORDS + 1).forEach((item) => item.remove());
-        this.#notify(...failureViews(failures), !this.#list.hasChildNodes() && empty("Waiting for records…"));
+        this.#notify(
+          ...failureViews(failures),
+          undecodedView(tail.nUndecoded),
+          !this.#list.hasChildNodes() && empty("Waiting for records…"),
+        );
         // A busy log nearly always has an open transaction, which matters only while no records come.
         show(this.#heldBack, !entries.length && heldBackView(partitions));
         show(this.#status, "Live, newest first");

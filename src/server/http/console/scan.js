@@ -82,12 +82,17 @@ export async function rangeOf(partition, offset, signal) {
   return { from, end: page.end_offset ?? page.next_offset };
 }
 
+/** @param {Scan[]} scans */
+export const nUndecodedOf = (scans) => scans.reduce((sum, scan) => sum + scan.nUndecoded, 0);
+
 export class Scan {
   /**
    * The tag that the record at `offset - 1` has to have. A restored log has another.
    * @type {{offset: bigint, tag: string | undefined} | undefined}
    */
   previous;
+  /** How many of the records that were searched so far couldn't be decoded. */
+  nUndecoded = 0;
   /** @type {bigint | undefined} */
   #resumeAt;
   #options;
@@ -175,8 +180,9 @@ export class Scan {
 
   async #forward() {
     const end = min(this.end, this.from + BigInt(MAX_WINDOW));
-    const { entries, next } = await this.#read({ from: this.from, end }, this.#batch);
+    const { entries, next, nUndecoded } = await this.#read({ from: this.from, end }, this.#batch);
     this.from = next;
+    this.nUndecoded += nUndecoded;
     this.#batch = Math.min(2 * this.#batch, MAX_BATCH);
     return entries;
   }
@@ -184,13 +190,14 @@ export class Scan {
   async #backward() {
     const from = max(this.from, this.end - BigInt(this.#window));
     const width = Number(this.end - from);
-    const { entries, next } = await this.#read({ from, end: this.end }, 2 * this.#batch);
+    const { entries, next, nUndecoded } = await this.#read({ from, end: this.end }, 2 * this.#batch);
     if (next < this.end) {
       // The window's newest matches weren't reached, and there may be millions before them.
       this.#window = Math.ceil(Math.min(Number(next - from), width / 2));
       return [];
     }
     this.end = from;
+    this.nUndecoded += nUndecoded;
     this.#batch = Math.min(2 * this.#batch, MAX_BATCH);
     this.#window = Math.ceil(Math.min(width * Math.min(this.#batch / entries.length, WINDOW_GROWTH), MAX_WINDOW));
     return entries.reverse();
@@ -206,15 +213,17 @@ export class Scan {
     /** @type {Entry[]} */
     const entries = [];
     let next = from;
+    let nUndecoded = 0;
     while (next < end && entries.length < limit) {
       const previous = next === this.previous?.offset && this.previous.tag;
-      const query = { ...filter, decode: DECODE, offset: `${next}:${end}`, limit: limit - entries.length, previous };
+      const query = { ...filter, ...DECODE, offset: `${next}:${end}`, limit: limit - entries.length, previous };
       const page = await readPage(this.partition, query, signal);
       if (page.next_offset <= next) throw new ApiError(409, { detail: "the log has become shorter", hint: "reload" });
       entries.push(...this.#entriesOf(page, { from: next, end }));
+      nUndecoded += page.undecoded ?? 0;
       next = min(page.next_offset, end);
     }
-    return { entries, next };
+    return { entries, next, nUndecoded };
   }
 
   /**

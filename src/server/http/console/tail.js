@@ -3,7 +3,7 @@
 
 import { isTransient } from "./api.js";
 import { firstBatch, merge } from "./merge.js";
-import { max, readPage, Scan } from "./scan.js";
+import { max, nUndecodedOf, readPage, Scan } from "./scan.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 
@@ -18,6 +18,8 @@ export class Tail {
    */
   #known = new Map();
   #hasBegun = false;
+  /** How many records the search couldn't decode since it began. */
+  nUndecoded = 0;
 
   /**
    * @param {import("./api.js").Query | undefined} filter
@@ -51,6 +53,7 @@ export class Tail {
     }
     const nSkipped = this.#hasBegun ? scans.reduce((sum, scan) => sum + scan.nLeft, 0n) : 0n;
     this.#hasBegun = true;
+    this.nUndecoded += nUndecodedOf(scans);
     return { entries, failures, nSkipped, positions: scans.map((scan) => scan.position) };
   }
 

@@ -56,6 +56,11 @@ pub(super) fn add_decoded(record: &Record, decoded: &DecodedFields, end: &[u8], 
     }
 }
 
+/// A comma and the field that counts the records which a search couldn't decode; nothing if there are none.
+pub(super) fn undecoded_field(n_records: usize) -> String {
+    if n_records == 0 { String::new() } else { format!(",\"undecoded\":{n_records}") }
+}
+
 /// Writes a range of missing records as a JSON object, with other fields than a record, so that nobody mistakes it for
 /// one.
 pub(super) fn write_missing(missing: &Missing, out: &mut Vec<u8>) -> Result<(), ServiceError> {

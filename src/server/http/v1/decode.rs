@@ -3,20 +3,27 @@
 use std::sync::Arc;
 
 use super::super::context::Context;
-use super::super::query::Query;
+use super::super::query::{Query, truth};
 use super::super::request_error::RequestError;
-use crate::decoding::Embedding;
+use crate::decoding::{Embedding, Style};
 use crate::server::admission::Action;
 use crate::service::Decoder;
 
-/// `None` unless the request asks for decoded records.
+/// `None` unless the request asks for decoded records. The parameters of the style imply `decode=true`.
 pub(super) fn decoder(context: &Context, query: &Query) -> Result<Option<Decoder>, RequestError> {
-    let Some(embedding) = query.get("decode", parse)?.flatten() else { return Ok(None) };
+    let style = Style {
+        prints_defaults: query.get("print_defaults", truth)?.unwrap_or(false),
+        has_debezium_types: query.get("debezium_types", truth)?.unwrap_or(false),
+        is_searched: ["grep", "key"].into_iter().any(|name| query.bytes(name).next().is_some()),
+    };
+    let implied = (style.prints_defaults || style.has_debezium_types).then_some(Embedding::Json);
+    let Some(embedding) = query.get("decode", parse)?.unwrap_or(implied) else { return Ok(None) };
     let caller = context.caller.clone();
     Ok(Some(Decoder {
         schemas: Arc::clone(&context.app.schemas),
         log: context.name().clone(),
         may_consume: Arc::new(move |log| caller.may(log, Action::Consume)),
+        style,
         embedding,
     }))
 }

@@ -215,8 +215,15 @@ async fn next_of_log(
     }
 }
 
-fn events(Found { chunk, decoded }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
+fn events(
+    Found { chunk, decoded, undecoded }: &Found,
+    has_tags: bool,
+) -> Result<Vec<u8>, ServiceError> {
     let mut events = Vec::with_capacity(text_bytes(chunk) + 32 * chunk.records.len());
+    if !undecoded.is_empty() {
+        let event = format!("event: undecoded\ndata: {{\"undecoded\":{}}}\n\n", undecoded.len());
+        events.extend_from_slice(event.as_bytes());
+    }
     for item in in_order(chunk) {
         match item {
             ChunkItem::Record(record) => {

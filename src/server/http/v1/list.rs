@@ -40,6 +40,8 @@ use crate::service::{LogHandle, ServiceError};
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
         ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
+        ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
+        ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),
         ("wait" = Option<String>, Query, description = "How long to wait if there is no record yet, such as 30s; at most 5m"),
         ("skip_corrupt" = Option<bool>, Query, description = "Skip damaged records, and report which are missing"),
         ("tags" = Option<bool>, Query, description = "Give each record its `tag`; the ids of events are then OFFSET.TAG"),

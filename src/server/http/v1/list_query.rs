@@ -32,6 +32,8 @@ const KNOWN: &[&str] = &[
     "header",
     "grep",
     "decode",
+    "print_defaults",
+    "debezium_types",
 ];
 
 /// The longest time for which a request may wait for a record.

@@ -56,7 +56,7 @@ async fn next_lines(
     }
 }
 
-fn lines(Found { chunk, decoded }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
+fn lines(Found { chunk, decoded, .. }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
     let mut lines = Vec::with_capacity(text_bytes(chunk));
     for item in in_order(chunk) {
         match item {

@@ -61,11 +61,12 @@ async fn read(
     let next = loop {
         let from = reader.at();
         let found = reader.next(room).await?.filter(|found| found.chunk.next > from);
-        let Some(found) = found else { break reader.at() };
+        let Some(mut found) = found else { break reader.at() };
         let left_out = write_records(&found, has_tags, room.min(MAX_JSON_BYTES), &mut page)?;
-        missing.extend(found.chunk.missing);
+        missing.append(&mut found.chunk.missing);
         if let Some(next) = left_out {
             missing.retain(|missing| missing.offsets.start < next);
+            reader.end_at(next, &found);
             break next;
         }
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
@@ -83,7 +84,7 @@ async fn read(
 
 /// Adds records to a page. If one doesn't fit, stops and returns its offset.
 fn write_records(
-    Found { chunk, decoded }: &Found,
+    Found { chunk, decoded, .. }: &Found,
     has_tags: bool,
     max_bytes: usize,
     page: &mut Vec<u8>,

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
+use super::chunk::undecoded_field;
 use super::tag::Tag;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
@@ -90,12 +91,21 @@ pub(super) struct RangeReader {
     is_full: bool,
     /// The last position that [`RangeReader::progress`] has returned.
     reported: Offset,
+    /// How many records the search couldn't decode so far.
+    n_undecoded: usize,
 }
 
 impl RangeReader {
     pub(super) fn new(log: &LogHandle, limits: ReadLimits) -> RangeReader {
         let reported = limits.from;
-        RangeReader { log: log.clone(), left: limits, has_started: false, is_full: false, reported }
+        RangeReader {
+            log: log.clone(),
+            left: limits,
+            has_started: false,
+            is_full: false,
+            reported,
+            n_undecoded: 0,
+        }
     }
 
     /// The offset of the next record.
@@ -110,11 +120,20 @@ impl RangeReader {
         self.is_full || is_spent || end.is_some_and(|end| from >= end)
     }
 
-    /// The fields that end the response to a search: where to continue, and what is left of its range.
+    /// Takes back the records of the last chunk from `next` on, for a response that ends there.
+    pub(super) fn end_at(&mut self, next: Offset, last: &Found) {
+        self.n_undecoded -= last.undecoded.len() - last.n_undecoded_before(next);
+    }
+
+    /// The fields that end the response to a search: where to continue, what is left of its range, and what it couldn't
+    /// decode.
     pub(super) fn end_of_search(&self, next: Offset) -> Option<String> {
+        let undecoded = undecoded_field(self.n_undecoded);
         self.left.filter.as_ref().map(|_| match self.left.end.filter(|end| next < *end) {
-            Some(end) => format!(r#""next_offset":{next},"more":true,"end_offset":{end}"#),
-            None => format!(r#""next_offset":{next},"more":false"#),
+            Some(end) => {
+                format!(r#""next_offset":{next},"more":true,"end_offset":{end}{undecoded}"#)
+            }
+            None => format!(r#""next_offset":{next},"more":false{undecoded}"#),
         })
     }
 
@@ -164,6 +183,8 @@ impl RangeReader {
             self.left.max_steps = 0;
         }
         self.subtract(&mut found.chunk);
+        found.undecoded.truncate(found.n_undecoded_before(found.chunk.next));
+        self.n_undecoded += found.undecoded.len();
         Ok(Some(found))
     }
 

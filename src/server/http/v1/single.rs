@@ -29,6 +29,8 @@ const OFFERED: &[&str] = &[JSON, BYTES];
         ("offset" = u64, Path, description = "The record's offset"),
         ("tags" = Option<bool>, Query, description = "Give the record its `tag`"),
         ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema; text does the same, with the JSON as a string"),
+        ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
+        ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag of the record that the client has"),
         ("Range" = Option<String>, Header, description = "A range of the raw value, such as bytes=0-99"),
         ("If-Range" = Option<String>, Header, description = "The entity tag of the value that the client has a part of"),
@@ -48,7 +50,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
     ),
 )]
 pub(super) async fn single(context: Context, request: Request) -> Result<Response, Problem> {
-    let query = Query::of(&request, &["tags", "decode"])?;
+    let query = Query::of(&request, &["tags", "decode", "print_defaults", "debezium_types"])?;
     let has_tags = query.get("tags", truth)? == Some(true);
     let decoder = &decoder(&context, &query)?;
     let offset = offset(request.uri().path())?;

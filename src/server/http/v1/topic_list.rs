@@ -12,7 +12,7 @@ use super::super::accept::{self, JSON, NDJSON};
 use super::super::context::Context;
 use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
-use super::chunk::write_missing;
+use super::chunk::{undecoded_field, write_missing};
 use super::decode::decoder;
 use super::list_query::{MAX_SEARCH_BYTES, filter};
 use super::list_response::{lines_type, log_abort, response};
@@ -23,8 +23,19 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Missing, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 
-const KNOWN: &[&str] =
-    &["offset", "resume", "limit", "max_bytes", "skip_corrupt", "key", "header", "grep", "decode"];
+const KNOWN: &[&str] = &[
+    "offset",
+    "resume",
+    "limit",
+    "max_bytes",
+    "skip_corrupt",
+    "key",
+    "header",
+    "grep",
+    "decode",
+    "print_defaults",
+    "debezium_types",
+];
 
 /// The most text in one chunk of NDJSON. Each chunk reads from every partition, so it shouldn't be small.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -51,6 +62,8 @@ const CHUNK_BYTES: usize = 1 << 20;
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression"),
         ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
+        ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
+        ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),
     ),
     responses(
         (status = 200, description = "Records, if there are any", content(
@@ -93,6 +106,7 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
         max_records,
         max_bytes,
         has_started: false,
+        n_undecoded: 0,
     };
     if is_page {
         let (text, _) = read(&reader, &budget, page::MAX_JSON_BYTES, write_page).await?;
@@ -175,5 +189,6 @@ fn write_missing_in(
 /// Writes the fields that say where to continue, and closes their object.
 fn write_end(next: &TopicReader, text: &mut Vec<u8>) {
     let resume = ResumePoint::text(&next.partitions);
-    let _ = writeln!(text, "\"resume\":\"{resume}\",\"more\":{}}}", next.has_more());
+    let undecoded = undecoded_field(next.n_undecoded);
+    let _ = writeln!(text, "\"resume\":\"{resume}\",\"more\":{}{undecoded}}}", next.has_more());
 }

@@ -61,6 +61,8 @@ pub(super) struct TopicReader {
     pub(super) max_empty_steps: usize,
     /// Whether any record has been returned.
     pub(super) has_started: bool,
+    /// How many records the search couldn't decode, before the `unread` of their partitions.
+    pub(super) n_undecoded: usize,
 }
 
 /// Records as lines of JSON, and the ranges that are missing between them, each with its partition.
@@ -75,6 +77,7 @@ pub(super) struct Page {
 struct Buffer {
     records: VecDeque<Record>,
     decoded: DecodedFields,
+    undecoded: Vec<Offset>,
     missing: Vec<Missing>,
     n_bytes: usize,
     /// The number of records that the last scan has asked for.
@@ -166,8 +169,15 @@ impl Merge {
     /// Scans until the buffer has a record or the partition has no more. Returns `false` if the page has to end first.
     async fn fill(&mut self, index: usize) -> Result<bool, ServiceError> {
         let share = (SHARED_BYTES / self.buffers.len()).clamp(MIN_SHARE_BYTES, MAX_SHARE_BYTES);
-        let TopicReader { partitions, filter, decoder, skips_corrupt, max_empty_steps, .. } =
-            &mut self.reader;
+        let TopicReader {
+            partitions,
+            filter,
+            decoder,
+            skips_corrupt,
+            max_empty_steps,
+            n_undecoded,
+            ..
+        } = &mut self.reader;
         let Partition { log, unread, next_time_us, .. } = &mut partitions[index];
         *next_time_us = None;
         let buffer = &mut self.buffers[index];
@@ -182,8 +192,8 @@ impl Merge {
             let found =
                 search_decoded(log, unread.start, limits, filter.as_ref(), decoder.as_ref())
                     .await?;
-            let n_bytes = found.memory_bytes();
-            let Found { chunk, decoded } = found;
+            let n_bytes = found.memory_bytes() + size_of_val(&*found.undecoded);
+            let Found { chunk, decoded, undecoded } = found;
             if chunk.next <= unread.start {
                 let message = format!("a scan at offset {} doesn't move on", unread.start);
                 return Err(ServiceError::Internal { message });
@@ -194,6 +204,8 @@ impl Merge {
             self.held_bytes += buffer.n_bytes;
             buffer.records = chunk.records.into();
             buffer.decoded = decoded;
+            *n_undecoded += undecoded.len();
+            buffer.undecoded = undecoded;
             buffer.missing.extend(chunk.missing);
             if buffer.records.is_empty() && filter.is_some() {
                 *max_empty_steps = max_empty_steps.saturating_sub(1);
@@ -244,9 +256,12 @@ impl Merge {
             partition.unread.start = first.offset;
             partition.next_time_us = Some(first.timestamp_us.unwrap_or(0));
             buffer.missing.retain(|missing| missing.offsets.start < first.offset);
+            self.reader.n_undecoded -=
+                buffer.undecoded.iter().filter(|it| **it >= first.offset).count();
         }
         buffer.records = VecDeque::new();
         buffer.decoded.clear();
+        buffer.undecoded = Vec::new();
         self.held_bytes -= std::mem::take(&mut buffer.n_bytes);
     }
 }

@@ -5,17 +5,18 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::super::filter_args::FilterArgs;
-use super::decoder::Decoder;
+use super::decoder::{Decoder, Schemas};
 use super::notes::Notes;
+use super::registry::RegistrySchemas;
 use super::schema_file;
-use super::source::{Schemas, Source, TopicSource};
+use super::topic::{TopicSchemas, TopicSource};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::Token;
 use crate::client::schema_registry::SchemaRegistry;
-use crate::decoding::DEFAULT_TOPIC;
+use crate::decoding::{DEFAULT_TOPIC, Style, Subjects};
 use crate::locks::Mutex;
 use crate::log::LogName;
 
@@ -27,6 +28,16 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     /// The other flags of this section imply it. A record that can't be decoded is shown as its bytes, with a note.
     #[arg(long)]
     decode: bool,
+
+    /// Also print Protobuf's fields that have their default, such as 0 and false
+    ///
+    /// A search sees them in any case.
+    #[arg(long)]
+    print_defaults: bool,
+
+    /// Print the dates, times and decimals in Debezium's Avro as text, such as "2026-12-19" and "19.90"
+    #[arg(long)]
+    debezium_types: bool,
 
     /// Take the schemas from this topic [default: _schemas]
     #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic)]
@@ -49,13 +60,19 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     #[arg(long, value_name = "FILE", requires = "schema_registry")]
     schema_registry_ca: Option<PathBuf>,
 
-    /// The schema of values without an id: an .avsc, a .proto, or a descriptor set
-    #[arg(long, value_name = "FILE")]
-    schema: Option<PathBuf>,
+    /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set
+    ///
+    /// Repeat it if the schema uses the types of other files.
+    #[arg(long, value_name = "PATH")]
+    schema: Vec<PathBuf>,
 
-    /// With --schema: the Protobuf message, if the file has several
+    /// With --schema: the Protobuf message or the Avro record, if there are several
     #[arg(long, value_name = "NAME", requires = "schema")]
     message: Option<String>,
+
+    /// Use --schema also for values that have an id, whichever that is
+    #[arg(long, requires = "schema")]
+    schema_overrides_id: bool,
 }
 
 impl DecodeArgs {
@@ -68,34 +85,58 @@ impl DecodeArgs {
         skips_corrupt: bool,
         context: &Context,
     ) -> Result<Option<Decoder>, Failure> {
-        let names_schemas =
-            self.schemas_topic.is_some() || self.schema_registry.is_some() || self.schema.is_some();
-        if !self.decode && !names_schemas {
+        let names_schemas = self.schemas_topic.is_some()
+            || self.schema_registry.is_some()
+            || !self.schema.is_empty();
+        if !(self.decode || self.print_defaults || self.debezium_types || names_schemas) {
             return Ok(None);
         }
-        let source = match &self.schema_registry {
-            Some(url) => Source::registry(self.registry(url)?)?,
-            None => Source::Topic(TopicSource {
-                name: match &self.schemas_topic {
-                    Some(name) => name.clone(),
-                    None => LogName::new(DEFAULT_TOPIC).map_err(crate::log::LogError::from)?,
-                },
-                is_required: self.schemas_topic.is_some(),
-                may_be_denied: self.schema.is_some(),
-                root: context.root.clone(),
-                server: server.clone(),
-                skips_corrupt,
-                target: None,
-                read_to: None,
-            }),
+        let subjects = Subjects::of_topic(log.topic(), true);
+        let schemas = match &self.schema_registry {
+            Some(url) => Schemas::Registry(RegistrySchemas::new(self.registry(url)?, subjects)?),
+            None => Schemas::Topic(TopicSchemas::new(
+                self.topic(server, skips_corrupt, context)?,
+                subjects,
+            )),
         };
-        let file = self.schema.as_ref().map(|it| schema_file::load(it, self.message.as_deref()));
+        let filter = filter.take_key_and_pattern();
         Ok(Some(Decoder {
-            schemas: Mutex::new(Schemas::new(source, log)),
-            file: file.transpose()?,
-            filter: filter.take_key_and_pattern(),
+            schemas: Mutex::new(schemas),
+            file: schema_file::load(
+                &self.schema,
+                self.message.as_deref(),
+                self.schema_overrides_id,
+            )?,
+            file_overrides_id: self.schema_overrides_id,
+            style: Style {
+                prints_defaults: self.print_defaults,
+                has_debezium_types: self.debezium_types,
+                is_searched: filter.is_some(),
+            },
+            filter,
             notes: Mutex::new(Notes::new(context)),
         }))
+    }
+
+    fn topic(
+        &self,
+        server: &ServerArgs,
+        skips_corrupt: bool,
+        context: &Context,
+    ) -> Result<TopicSource, Failure> {
+        Ok(TopicSource {
+            name: match &self.schemas_topic {
+                Some(name) => name.clone(),
+                None => LogName::new(DEFAULT_TOPIC).map_err(crate::log::LogError::from)?,
+            },
+            is_required: self.schemas_topic.is_some(),
+            may_be_denied: !self.schema.is_empty(),
+            root: context.root.clone(),
+            server: server.clone(),
+            skips_corrupt,
+            target: None,
+            read_to: None,
+        })
     }
 
     fn registry(&self, url: &str) -> Result<SchemaRegistry, Failure> {

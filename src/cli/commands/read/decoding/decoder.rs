@@ -3,20 +3,29 @@
 use std::fmt;
 
 use super::notes::Notes;
-use super::source::Schemas;
+use super::registry::RegistrySchemas;
+use super::topic::TopicSchemas;
 use crate::cli::reporting::failure::Failure;
-use crate::decoding::{Decoded, FileSchema, Part, Side};
+use crate::decoding::{DecodeError, Decoded, FileSchema, Part, Side, Style};
 use crate::locks::Mutex;
-use crate::log::{RecordRef, Reserved};
-use crate::text::decoded_record::DecodedRecord;
+use crate::log::RecordRef;
+use crate::text::decoded_record::{DecodedRecord, framed, is_value_null};
 use crate::text::filter::RecordFilter;
 use crate::text::format::RecordFormat;
+
+#[allow(clippy::large_enum_variant, reason = "a command has one")]
+pub(super) enum Schemas {
+    Topic(TopicSchemas),
+    Registry(RegistrySchemas),
+}
 
 /// Decodes, filters and formats the records of one command.
 pub(in crate::cli::commands::read) struct Decoder {
     pub(super) schemas: Mutex<Schemas>,
     /// For values without an id.
     pub(super) file: Option<FileSchema>,
+    pub(super) file_overrides_id: bool,
+    pub(super) style: Style,
     /// The conditions on keys and values, which no scan can check.
     pub(super) filter: Option<RecordFilter>,
     pub(super) notes: Mutex<Notes>,
@@ -38,10 +47,12 @@ impl Decoder {
         delimiter: u8,
         text: &mut Vec<u8>,
     ) -> Result<bool, Failure> {
-        let decoded = self.decode(record)?;
-        // A search notes these records, too, since their JSON might have matched.
-        self.notes.lock().add(&decoded, partition, record.offset);
+        let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
         let record = DecodedRecord { stored: *record, decoded: &decoded };
+        // A search notes these records, too, since their JSON might have matched.
+        if decoded.key.error().is_some() || decoded.value.error().is_some() {
+            self.notes.lock().add(&record, partition, self.filter.as_ref());
+        }
         let is_match = self.filter.as_ref().is_none_or(|filter| record.matches(filter));
         if is_match {
             record.write(format, partition, delimiter, text);
@@ -49,16 +60,34 @@ impl Decoder {
         Ok(is_match)
     }
 
-    fn decode(&self, record: &RecordRef<'_>) -> Result<Decoded, Failure> {
-        let mut schemas = self.schemas.lock();
-        let key = schemas.decode(record.key.unwrap_or_default(), Side::Key)?;
-        let mut value = schemas.decode(record.value, Side::Value)?;
-        if let Some(file) = &self.file
-            && !is_value_null(record)
+    fn by_id(&self, record: &RecordRef<'_>, side: Side) -> Result<Part, Failure> {
+        let framed = match framed(record, side) {
+            Ok(Some(framed)) => framed,
+            Ok(None) => return Ok(Part::Plain),
+            Err(error) => return Ok(Part::Failed(error)),
+        };
+        if self.file_overrides_id
+            && side == Side::Value
+            && let Some(file) = &self.file
         {
-            value = Part::with_file(record.value, file, value);
+            return Ok(Part::despite_id(&framed, file, self.style));
         }
-        Ok(Decoded { key, value })
+        match &mut *self.schemas.lock() {
+            Schemas::Topic(topic) => topic.decode(&framed, self.style),
+            Schemas::Registry(registry) => registry.decode(&framed, self.style),
+        }
+    }
+
+    fn value(&self, record: &RecordRef<'_>) -> Result<Part, Failure> {
+        let by_id = self.by_id(record, Side::Value)?;
+        let Some(file) = &self.file else { return Ok(by_id) };
+        // Unlike a prefix, a header isn't there by chance. So the file only stands in for a schema that is lacking.
+        let has_header = matches!(framed(record, Side::Value), Ok(Some(it)) if it.is_in_header());
+        let lacks_schema = by_id.error().is_some_and(DecodeError::is_of_schema);
+        if is_value_null(record) || (has_header && !lacks_schema) {
+            return Ok(by_id);
+        }
+        Ok(Part::with_file(record.value, file, by_id, self.style))
     }
 
     /// Whether [`Decoder::render`] may leave records out.
@@ -70,9 +99,4 @@ impl Decoder {
     pub(in crate::cli::commands::read) fn finish(&self) {
         self.notes.lock().sum_up();
     }
-}
-
-fn is_value_null(record: &RecordRef<'_>) -> bool {
-    record.value.is_empty()
-        && Reserved::take(record.value, &mut Vec::from_iter(record.headers.iter())).is_value_null
 }

@@ -1,11 +1,13 @@
-//! Notes on records that can't be decoded: one for each broken record, and one for each schema that is missing.
+//! Notes on records that can't be decoded: one for each broken record, and one for each cause that many share.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
-use crate::decoding::{Decoded, Part, Side};
+use crate::decoding::{DecodeError, Part, Side};
 use crate::log::Offset;
+use crate::text::decoded_record::DecodedRecord;
+use crate::text::filter::RecordFilter;
 
 /// With the wrong schema, every record of a topic is broken.
 const MAX_NOTES: u64 = 100;
@@ -14,10 +16,12 @@ pub(super) struct Notes {
     context: Context,
     /// The last record of each partition that wasn't decoded. A merge may read a record twice.
     last_failed: HashMap<Option<u32>, Offset>,
-    /// The causes that were noted for all records with an id.
-    missing_schemas: HashSet<String>,
+    /// The causes that were noted once for many records.
+    shared_causes: HashSet<(Side, String)>,
     n_notes: u64,
     n_records: u64,
+    /// The records of which a search has seen only bytes.
+    n_unsearched: u64,
     has_unnoted: bool,
 }
 
@@ -26,54 +30,69 @@ impl Notes {
         Notes {
             context: context.clone(),
             last_failed: HashMap::new(),
-            missing_schemas: HashSet::new(),
+            shared_causes: HashSet::new(),
             n_notes: 0,
             n_records: 0,
+            n_unsearched: 0,
             has_unnoted: false,
         }
     }
 
-    pub(super) fn add(&mut self, decoded: &Decoded, partition: Option<u32>, offset: Offset) {
-        let has_failed = |part: &Part| matches!(part, Part::NoSchema(_) | Part::Broken(_));
-        if !has_failed(&decoded.key) && !has_failed(&decoded.value) {
-            return;
-        }
+    /// Takes a record whose key or value has an error.
+    pub(super) fn add(
+        &mut self,
+        record: &DecodedRecord<'_>,
+        partition: Option<u32>,
+        filter: Option<&RecordFilter>,
+    ) {
+        let offset = record.stored.offset;
         if self.last_failed.get(&partition).is_some_and(|last| offset <= *last) {
             return;
         }
         self.last_failed.insert(partition, offset);
         self.n_records += 1;
+        self.n_unsearched += u64::from(filter.is_some_and(|it| record.is_undecoded_for(it)));
         let place = match partition {
             Some(partition) => format!("offset {offset} of partition {partition}"),
             None => format!("offset {offset}"),
         };
-        self.note(&decoded.key, Side::Key, &place);
-        self.note(&decoded.value, Side::Value, &place);
+        self.note(&record.decoded.key, Side::Key, &place);
+        self.note(&record.decoded.value, Side::Value, &place);
     }
 
     fn note(&mut self, part: &Part, side: Side, place: &str) {
-        let (cause, scope) = match part {
-            Part::Plain | Part::Json(..) => return,
-            Part::Broken(cause) => (cause, ""),
-            Part::NoSchema(cause) => (cause, ", like all with its id"),
+        let Some(error) = part.error() else { return };
+        let scope = match error {
+            _ if error.is_of_schema() => ", like all with its id",
+            DecodeError::MayBeNumber
+            | DecodeError::OtherRegistry(_)
+            | DecodeError::UnknownAny(_) => ", like all of its kind",
+            _ => "",
         };
-        if self.n_notes >= MAX_NOTES || self.missing_schemas.contains(cause) {
+        let cause = error.brief();
+        if self.n_notes >= MAX_NOTES
+            || (!scope.is_empty() && !self.shared_causes.insert((side, cause.clone())))
+        {
             self.has_unnoted = true;
             return;
         }
-        if matches!(part, Part::NoSchema(_)) {
-            self.missing_schemas.insert(cause.clone());
-        }
-        self.context.note(&format!("the {} at {place} stays bytes{scope}: {cause}", side.name()));
+        let subject = if part.json().is_some() { "a field of the" } else { "the" };
+        self.context
+            .note(&format!("{subject} {} at {place} stays bytes{scope}: {cause}", side.name()));
         self.n_notes += 1;
         if self.n_notes == MAX_NOTES {
             self.context.note("further records that can't be decoded get no note");
         }
     }
 
-    /// Gives the total, unless each record has had a note.
+    /// Gives the total after a search, and otherwise unless each record has had a note.
     pub(super) fn sum_up(&self) {
-        if self.has_unnoted {
+        if self.n_unsearched > 0 {
+            self.context.note(&format!(
+                "{} couldn't be decoded, so the search may have missed matches",
+                counted(self.n_unsearched, "record")
+            ));
+        } else if self.has_unnoted {
             self.context.note(&format!(
                 "{} couldn't be decoded; --format json has the cause for each",
                 counted(self.n_records, "record")

@@ -1,0 +1,151 @@
+//! Gets each schema from a registry, when the first record needs it.
+//!
+//! Each of a registry's contexts has its own ids. So requests name the topic's subject, by which it finds the context.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use tokio::runtime::Runtime;
+
+use super::misses::Misses;
+use super::outside_runtime::outside_runtime;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::runtime;
+use crate::client::schema_registry::{RegistryError, SchemaRegistry};
+use crate::decoding::{
+    Definition, Framed, MAX_REFERENCES, Part, SchemaId, SchemaIndex, Side, Style, Subjects,
+};
+
+const MISSES_PERIOD: Duration = Duration::from_secs(60);
+const NOT_ASKED: &str =
+    "wasn't looked up, since the registry has lacked too many ids in the last minute";
+
+pub(super) struct RegistrySchemas {
+    client: SchemaRegistry,
+    runtime: Runtime,
+    index: SchemaIndex,
+    subjects: Subjects,
+    /// For each id that was asked for, whether the registry has it.
+    known: HashMap<(SchemaId, Side), bool>,
+    /// For the id of each key that may be a number, whether it belongs to this topic's keys.
+    for_keys: HashMap<SchemaId, bool>,
+    /// The subjects and versions that were fetched as references.
+    fetched: HashSet<(String, i32)>,
+    misses: Misses,
+    if_unknown: String,
+}
+
+impl RegistrySchemas {
+    pub(super) fn new(client: SchemaRegistry, subjects: Subjects) -> Result<Self, Failure> {
+        Ok(RegistrySchemas {
+            if_unknown: format!("isn't in the schema registry at {}", client.authority()),
+            client,
+            runtime: runtime()?,
+            index: SchemaIndex::default(),
+            subjects,
+            known: HashMap::new(),
+            for_keys: HashMap::new(),
+            fetched: HashSet::new(),
+            misses: Misses::per(MISSES_PERIOD),
+        })
+    }
+
+    pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
+        let (found, if_unknown) = match self.has_schema(framed).map_err(|it| self.failure(&it))? {
+            Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
+            Some(false) => (None, &*self.if_unknown),
+            None => (None, NOT_ASKED),
+        };
+        Ok(Part::with_id(framed, found, if_unknown, style))
+    }
+
+    /// Fetches the schema if that is needed. Returns `None` if the registry may not be asked now.
+    fn has_schema(&mut self, framed: &Framed<'_>) -> Result<Option<bool>, RegistryError> {
+        if framed.may_be_number && !self.is_for_keys(framed)? {
+            return Ok(Some(false));
+        }
+        if let Some(is_known) = self.known.get(&(framed.id, framed.side)) {
+            return Ok(Some(*is_known));
+        }
+        if !self.may_ask(framed) {
+            return Ok(None);
+        }
+        let is_known = outside_runtime(|| self.fetch(framed))?;
+        if !is_known {
+            self.misses.add(framed);
+        }
+        self.known.insert((framed.id, framed.side), is_known);
+        Ok(Some(is_known))
+    }
+
+    fn is_for_keys(&mut self, framed: &Framed<'_>) -> Result<bool, RegistryError> {
+        if !self.for_keys.contains_key(&framed.id) && self.may_ask(framed) {
+            let own = self.subjects.own(Side::Key);
+            let subjects =
+                outside_runtime(|| self.runtime.block_on(self.client.subjects_of(framed.id, own)))?;
+            let is_for_keys = subjects.iter().any(|subject| self.subjects.is_for_keys(subject));
+            if !is_for_keys {
+                self.misses.add(framed);
+            }
+            self.for_keys.insert(framed.id, is_for_keys);
+        }
+        Ok(self.for_keys.get(&framed.id) == Some(&true))
+    }
+
+    fn may_ask(&mut self, framed: &Framed<'_>) -> bool {
+        self.misses.renew();
+        self.misses.allow(framed)
+    }
+
+    /// Fetches a schema and all that it references. Returns whether the registry has it.
+    fn fetch(&mut self, framed: &Framed<'_>) -> Result<bool, RegistryError> {
+        let RegistrySchemas { client, runtime, index, fetched, .. } = self;
+        let mut subject = self.subjects.own(framed.side).to_owned();
+        let Some(root) = runtime.block_on(client.by_id(framed.id, &subject))? else {
+            return Ok(false);
+        };
+        if !root.references().is_empty() {
+            let context = runtime.block_on(client.context_of(framed.id, &subject))?;
+            subject.insert_str(0, &context);
+        }
+        let mut wanted = references(&root, &subject);
+        index.add_id(framed.id, subject, root);
+        // The index reports a reference that is missing, or one too many.
+        let max_fetched = fetched.len() + MAX_REFERENCES;
+        while fetched.len() <= max_fetched
+            && let Some((subject, version)) = wanted.pop()
+        {
+            if fetched.insert((subject.clone(), version))
+                && let Some(found) = runtime.block_on(client.by_version(&subject, version))?
+            {
+                wanted.extend(references(&found, &subject));
+                index.add_version(subject, version, found);
+            }
+        }
+        Ok(true)
+    }
+
+    fn failure(&self, error: &RegistryError) -> Failure {
+        let (code, hint) = match error {
+            RegistryError::Unreachable(_) => (
+                "unavailable",
+                "without --schema-registry, the schemas come from the topic _schemas",
+            ),
+            RegistryError::Denied(_) => {
+                ("permission_denied", "check --schema-registry-user and its password")
+            }
+            RegistryError::Unexpected { .. } => {
+                ("protocol", "check the URL, and the registry's log")
+            }
+        };
+        let message = format!("the schema registry at {} {error}", self.client.authority());
+        Failure::new(Exit::Failed, code, message).hint(hint)
+    }
+}
+
+/// The subjects and versions that a schema of `subject` references.
+fn references(definition: &Definition, subject: &str) -> Vec<(String, i32)> {
+    let references = definition.references().iter().take(MAX_REFERENCES + 1);
+    references.map(|reference| (reference.subject_for(subject), reference.version)).collect()
+}

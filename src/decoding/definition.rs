@@ -1,0 +1,54 @@
+//! A schema as a registry has it, before it is compiled.
+
+use serde::Deserialize;
+
+/// A registry has these fields both in its topic and in its responses.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Definition {
+    pub(super) schema: String,
+    schema_type: Option<String>,
+    references: Option<Vec<Reference>>,
+}
+
+/// Another schema that a schema uses.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Reference {
+    /// For Protobuf, the name by which it is imported.
+    pub(super) name: String,
+    pub(super) subject: String,
+    /// -1 stands for the newest.
+    pub(crate) version: i32,
+}
+
+impl Definition {
+    pub(super) fn schema_type(&self) -> &str {
+        self.schema_type.as_deref().unwrap_or("AVRO")
+    }
+
+    pub(super) fn all_references(&self) -> &[Reference] {
+        self.references.as_deref().unwrap_or_default()
+    }
+
+    /// The schemas that decoding needs besides this one. JSON can be read without any.
+    pub(crate) fn references(&self) -> &[Reference] {
+        if self.schema_type() == "JSON" { &[] } else { self.all_references() }
+    }
+}
+
+impl Reference {
+    /// The subject with its context. Unless it names one, that is the context of the subject `user`.
+    pub(crate) fn subject_for(&self, user: &str) -> String {
+        match split_context(&self.subject) {
+            ("", name) => format!("{}{name}", split_context(user).0),
+            (":.:", name) => name.to_owned(),
+            _ => self.subject.clone(),
+        }
+    }
+}
+
+/// Splits `:.staging:orders-value` into the prefix of its context and the rest.
+pub(crate) fn split_context(subject: &str) -> (&str, &str) {
+    let end = subject.strip_prefix(":.").and_then(|rest| rest.find(':'));
+    subject.split_at(end.map_or(0, |end| end + 3))
+}

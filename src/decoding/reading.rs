@@ -1,0 +1,35 @@
+//! What a schema makes of some bytes, and the choices that a reader has about it.
+
+use std::sync::Arc;
+
+use super::error::DecodeError;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Style {
+    /// Whether Protobuf's fields are printed even if they have their default value.
+    pub(crate) prints_defaults: bool,
+    /// Whether the dates, times and decimals of Debezium and Kafka Connect are printed like Avro's own.
+    pub(crate) has_debezium_types: bool,
+    /// Whether the JSON is searched. A search has to see the defaults even if they aren't printed.
+    pub(crate) is_searched: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Reading {
+    pub(super) json: Vec<u8>,
+    /// For a search: the JSON with the defaults that `json` leaves out.
+    pub(super) with_defaults: Option<Vec<u8>>,
+    /// The full name of the Avro record or the Protobuf message.
+    pub(super) type_name: Option<Arc<str>>,
+    pub(super) branches: Vec<Branch>,
+    /// Why a field of the JSON has bytes in place of its content.
+    pub(super) warning: Option<DecodeError>,
+}
+
+/// The type of a nested value in an Avro union of several records, which their JSON doesn't tell apart.
+#[derive(Debug)]
+pub(super) struct Branch {
+    /// Where the value is, as a JSON pointer.
+    pub(super) pointer: String,
+    pub(super) type_name: Arc<str>,
+}
