@@ -69,7 +69,7 @@ def check_decoding_equals_the_deserializers_with_nothing_running() -> None:
                 paths.clear()
                 assert_decodes(f"--server {GRPC} --schema-registry {url}", {topic: expected[topic]})
                 assert paths and len(paths) == len(set(paths)), paths
-            refund = serializers.message_classes("")("Refund")(order_id=4711)
+            refund = serializers.message_classes("string note = 9;")("Refund")(order_id=4711)
             produce("refunds", [{"value": refund.SerializeToString()}])
             run_guide("Search a copy of your Kafka")
             run_guide("Other sources of schemas", url)
