@@ -37,6 +37,8 @@ pub(crate) enum RegistryError {
     Unreachable(String),
     #[error("has denied access ({0})")]
     Denied(StatusCode),
+    #[error("has several contexts, and doesn't say which has the references of schema {0}")]
+    UnknownContext(SchemaId),
     #[error("has responded to GET {path} with {status}, and without a schema")]
     Unexpected { path: String, status: StatusCode },
 }
@@ -141,7 +143,14 @@ impl SchemaRegistry {
         id: SchemaId,
         subject: &str,
     ) -> Result<String, RegistryError> {
-        let first = self.registrations(id, subject).await?.into_iter().next().unwrap_or_default();
+        let Some(first) = self.registrations(id, subject).await?.into_iter().next() else {
+            let (_, body) = self.request(&format!("{}/contexts", self.prefix)).await?;
+            let contexts: Vec<String> = serde_json::from_slice(&body).unwrap_or_default();
+            if contexts.len() > 1 {
+                return Err(RegistryError::UnknownContext(id));
+            }
+            return Ok(String::new());
+        };
         Ok(match &*first.context {
             "" | "." => split_context(&first.subject).0.to_owned(),
             context => format!(":{context}:"),

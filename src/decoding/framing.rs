@@ -59,8 +59,10 @@ impl<'a> Framed<'a> {
             );
         }
         if !header.is_empty() {
-            let (id, rest) = (split_guid(header).or_else(|| split_number(header)))
-                .ok_or_else(|| mismatch(format!("the header {of_confluent} has no schema's id")))?;
+            let (id, rest) =
+                (split_guid(header).or_else(|| split_number(header))).ok_or_else(|| {
+                    mismatch(format!("the header {of_confluent} has neither an id nor a GUID"))
+                })?;
             let rest_of_header = Some(rest);
             return Ok(Some(Framed {
                 id,
@@ -82,6 +84,8 @@ impl<'a> Framed<'a> {
             return Ok(Some(Framed { id, side, may_be_number, rest_of_header: None, payload }));
         }
         match bytes {
+            // Kafka Streams writes the key of a window as two numbers.
+            _ if side == Side::Key && bytes.len() == 2 * size_of::<i64>() => Ok(None),
             // Glue writes its version, a compression and a UUID.
             [3, 0 | 5, rest @ ..] if rest.len() >= 16 => Err(GLUE),
             // Apicurio writes a zero byte and an id of eight bytes.

@@ -168,6 +168,11 @@ impl SchemaIndex {
             let cause = || format!("all schemas together exceed {} MiB", MAX_INDEX_BYTES >> 20);
             return is_full.then(|| Found(Err(DecodeError::OverLimit(cause()))));
         };
+        if known.is_some_and(|known| differs_between_contexts(known, registered)) {
+            let cause =
+                "several contexts have this id for the topic's subject, with different schemas";
+            return Some(Found(Err(invalid(cause))));
+        }
         let schema = self.compiled.get(&registered.definition, || {
             let mut all = Gathered::default();
             all.add(ROOT_NAME, registered, &self.by_subject)?;
@@ -205,6 +210,15 @@ fn choose<'a>(
         (is_in_default_context(other) || matches!(framed.id, SchemaId::Guid(_)))
             && (!framed.may_be_number || subjects.is_for_keys(&other.subject))
     })
+}
+
+/// Whether another context has the same subject and id for another text. As in Confluent's registry, the default context
+/// goes before all others, but those have no order.
+fn differs_between_contexts(known: &SubjectsOfId, chosen: &Arc<Registered>) -> bool {
+    let (context, name) = split_context(&chosen.subject);
+    let differs =
+        |other| !Arc::ptr_eq(other, chosen) && other.definition.schema != chosen.definition.schema;
+    !context.is_empty() && known[name].iter().any(differs)
 }
 
 /// A schema and those that it references, directly or not.

@@ -24,7 +24,7 @@ pub(super) enum Parsed {
 }
 
 impl Parsed {
-    /// `name` is for messages.
+    /// `name` is for errors.
     pub(super) fn new(name: &str, definition: &Definition) -> Result<Parsed> {
         let text = &definition.schema;
         match definition.schema_type() {

@@ -68,7 +68,8 @@ def check_decoding_equals_the_deserializers_with_nothing_running() -> None:
             for topic in expected:
                 paths.clear()
                 assert_decodes(f"--server {GRPC} --schema-registry {url}", {topic: expected[topic]})
-                assert paths and len(paths) == len(set(paths)), paths
+                of_schemas = [path for path in paths if path != "/contexts"]
+                assert of_schemas and len(of_schemas) == len(set(of_schemas)), paths
             refund = serializers.message_classes("string note = 9;")("Refund")(order_id=4711)
             produce("refunds", [{"value": refund.SerializeToString()}])
             run_guide("Search a copy of your Kafka")

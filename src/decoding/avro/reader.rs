@@ -118,7 +118,9 @@ impl<'a> Reader<'a> {
                 let symbol = self.one_of(symbols, "an enum has no symbol")?;
                 self.json.raw(symbol);
             }
-            Type::Union { branches, has_rivals } => self.union(branches, *has_rivals, depth)?,
+            Type::Union { branches, has_several_records } => {
+                self.union(branches, *has_several_records, depth)?
+            }
             Type::Array(items) => self.array(*items, depth)?,
             Type::Map(values) => self.map(*values, depth)?,
             Type::Record { is_decimal: true, .. } if self.style.has_debezium_types => {
@@ -133,9 +135,14 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn union(&mut self, branches: &'a [usize], has_rivals: bool, depth: usize) -> Result<()> {
+    fn union(
+        &mut self,
+        branches: &'a [usize],
+        has_several_records: bool,
+        depth: usize,
+    ) -> Result<()> {
         let index = *self.one_of(branches, "a union has no branch")?;
-        if has_rivals
+        if has_several_records
             && depth > 0
             && let Type::Record { name, .. } =
                 self.schema.resolve(TypeId { document: self.document, index })

@@ -48,7 +48,7 @@ pub(super) enum Type {
     Union {
         branches: Vec<usize>,
         /// Whether more than one branch may be a record.
-        has_rivals: bool,
+        has_several_records: bool,
     },
     Record {
         name: Arc<str>,
@@ -142,8 +142,8 @@ impl Parser {
                 let types = branches.iter().map(|branch| &self.document.types[*branch]);
                 let records =
                     types.filter(|it| matches!(it, Type::Record { .. } | Type::External(_)));
-                let has_rivals = records.count() > 1;
-                Ok(self.add(Type::Union { branches, has_rivals }))
+                let has_several_records = records.count() > 1;
+                Ok(self.add(Type::Union { branches, has_several_records }))
             }
             Value::Object(object) => self.object(object, namespace),
             other => Err(invalid(format!("`{other}` is no type"))),

@@ -1,6 +1,7 @@
 //! The files that registries know themselves, so that a schema imports them without a reference.
 //!
-//! Files that only define options, such as `confluent/meta.proto`, aren't here, since no record needs them.
+//! Files that only define options, such as `confluent/meta.proto`, aren't here, since no record needs them. The
+//! names and numbers of the fields are those that googleapis and Confluent's schema registry have published.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};

@@ -95,7 +95,7 @@ pub(super) enum FieldKind {
 }
 
 impl ProtoFile {
-    /// `name` is for messages.
+    /// `name` is for errors.
     pub(in crate::decoding) fn parse(name: &str, text: &str) -> Result<ProtoFile> {
         ProtoFile::new(&source::parse(name, text)?)
     }

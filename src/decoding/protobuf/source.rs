@@ -40,8 +40,7 @@ fn essentials(text: &str) -> Result<String> {
             (b"", b"edition") if place.blocks.is_empty() => return Err(DecodeError::Editions),
             (b"syntax", b"\"editions\"") => return Err(DecodeError::Editions),
             (_, b"[") => tokens.skip_past(b"]")?,
-            // A value of an enum may have one of these names.
-            (b"", b"option" | b"reserved") if !matches!(tokens.peek(), b"=" | b"map_entry") => {
+            (b"", b"option" | b"reserved") if tokens.peek() != b"map_entry" => {
                 tokens.skip_past(b";")?;
             }
             _ => {

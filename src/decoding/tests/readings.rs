@@ -62,6 +62,17 @@ fn a_guid_in_a_header_is_the_hash_of_all_that_was_registered() {
 }
 
 #[test]
+fn an_id_that_differs_between_two_named_contexts_is_not_guessed() {
+    let mut index = SchemaIndex::default();
+    for subject in [":.a:t-value", ":.b:t-value"] {
+        register(&mut index, subject, 1, &json!({"id": 1, "schema": "\"int\""}));
+    }
+    assert_eq!(decode(&mut index, 1, &[1]).as_deref(), Ok("-1"));
+    register(&mut index, ":.c:t-value", 1, &json!({"id": 1, "schema": "\"boolean\""}));
+    assert_rejected(decode(&mut index, 1, &[1]), "several contexts");
+}
+
+#[test]
 fn the_formats_of_other_registries_are_named() {
     let cause = |bytes: &[u8], header| {
         Framed::of(bytes, Side::Value, [(header, &b"7"[..])]).unwrap_err().to_string()
@@ -69,7 +80,7 @@ fn the_formats_of_other_registries_are_named() {
     assert!(cause(&[&[3, 5][..], &[7; 20]].concat(), "").contains("AWS Glue"));
     assert!(cause(&[0, 0, 0, 0, 0, 0, 0, 0, 7, 2], "").contains("Apicurio"));
     assert!(cause(&[0, 0, 0, 0, 1, 2], "apicurio.value.globalId").contains("Apicurio"));
-    assert!(cause(&[0, 0, 0, 0, 1, 2], "__value_schema_id").contains("has no schema's id"));
+    assert!(cause(&[0, 0, 0, 0, 1, 2], "__value_schema_id").contains("neither an id nor a GUID"));
 }
 
 #[test]

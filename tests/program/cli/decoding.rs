@@ -248,6 +248,12 @@ fn a_file_can_override_the_id() {
     assert_eq!(read("order.avsc -n 1").success(), "{\"id\":1}\n");
     assert_eq!(read("payment.proto -o 1").success(), "{\"id\":1}\n{\"cents\":5}\n");
     assert_fails(read("payment.proto -o 2 --message Payment"), 0, "name Refund, not Payment");
+
+    // A file also stands in for an unknown id in a header, whose indexes still count.
+    let header = json!({"name": "__value_schema_id", "value": framed(8, &[2, 2])});
+    let refund = json!({"headers": [header], "value": STANDARD.encode([8, 5])});
+    append(&place, "@default", &format!("{refund}\n"), "");
+    assert_fails(place.run("read -o 3 --schema payment.proto --message Payment"), 0, "name Refund");
 }
 
 /// Starts a registry below the path `/api`, for the user `ann`. Also returns the paths that it is asked for.

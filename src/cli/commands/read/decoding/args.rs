@@ -31,7 +31,7 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
 
     /// Also print Protobuf's fields that have their default, such as 0 and false
     ///
-    /// A search sees them in any case.
+    /// A search sees them even without this flag. An optional field that isn't set is always left out.
     #[arg(long)]
     print_defaults: bool,
 

@@ -82,9 +82,17 @@ impl Decoder {
         let by_id = self.by_id(record, Side::Value)?;
         let Some(file) = &self.file else { return Ok(by_id) };
         // Unlike a prefix, a header isn't there by chance. So the file only stands in for a schema that is lacking.
-        let has_header = matches!(framed(record, Side::Value), Ok(Some(it)) if it.is_in_header());
-        let lacks_schema = by_id.error().is_some_and(DecodeError::is_of_schema);
-        if is_value_null(record) || (has_header && !lacks_schema) {
+        if let Ok(Some(framed)) = framed(record, Side::Value)
+            && framed.is_in_header()
+        {
+            let lacks_schema = by_id.error().is_some_and(DecodeError::is_of_schema);
+            return Ok(if lacks_schema {
+                Part::despite_id(&framed, file, self.style)
+            } else {
+                by_id
+            });
+        }
+        if is_value_null(record) {
             return Ok(by_id);
         }
         Ok(Part::with_file(record.value, file, by_id, self.style))

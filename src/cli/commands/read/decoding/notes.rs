@@ -66,7 +66,7 @@ impl Notes {
             _ if error.is_of_schema() => ", like all with its id",
             DecodeError::MayBeNumber
             | DecodeError::OtherRegistry(_)
-            | DecodeError::UnknownAny(_) => ", like all of its kind",
+            | DecodeError::UnknownAny(_) => ", like all with this cause",
             _ => "",
         };
         let cause = error.brief();

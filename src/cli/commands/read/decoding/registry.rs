@@ -19,7 +19,7 @@ use crate::decoding::{
 
 const MISSES_PERIOD: Duration = Duration::from_secs(60);
 const NOT_ASKED: &str =
-    "wasn't looked up, since the registry has lacked too many ids in the last minute";
+    "wasn't looked up, since too many ids were unknown to the registry in the last minute";
 
 pub(super) struct RegistrySchemas {
     client: SchemaRegistry,
@@ -134,6 +134,9 @@ impl RegistrySchemas {
             ),
             RegistryError::Denied(_) => {
                 ("permission_denied", "check --schema-registry-user and its password")
+            }
+            RegistryError::UnknownContext(_) => {
+                ("permission_denied", "allow the user to list the versions of a schema")
             }
             RegistryError::Unexpected { .. } => {
                 ("protocol", "check the URL, and the registry's log")
