@@ -14,6 +14,14 @@ use rustix::thread::futex;
 pub(super) use self::server::*;
 pub(super) use super::libc_calls::{is_only_handle, start_writeback};
 
+// The numbers by which `statfs` names file systems.
+const EXT: u32 = 0xEF53;
+const XFS: u32 = 0x5846_5342;
+const BTRFS: u32 = 0x9123_683E;
+const F2FS: u32 = 0xF2F5_2010;
+const ZFS: u32 = 0x2FC1_2FC1;
+const TMPFS: u32 = 0x0102_1994;
+
 pub(super) fn base_dir_flags() -> OFlags {
     OFlags::PATH | OFlags::DIRECTORY
 }
@@ -47,11 +55,14 @@ pub(super) fn has_only_file_locks(dir: &Path) -> io::Result<bool> {
     Ok([NFS, FUSE].contains(&(statfs(dir)?.f_type as u32)))
 }
 
+pub(super) fn is_local(file: &File) -> bool {
+    // OverlayFS isn't listed, since its files can also be opened in its upper directory.
+    fstatfs(file).is_ok_and(|fs| [EXT, XFS, BTRFS, F2FS, ZFS, TMPFS].contains(&(fs.f_type as u32)))
+}
+
 pub(super) fn is_overwritten_in_place(file: &File) -> bool {
     // XFS isn't listed, since it writes shared blocks of reflinked copies to a new place.
-    const EXT: u64 = 0xEF53;
-    const TMPFS: u64 = 0x0102_1994;
-    fstatfs(file).is_ok_and(|fs| [EXT, TMPFS].contains(&(fs.f_type as u64)))
+    fstatfs(file).is_ok_and(|fs| [EXT, TMPFS].contains(&(fs.f_type as u32)))
 }
 
 pub(super) fn futex_wait(word: &AtomicU32, expected: u32) -> io::Result<()> {

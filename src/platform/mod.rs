@@ -73,6 +73,9 @@ switched! {
     /// Whether the file system is known to hold a directory's lock on one machine only, but a file's lock on all.
     fn has_only_file_locks(dir: &Path) -> io::Result<bool>;
 
+    /// Whether the file system is known to have its files to itself, so that nobody reaches them by another way.
+    fn is_local(file: &File) -> bool;
+
     /// Whether the file system is known to overwrite blocks in place.
     fn is_overwritten_in_place(file: &File) -> bool;
 

@@ -57,6 +57,10 @@ pub(super) fn has_only_file_locks(_: &Path) -> io::Result<bool> {
     Ok(false)
 }
 
+pub(super) fn is_local(_: &File) -> bool {
+    false
+}
+
 /// APFS, for one, copies on write.
 pub(super) fn is_overwritten_in_place(_: &File) -> bool {
     false

@@ -88,7 +88,7 @@ impl FileSystem for OsFileSystem {
 
     fn prepare_removal(&self, path: &Path) -> Option<Box<dyn FnOnce()>> {
         let file = File::from(Place::of(path).ok()?.open(OFlags::RDWR).ok()?);
-        if !reclaim::is_worthwhile(&file).ok()? {
+        if !platform::is_local(&file) || !reclaim::is_worthwhile(&file).ok()? {
             return None;
         }
         Some(Box::new(|| reclaim::start(file)))

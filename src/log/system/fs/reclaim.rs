@@ -6,6 +6,7 @@
 //!
 //! Invariant: a file is shortened only if nothing can read it any more. Its removal is durable, it has no other name,
 //! and no process has it open. In any doubt the file is only closed, which leaves the work to the file system.
+//! Only a local file system knows all readers: behind FUSE, an overlay or a network, there may be others.
 
 use std::fs::File;
 use std::io;
