@@ -103,7 +103,7 @@ impl Version {
         let tail_bytes = self.n_bytes - self.first_bytes + item.len() as u64;
         let is_large = self.first_bytes > MAX_REPLACED_BYTES && tail_bytes < self.first_bytes;
         let is_busy = self.catalog.n_transactional_ids() > 0 && tail_bytes < SMALL_TAIL_BYTES;
-        self.is_own && (is_large || is_busy)
+        self.is_own && (is_large || is_busy) && matches!(self.file.is_hard_linked(), Ok(false))
     }
 
     /// Appends the item that leads to `catalog`, and syncs it.

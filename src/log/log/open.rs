@@ -95,6 +95,7 @@ impl Log {
         let mut stopwatch = Stopwatch::start(config.observer.as_ref());
         let listing = dir.list()?;
         let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
+        let may_lose_lock = lock.is_on_linked_store(&dir);
         let plan = recover_all(&dir, listing, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
@@ -104,7 +105,7 @@ impl Log {
         let is_new = plan.kept.is_empty();
         let ends_in_part_of_batch = plan.kept.last().is_some_and(|last| last.last.has_more);
         let view = Arc::new(open_view(&dir, &config, plan)?);
-        if is_new {
+        if is_new || may_lose_lock {
             lock.cover(&dir)?;
         }
         let active = view.segments().last().cloned();

@@ -193,7 +193,7 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
     for segment in plan.kept.iter_mut().filter(|segment| !is_damaged(segment.base())) {
         match mem::replace(&mut segment.state, State::Clean) {
             State::Unclean { stale, doubtful, .. } => {
-                let files = Files::open(dir, segment.files, Access::ReadWrite)?;
+                let files = Files::open_unshared(dir, segment.files)?;
                 write_again(dir, segment, &*files.store, doubtful.0..segment.extent.end)?;
                 close_cleanly(dir, segment, files, &stale)?;
             }

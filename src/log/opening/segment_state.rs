@@ -34,6 +34,17 @@ impl Files {
         let index = || dir.open_file(&dir.index_path(files.base), access);
         Ok(Files { store, index: files.has_index.then(index).transpose()? })
     }
+
+    /// Opens the files in order to change them; see [`LogDir::open_unshared`].
+    pub(in crate::log) fn open_unshared(
+        dir: &LogDir,
+        files: SegmentFiles,
+    ) -> Result<Files, LogError> {
+        // Another log may be appending to linked files. The index is copied first, so that it isn't ahead of the store.
+        let index =
+            files.has_index.then(|| dir.open_unshared(&dir.index_path(files.base))).transpose()?;
+        Ok(Files { store: dir.open_unshared(&dir.store_path(files.base))?, index })
+    }
 }
 
 /// The result of examining one segment. It keeps no file open, since a log may have more segments than a process may

@@ -69,7 +69,7 @@ impl RaftDir {
         self.dir.path.join(kind.name())
     }
 
-    /// Opens a file, if it exists.
+    /// Opens a file, if it exists. One that is opened for writing has no hard link.
     pub(super) fn open(
         &self,
         kind: FileKind,
@@ -77,6 +77,7 @@ impl RaftDir {
     ) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
         let path = self.path(kind);
         match self.dir.fs.open(&path, access) {
+            Ok(file) if access == Access::ReadWrite => self.dir.unshare(&path, file).map(Some),
             Ok(file) => Ok(Some(file)),
             Err(error) if is_absent(&error) => Ok(None),
             Err(error) => Err(LogError::io("open", &path, error)),

@@ -53,6 +53,11 @@ impl Ballast {
                 Err(error) if error.is_not_found() => {
                     self.dir.open_file(&path, Access::CreateNew)?
                 }
+                // Removing a file with a hard link would free no space.
+                Ok(file) if matches!(file.is_hard_linked(), Ok(true)) => {
+                    self.dir.remove_if_there(&path)?;
+                    self.dir.open_file(&path, Access::CreateNew)?
+                }
                 opened => opened?,
             };
             let reserved = file.len().and_then(|len| fs::reserve(&*file, len, n_bytes / N_FILES));

@@ -29,9 +29,10 @@ fn shorten(dir: &LogDir, path: &Path, len: u64) -> Result<(), LogError> {
         Err(error) if error.is_not_found() => return Ok(()),
         opened => opened?,
     };
-    let cut = || match file.len()? > len {
-        true => file.set_len(len).and_then(|()| file.sync_all()),
-        false => Ok(()),
-    };
-    cut().map_err(|error| LogError::io("truncate", path, error))
+    let failed = |error| LogError::io("truncate", path, error);
+    if file.len().map_err(failed)? <= len {
+        return Ok(());
+    }
+    let file = dir.unshare(path, file)?;
+    file.set_len(len).and_then(|()| file.sync_all()).map_err(failed)
 }

@@ -11,7 +11,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile, write_full};
+use super::fs::{Access, DirLock, FileSystem, LockKind, StorageFile, copy, write_full};
 use super::system_names::is_systems;
 use crate::log::types::{LogError, LogId, Offset};
 
@@ -183,6 +183,27 @@ impl LogDir {
     ) -> Result<Arc<dyn StorageFile>, LogError> {
         let action = if access == Access::CreateNew { "create" } else { "open" };
         self.fs.open(path, access).map_err(|error| LogError::io(action, path, error))
+    }
+
+    /// Opens an existing file in order to change it. One with a hard link is replaced by a copy first, because its other
+    /// name may belong to another log, whose writer has a lock of its own.
+    pub(in crate::log) fn open_unshared(
+        &self,
+        path: &Path,
+    ) -> Result<Arc<dyn StorageFile>, LogError> {
+        self.unshare(path, self.open_file(path, Access::ReadWrite)?)
+    }
+
+    /// Like [`LogDir::open_unshared`], for a file that is open already.
+    pub(in crate::log) fn unshare(
+        &self,
+        path: &Path,
+        file: Arc<dyn StorageFile>,
+    ) -> Result<Arc<dyn StorageFile>, LogError> {
+        if !file.is_hard_linked().map_err(|error| LogError::io("stat", path, error))? {
+            return Ok(file);
+        }
+        self.replace_file(path, |new| copy(&*file, &**new, 0..file.len()?))
     }
 
     pub(in crate::log) fn sync(&self) -> Result<(), LogError> {

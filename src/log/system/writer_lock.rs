@@ -12,7 +12,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::dir::LogDir;
-use super::fs::{DirLock, LockKind};
+use super::fs::{Access, DirLock, LockKind};
 use crate::log::types::{LogError, Offset};
 
 /// How many times a lock is tried before another writer is assumed to hold it. Others may hold it
@@ -47,6 +47,14 @@ impl WriterLock {
     pub(in crate::log) fn share(&self, dir: &LogDir) -> Result<(), LogError> {
         let shared = dir.fs.share_lock(&self.dir);
         shared.map_err(|error| LogError::io("lock", &dir.path, error))
+    }
+
+    /// Whether a locked store has a hard link. Recovery may replace such a store, and the new one has to be locked.
+    pub(in crate::log) fn is_on_linked_store(&self, dir: &LogDir) -> bool {
+        self.stores.iter().any(|(base, _)| {
+            let store = dir.fs.open(&dir.store_path(*base), Access::Read);
+            store.and_then(|store| store.is_hard_linked()).unwrap_or(true)
+        })
     }
 
     /// Locks the store that is the oldest one now. Called again after the first segment was

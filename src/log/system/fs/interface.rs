@@ -205,6 +205,13 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     fn id(&self) -> io::Result<Option<FileId>> {
         Ok(None)
     }
+    /// Whether the file has more than one name, as after `cp -al`. The log then continues in a file of its own.
+    ///
+    /// # Errors
+    /// The errors of `fstat`.
+    fn is_hard_linked(&self) -> io::Result<bool> {
+        Ok(false)
+    }
     /// Truncates the file, or extends it by a hole.
     ///
     /// # Errors

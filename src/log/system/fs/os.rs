@@ -158,6 +158,10 @@ impl StorageFile for OsFile {
         Ok(Some(id_of(&self.file.metadata()?)))
     }
 
+    fn is_hard_linked(&self) -> io::Result<bool> {
+        Ok(self.file.metadata()?.nlink() > 1)
+    }
+
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.file.set_len(len)
     }

@@ -41,13 +41,30 @@ fn active_segment(
 }
 
 /// Opens the files of a sealed segment again, for further appends.
+///
+/// If they have records and hard links, they stay as they are, and the first append starts the next segment. So opening
+/// a linked log copies no records.
 pub(in crate::log) fn reopen_active(
     dir: &LogDir,
     config: &LogConfig,
     sealed: &Segment,
 ) -> Result<Arc<Segment>, LogError> {
+    if sealed.extent().n_records == 0 {
+        return reopen_unshared(dir, config, sealed);
+    }
     let store = dir.open_file(&dir.store_path(sealed.base), Access::ReadWrite)?;
     let index = dir.open_file(&dir.index_path(sealed.base), Access::ReadWrite)?;
+    Ok(active_segment(dir, config, sealed.base, (store, index), sealed.extent()))
+}
+
+/// Like [`reopen_active`], but replaces files that have hard links by copies.
+pub(super) fn reopen_unshared(
+    dir: &LogDir,
+    config: &LogConfig,
+    sealed: &Segment,
+) -> Result<Arc<Segment>, LogError> {
+    let store = dir.open_unshared(&dir.store_path(sealed.base))?;
+    let index = dir.open_unshared(&dir.index_path(sealed.base))?;
     Ok(active_segment(dir, config, sealed.base, (store, index), sealed.extent()))
 }
 

@@ -110,6 +110,7 @@ impl Writer {
             if size.n_compressed > 0 { (n_records + size.n_records) * ENTRY_BYTES } else { 0 };
         n_records > 0
             && (staged_end + size.store_bytes() + index_bytes > self.config.segment_bytes
-                || n_records + size.n_records > capacity)
+                || n_records + size.n_records > capacity
+                || self.is_active_shared())
     }
 }

@@ -10,6 +10,7 @@ use super::space_needed::SpaceNeeded;
 use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::segments::pack::Pack;
 use crate::log::segments::segment::Segment;
+use crate::log::system::fs::StorageFile;
 use crate::log::types::{LogError, Stopwatch};
 use crate::log::writing::writer::Writer;
 
@@ -53,6 +54,17 @@ impl Writer {
         self.next == self.active.base
     }
 
+    /// Whether the active segment is still closed, and may belong to another log as well, because a file has a hard
+    /// link. It must not be changed then. Once a segment is being written, another log that opens it recovers it, and
+    /// copies it for that.
+    pub(super) fn is_active_shared(&self) -> bool {
+        let may_be_linked = |file: &dyn StorageFile| file.is_hard_linked().unwrap_or(true);
+        self.index_len.is_multiple_of(ENTRY_BYTES)
+            && self.buffer.bytes().is_empty()
+            && (may_be_linked(&*self.files.store)
+                || self.mapped().is_ok_and(|index| may_be_linked(&**index.file())))
+    }
+
     /// Makes an empty segment the active one.
     pub(super) fn append_to(&mut self, segment: Arc<Segment>) -> Result<(), LogError> {
         let files = segment.files()?;
@@ -84,7 +96,7 @@ impl Writer {
         if self.was_truncated {
             let replaced = self.replace_index(index_len);
             replaced.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(0)))?;
-        } else {
+        } else if !self.is_active_shared() {
             let file = Arc::clone(self.mapped()?.file());
             file.set_len(index_len).map_err(|error| self.index_error("truncate", error))?;
             file.sync_all().map_err(|error| self.index_error("sync", error))?;

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::active_segment::reopen_active;
+use super::active_segment::reopen_unshared;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
 use crate::log::segments::index::{ENTRY_BYTES, Index};
@@ -64,8 +64,8 @@ impl Writer {
             removed.map_err(LogError::into_unknown)?;
         }
         let Some(last) = segments.pop() else { return Ok(false) };
-        if last.base != self.active.base {
-            self.active = reopen_active(&self.dir, &self.config, &last)?;
+        if last.base != self.active.base || self.is_active_shared() {
+            self.active = reopen_unshared(&self.dir, &self.config, &last)?;
             self.files = self.active.files()?;
             self.index_len = self.active.extent().n_records * ENTRY_BYTES;
         }
