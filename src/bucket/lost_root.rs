@@ -2,11 +2,12 @@
 //!
 //! The root was what fenced older writers. Without it, the manifests have to show that no other server has followed.
 
+use std::collections::BTreeMap;
+
 use super::client::Bucket;
 use super::conditions::CHECK_TEXT;
-use super::states;
 use super::store::Condition;
-use crate::log::bucket::{Committed, Key, Root};
+use crate::log::bucket::{Committed, Key, Manifest, Root};
 use crate::log::{BucketState, LogError, ObjectId};
 
 impl Bucket {
@@ -36,14 +37,63 @@ impl Bucket {
         let current = Committed { id, cut_us, saved_us: 0 };
         let mut root = Root { current, saved: Vec::new() };
         // The manifest may belong to an unfinished cut, and then an older one has the newest state.
-        let state = if cut_us > 0 { states::choose(self, &root, None).await? } else { id };
-        if state != id {
+        let state = if cut_us > 0 { self.find_state(current).await? } else { None };
+        if state != Some(id) {
             root.current.cut_us = 0;
-            root.saved.push(Committed { id: state, ..current });
+            root.saved.extend(state.map(|id| Committed { id, ..current }));
         }
         self.swap_root(&root, condition).await?;
         tracing::warn!("the root of {} was written again, without its earlier states", self.url);
         Ok(())
+    }
+
+    /// The manifest that has finished the cut of `current`, which is the oldest one with that cut's time. Returns `None`
+    /// if a cycle is missing on the way back to an earlier cut, since the missing manifest may have been that one.
+    async fn find_state(&self, current: Committed) -> Result<Option<ObjectId>, LogError> {
+        let mut by_cycle = BTreeMap::<u64, Vec<ObjectId>>::new();
+        for (key, _) in self.list().await? {
+            if let Key::Manifest(id) = key {
+                by_cycle.entry(id.cycle).or_default().push(id);
+            }
+        }
+        let mut state = current.id;
+        for cycle in (1..current.id.cycle).rev() {
+            let mut newest_us = None;
+            for id in by_cycle.remove(&cycle).unwrap_or_default() {
+                let cut_us =
+                    self.cut_time(id).await.map_err(|error| self.unreadable(id, &error))?;
+                if cut_us == Some(current.cut_us) {
+                    state = id;
+                }
+                newest_us = newest_us.max(cut_us);
+            }
+            match newest_us {
+                None => return Ok(None),
+                Some(cut_us) if cut_us < current.cut_us => break,
+                Some(_) => {}
+            }
+        }
+        Ok(Some(state))
+    }
+
+    /// The time of a manifest's cut. `None` for the probe of `conditions.rs`, which is only named like a manifest.
+    async fn cut_time(&self, id: ObjectId) -> Result<Option<u64>, LogError> {
+        let bytes = self.get(Key::Manifest(id), None).await?;
+        if bytes.starts_with(CHECK_TEXT) {
+            return Ok(None);
+        }
+        Ok(Some(Manifest::decode(&self.url, id, &bytes)?.cut_us))
+    }
+
+    fn unreadable(&self, id: ObjectId, error: &LogError) -> LogError {
+        let reason = format!(
+            "the takeover needs {}/{} to find the backup's last state, but can't read it ({error}): make it readable \
+             and take over again; to go on without that state, delete this object first, which loses no record of \
+             this server",
+            self.url,
+            Key::Manifest(id)
+        );
+        LogError::BucketRejected { reason }
     }
 
     /// A manifest of a later cycle than the `confirmed` one, which this server hasn't tried to commit.

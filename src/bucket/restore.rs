@@ -73,13 +73,15 @@ impl Restore {
     ) -> Result<Restore, LogError> {
         let mut root = download::root(&bucket).await?;
         let mut inventory = None;
+        let mut purpose = states::Purpose::Reading;
         if scope == Scope::TakeOver {
+            purpose = states::Purpose::TakeOver;
             // These checks may take seconds, in which the old writer may commit.
             bucket.check_conditions(root.root.current.id.cycle + 1).await?;
             inventory = Some(Inventory::list(&bucket, root.root.current.id.cycle).await?);
             root = download::root(&bucket).await?;
         }
-        let chosen = states::choose(&bucket, &root.root, at_us).await?;
+        let chosen = states::choose(&bucket, &root.root, at_us, purpose).await?;
         let begun =
             backup::is_incomplete(dir).then(|| CatalogReader::open(dir)?.load()).transpose()?;
         let begun = begun.and_then(|catalog| catalog.bucket.as_ref()?.attempts.first().copied());

@@ -7,11 +7,20 @@ use crate::log::bucket::{Committed, Key, Root};
 use crate::log::{LogError, ObjectId};
 use crate::text::time::display_time;
 
+/// What a state is chosen for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Reading,
+    /// The backup continues from the state, so a doubt about it is an error and not only a warning.
+    TakeOver,
+}
+
 /// The manifest of the newest state, or of the newest one up to a time.
 pub(super) async fn choose(
     bucket: &Bucket,
     root: &Root,
     at_us: Option<u64>,
+    purpose: Purpose,
 ) -> Result<ObjectId, LogError> {
     let chosen = match at_us {
         Some(at_us) => root.at(at_us).ok_or_else(|| none_as_old(root, at_us))?,
@@ -20,7 +29,7 @@ pub(super) async fn choose(
     if root.is_certain_state(chosen) {
         return Ok(chosen.id);
     }
-    first_of_cut(bucket, root, chosen).await
+    first_of_cut(bucket, root, chosen, purpose).await
 }
 
 /// The manifest that has finished the cut of `chosen`. In the roots of version 0.1.3, the manifests of an unfinished cut
@@ -29,6 +38,7 @@ async fn first_of_cut(
     bucket: &Bucket,
     root: &Root,
     chosen: &Committed,
+    purpose: Purpose,
 ) -> Result<ObjectId, LogError> {
     let mut older =
         Vec::from_iter(bucket.list().await?.into_iter().filter_map(|(key, _)| match key {
@@ -46,8 +56,18 @@ async fn first_of_cut(
         }
         match bucket.manifest(id).await {
             Ok(manifest) if manifest.cut_us == chosen.cut_us => first = id,
-            // The check of conditions leaves a text under the name of a manifest.
+            // Skip the probe of `conditions.rs`, which is named like a manifest but isn't one.
             Ok(_) | Err(LogError::BucketDamaged { .. }) => {}
+            Err(error) if purpose == Purpose::TakeOver => {
+                let reason = format!(
+                    "the takeover needs {}/{} to tell whether the state of {} is that of one moment, but can't read \
+                     it ({error}): make it readable, or go on without that state by choosing another one with --at",
+                    bucket.url,
+                    Key::Manifest(id),
+                    display_time(chosen.cut_us)
+                );
+                return Err(LogError::BucketRejected { reason });
+            }
             Err(error) => {
                 tracing::warn!(%error, "if version 0.1.3 wrote this state, it may have later changes")
             }

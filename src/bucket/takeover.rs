@@ -119,6 +119,6 @@ pub(crate) async fn preview_going_back(
     at_us: u64,
 ) -> Result<Vec<String>, LogError> {
     let root = download::root(bucket).await?.root;
-    let chosen = states::choose(bucket, &root, Some(at_us)).await?;
+    let chosen = states::choose(bucket, &root, Some(at_us), states::Purpose::TakeOver).await?;
     preview_takeover(bucket, root.current.id, Some(chosen)).await
 }

@@ -28,7 +28,8 @@ pub(crate) async fn verify(
     progress: &dyn Fn(u64),
 ) -> Result<Verified, LogError> {
     let root = download::root(bucket).await?.root;
-    let manifest = bucket.manifest(states::choose(bucket, &root, at_us).await?).await?;
+    let chosen = states::choose(bucket, &root, at_us, states::Purpose::Reading).await?;
+    let manifest = bucket.manifest(chosen).await?;
     let catalog = download::catalog(bucket, &manifest)?;
     let mut damage = Vec::new();
     for (id, log) in &manifest.logs {

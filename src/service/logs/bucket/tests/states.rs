@@ -138,3 +138,36 @@ async fn a_server_that_starts_with_its_clock_far_ahead_drops_no_state() {
     scene.flush().await;
     assert_eq!(scene.root().await.saved[0].id, root.saved[0].id);
 }
+
+#[tokio::test]
+async fn a_rewritten_root_never_makes_a_state_of_an_unfinished_cut() {
+    for follows_advice_to_delete in [false, true] {
+        let scene = Scene::new(stepping()).await;
+        scene.fill("a", 0..2).await;
+        scene.back_up().await;
+        let state = Key::Manifest(scene.root().await.current.id).to_string();
+        let before_us = now_us();
+        scene.fill("b", 0..12).await;
+        assert!(scene.writer().run(None).await.unwrap().remains());
+        scene.memory.edit("root", |_| None);
+
+        let denied = state.clone();
+        scene.memory.set_faults(move |_, name| (name == denied).then_some(FAIL));
+        let problems = scene.attempt(Goal::TakeOver).await.problems.concat();
+        assert!(problems.contains(&state) && problems.contains("delete this object"), "{problems}");
+
+        scene.memory.set_faults(|_, _| None);
+        if follows_advice_to_delete {
+            scene.memory.edit(&state, |_| None);
+        }
+        scene.reach(Goal::TakeOver).await;
+        scene.flush().await;
+        assert_eq!(scene.restore().await.read("b").await, numbers(0..12));
+        if follows_advice_to_delete {
+            assert_eq!(scene.root().await.at(before_us), None, "MIXED");
+        } else {
+            let restored = scene.restore_with(Scope::All, Some(before_us)).await;
+            assert_eq!(restored.read("b").await, [0; 0], "MIXED");
+        }
+    }
+}
