@@ -24,7 +24,7 @@ use super::reporting::exit::Exit;
 use super::reporting::failure::Failure;
 use super::reporting::logging;
 use super::reporting::output::OutputFormat;
-use super::reporting::streams::{print_of_clap, stderr, stdout};
+use super::reporting::streams::{flush_stderr, print_of_clap, stderr, stdout};
 use super::reporting::topic_notes::{note_one_partition, place_flags};
 use super::system::{file_limit, log_dir, log_files, named_log, signals};
 use super::target::Target;
@@ -42,6 +42,7 @@ pub fn main() -> ExitCode {
         Ok(cli) => run(cli, &words),
         Err(error) => print_usage(error, &words),
     };
+    flush_stderr();
     exit.into()
 }
 

@@ -40,4 +40,5 @@ mod status_table;
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};
 pub use listen::{Listeners, Server, run, run_metered};
+pub(crate) use shutdown::watch_signals;
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown, trigger_on_signals};

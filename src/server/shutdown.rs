@@ -51,6 +51,11 @@ impl Shutdown {
 /// # Errors
 /// A signal handler can't be installed.
 pub fn trigger_on_signals(trigger: ShutdownTrigger) -> io::Result<()> {
+    watch_signals(trigger, || {})
+}
+
+/// Like [`trigger_on_signals`], and calls `before_exit` at the second signal.
+pub(crate) fn watch_signals(trigger: ShutdownTrigger, before_exit: fn()) -> io::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     tokio::spawn(async move {
@@ -71,6 +76,7 @@ pub fn trigger_on_signals(trigger: ShutdownTrigger) -> io::Result<()> {
             }
         };
         tracing::warn!("{name}: stopped at once; acknowledged records are safe");
+        before_exit();
         process::exit(code);
     });
     Ok(())

@@ -22,7 +22,7 @@ use crate::cli::parsing::settings::without_environment;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::streams::stderr;
+use crate::cli::reporting::streams::{flush_stderr, stderr};
 use crate::cli::system::log_dir;
 
 const DETAILS: &str = "\
@@ -89,7 +89,10 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
     match code? {
         0 => Ok(Exit::Done),
         // A command may end with any code, and `Exit` has only those of proglog.
-        code => process::exit(code),
+        code => {
+            flush_stderr();
+            process::exit(code)
+        }
     }
 }
 

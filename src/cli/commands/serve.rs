@@ -58,6 +58,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::logging::LIFECYCLE;
+use crate::cli::reporting::streams;
 use crate::cli::system::{file_limit, log_dir};
 use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
@@ -179,6 +180,7 @@ fn start(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    streams::queue_stderr().map_err(|error| failed("start the thread for logging", &error))?;
     let interfaces = args.listen.look_up(args.security.exposure(args.insecure))?;
     let kafka = args.kafka.look_up(&args.security, args.insecure)?;
     let n_interfaces = interfaces.n_for_clients() + kafka.count();
@@ -271,21 +273,23 @@ async fn serve(
     tracing::info!("listening, {addresses}; opening the log");
     let mut open = None;
     let mut uploads = None;
+    let start = async {
+        let opened = opener.run().await?;
+        opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
+        opened.service().watch_bucket(&metrics);
+        uploads = opened.service().start_bucket();
+        open.insert(opened).offer(&logs);
+        addresses.publish(&context.dir, args.security.has_tls_or_logins());
+        notifier.status(&addresses);
+        notifier.ready();
+        addresses.announce(context, out).await?;
+        if let Some(embedding) = embedding {
+            (embedding.on_ready)(addresses.for_clients());
+        }
+        anyhow::Ok(())
+    };
     let started = tokio::select! {
-        opened = opener.run() => opened.and_then(|opened| {
-            opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
-            opened.service().watch_bucket(&metrics);
-            uploads = opened.service().start_bucket();
-            open.insert(opened).offer(&logs);
-            addresses.publish(&context.dir, args.security.has_tls_or_logins());
-            notifier.status(&addresses);
-            notifier.ready();
-            addresses.announce(context, out)?;
-            if let Some(embedding) = embedding {
-                (embedding.on_ready)(addresses.for_clients());
-            }
-            Ok(())
-        }),
+        started = start => started,
         never = notifier.recovery(&progress) => match never {},
         // Recovery may be interrupted at any time, as by a crash.
         () = shutdown.requested() => Ok(()),
@@ -310,7 +314,7 @@ fn watch_signals(
     notifier: &Notifier,
 ) -> Result<(ShutdownTrigger, Shutdown), Failure> {
     let (trigger, shutdown) = server::shutdown();
-    server::trigger_on_signals(trigger.clone())
+    server::watch_signals(trigger.clone(), streams::flush_stderr)
         .and_then(|()| reload::start(protection.clone(), notifier.clone()))
         .map_err(|error| failed("watch for signals", &error))?;
     Ok((trigger, shutdown))
@@ -417,8 +421,9 @@ fn keep_out_of_core_dumps(protection: &Protection, has_bucket: bool) {
     }
 }
 
-/// Registers metrics for denied requests and for the certificate's expiry.
+/// Registers metrics for dropped lines, for denied requests and for the certificate's expiry.
 fn watch(metrics: &Metrics, protection: &Protection) {
+    metrics.watch_dropped_lines(streams::n_dropped_lines);
     if let Some(guard) = &protection.guard {
         let denying = Arc::clone(guard);
         let authenticating = Arc::clone(guard);

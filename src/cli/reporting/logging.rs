@@ -5,17 +5,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
 use tracing::level_filters::LevelFilter;
-use tracing::{Metadata, Subscriber};
+use tracing::{Level, Metadata, Subscriber};
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
-use tracing_subscriber::fmt::{self, FormatFields, writer::MakeWriterExt};
+use tracing_subscriber::fmt::{self, FormatFields, MakeWriter, writer::MakeWriterExt};
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use super::streams::{stderr, styled_stderr};
+use super::log_queue::Priority;
+use super::streams::StyledStderr;
 use super::traces::{self, SPANS, Traces, TracesSetup};
-use crate::text::printable::printable;
+use crate::text::printable::{Escaping, printable};
 
 /// The format of diagnostics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -111,9 +112,12 @@ fn subscriber(
         LogFormat::Text => diagnostics
             .with_target(false)
             .fmt_fields(EscapedFields)
-            .with_writer(styled_stderr.with_filter(is_shown))
+            .with_writer(ByPriority(StyledStderr).with_filter(is_shown))
             .boxed(),
-        LogFormat::Json => diagnostics.json().with_writer(stderr.with_filter(is_shown)).boxed(),
+        LogFormat::Json => {
+            let writer = ByPriority(|priority| Escaping(StyledStderr(priority)));
+            diagnostics.json().with_writer(writer.with_filter(is_shown)).boxed()
+        }
     };
     // A layer that is `None` counts as one that wants everything. Without a filter over both layers, each request would
     // create spans that nobody takes.
@@ -123,6 +127,25 @@ fn subscriber(
         .with(traces.map(Traces::layer))
         .with(diagnostics.with_filter(printed))
         .with(wanted)
+}
+
+/// Makes the writer of an event from the event's priority.
+struct ByPriority<W>(fn(Priority) -> W);
+
+impl<W: io::Write> MakeWriter<'_> for ByPriority<W> {
+    type Writer = W;
+
+    fn make_writer(&self) -> W {
+        self.0(Priority::Normal)
+    }
+
+    fn make_writer_for(&self, event: &Metadata<'_>) -> W {
+        #[cfg(feature = "program")]
+        if event.target() == crate::service::audit::AUDIT {
+            return self.0(Priority::Audit);
+        }
+        self.0(if *event.level() == Level::ERROR { Priority::Error } else { Priority::Normal })
+    }
 }
 
 /// Prints the message and the fields of an event as one line without control characters: they may hold what a client

@@ -2,7 +2,8 @@
 //!
 //! - Results: `output` (text and JSON), `place`, `streams` (standard streams), `context` (the global flags).
 //! - Errors: `failure` and `exit` (exit codes); `log_failure`, `client_failure` and `backup_failure` add hints.
-//! - Diagnostics: `logging`, `traces` (OpenTelemetry), `progress`, `recovery_notes`, `retention_notes`, `held_back`.
+//! - Diagnostics: `logging`, `log_queue`, `traces` (OpenTelemetry), `progress`, `recovery_notes`,
+//!   `retention_notes`, `held_back`.
 
 mod backup_failure;
 pub(super) mod context;
@@ -10,6 +11,7 @@ pub(super) mod exit;
 pub(super) mod failure;
 pub(super) mod held_back;
 pub(super) mod log_failure;
+mod log_queue;
 pub(super) mod log_rows;
 pub(super) mod logging;
 pub(super) mod output;

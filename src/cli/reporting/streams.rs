@@ -3,16 +3,25 @@
 //! The program that started this one may have made them so, as node, ssh and some supervisors do. Then a read or a
 //! write fails where it would have to wait. The flag belongs to all processes that have the same open file, so it stays
 //! as it is.
+//!
+//! A server must not wait for its standard error, so it writes there through a queue.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fs::File;
-use std::io::{self, BufWriter, ErrorKind, Read, Stderr, Stdin, Write};
+use std::io::{self, BufWriter, ErrorKind, Read, Stdin, Write};
 use std::os::fd::AsFd;
+use std::sync::OnceLock;
+use std::{panic, thread};
 
-use rustix::event::{PollFd, PollFlags, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl};
 use rustix::io::Errno;
 
+use super::log_queue::{LogQueue, Priority};
 use crate::text::printable::Escaping;
+
+/// The queue of standard error, if this process is a server.
+static QUEUE: OnceLock<LogQueue> = OnceLock::new();
 
 /// A stream that waits where a non-blocking one fails with `WouldBlock`.
 #[derive(Debug)]
@@ -24,13 +33,71 @@ pub(crate) fn stdin() -> BlockingStream<Stdin> {
 }
 
 /// Standard error, without a buffer. A message has to be written in one call, so that others don't get into it.
-pub(crate) fn stderr() -> Escaping<BlockingStream<Stderr>> {
-    Escaping(styled_stderr())
+pub(crate) fn stderr() -> Escaping<StyledStderr> {
+    Escaping(StyledStderr(Priority::Error))
 }
 
 /// Standard error for text with colors, whose foreign parts are escaped already.
-pub(crate) fn styled_stderr() -> BlockingStream<Stderr> {
-    BlockingStream(io::stderr())
+#[derive(Debug)]
+pub(crate) struct StyledStderr(pub(super) Priority);
+
+impl Write for StyledStderr {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let Some(queue) = QUEUE.get() else { return BlockingStream(io::stderr()).write(bytes) };
+        queue.push(self.0, bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Sends all further writes to standard error through a queue. The process has to call [`flush_stderr`] before it ends.
+pub(crate) fn queue_stderr() -> io::Result<()> {
+    let announce = |n_lines| {
+        tracing::error!(
+            n_lines,
+            "lines of this log were dropped, since standard error wasn't read fast enough"
+        );
+    };
+    thread::Builder::new().name("proglog-stderr".to_owned()).spawn(move || {
+        loop {
+            QUEUE.wait().write_next(&mut BlockingStream(io::stderr()), announce);
+        }
+    })?;
+    QUEUE.get_or_init(LogQueue::default);
+    panic::set_hook(Box::new(report_panic));
+    Ok(())
+}
+
+/// Replaces the standard hook, which would wait for the reader without a limit.
+fn report_panic(panic: &panic::PanicHookInfo<'_>) {
+    let mut text =
+        format!("thread '{}' {panic}\n", thread::current().name().unwrap_or("<unnamed>"));
+    let backtrace = Backtrace::capture();
+    if backtrace.status() == BacktraceStatus::Captured {
+        text.push_str(&backtrace.to_string());
+    }
+    let _ = stderr().write_all(text.as_bytes());
+    flush_stderr();
+}
+
+/// Waits for a limited time until the queue of standard error is empty.
+pub(crate) fn flush_stderr() {
+    if let Some(queue) = QUEUE.get() {
+        queue.flush();
+    }
+}
+
+/// The number of lines for which the queue of standard error had no room.
+pub(crate) fn n_dropped_lines() -> u64 {
+    QUEUE.get().map_or(0, LogQueue::n_dropped)
+}
+
+/// Whether a write to standard output would have to wait for its reader now.
+pub(crate) fn is_stdout_full() -> bool {
+    poll(&mut [PollFd::new(&io::stdout(), PollFlags::OUT)], Some(&Timespec::default())) == Ok(0)
 }
 
 /// Standard output with a buffer of its own. The one of `std` is flushed at each line end.

@@ -169,6 +169,11 @@ struct AbortOnPanic;
 impl Drop for AbortOnPanic {
     fn drop(&mut self) {
         if thread::panicking() {
+            // The process has to end even if nobody reads standard error.
+            let _ = thread::Builder::new().spawn(|| {
+                thread::sleep(std::time::Duration::from_secs(1));
+                process::abort();
+            });
             eprintln!(
                 "proglog: the storage thread failed, so the process ends; acknowledged records are safe: start it again"
             );

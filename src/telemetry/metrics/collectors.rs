@@ -49,6 +49,16 @@ impl Collector for DenialCollector {
     }
 }
 
+#[derive(Debug)]
+pub(super) struct DroppedLinesCollector(pub(super) fn() -> u64);
+
+impl Collector for DroppedLinesCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Lines of the server's log that were dropped, since standard error wasn't read fast enough";
+        counter(&mut encoder, "proglog_dropped_log_lines", help, self.0() as f64)
+    }
+}
+
 pub(super) struct CertificateCollector {
     pub(super) name: &'static str,
     pub(super) help: &'static str,

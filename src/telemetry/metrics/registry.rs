@@ -10,7 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::bucket::{BucketCollector, BucketStats};
-use super::collectors::{CertificateCollector, DenialCollector, LogFigures};
+use super::collectors::{CertificateCollector, DenialCollector, DroppedLinesCollector, LogFigures};
 use super::disk::{DiskCollector, DiskFigures};
 use super::exposition::{ExpositionFormat, families};
 use super::log::LogMetrics;
@@ -150,6 +150,11 @@ impl Metrics {
             help: "When the node's peer certificate expires, in seconds since 1970",
             expires: Box::new(expires),
         });
+    }
+
+    /// Exports how many lines of the server's log were dropped.
+    pub(crate) fn watch_dropped_lines(&self, n_lines: fn() -> u64) {
+        self.collect(DroppedLinesCollector(n_lines));
     }
 
     fn collect(&self, collector: impl Collector) {

@@ -3,9 +3,12 @@
 use std::fmt;
 use std::io::{self, Write};
 use std::path::Path;
+use std::time::Duration;
 
 use serde_json::json;
 use tokio::net::TcpListener;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use super::embedding::ReadyAddresses;
 use super::listen_args::Ports;
@@ -13,7 +16,10 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::streams::{flush_stderr, is_stdout_full};
 use crate::cli::system::running_server::RunningServer;
+
+const STDOUT_RETRY: Duration = Duration::from_millis(100);
 
 /// The addresses, with the ports that the system chose for port 0.
 pub(super) struct BoundAddresses {
@@ -58,7 +64,13 @@ impl BoundAddresses {
     }
 
     /// Prints that the server is ready, and its addresses. It doesn't matter if standard output was closed.
-    pub(super) fn announce(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    pub(super) async fn announce(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+        // Whoever has read this line also finds the warnings of the start.
+        let _ = spawn_blocking(flush_stderr).await;
+        // A write that blocks would keep a signal from stopping the server.
+        while is_stdout_full() {
+            sleep(STDOUT_RETRY).await;
+        }
         let dir = context.dir.display();
         let printed = if context.is_json() {
             let BoundAddresses { http, grpc, external_grpc, kafka, external_kafka, probes, peers } =
