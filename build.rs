@@ -107,6 +107,7 @@ const ADDED_METHODS: &[&str] = &[
     "ListTransactions",
     "AbortTransaction",
     "GetRollback",
+    "GetHealth",
     "GetBucket",
     "FlushBucket",
     "TakeOverBucket",

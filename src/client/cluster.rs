@@ -5,7 +5,19 @@ use super::connection::Connection;
 use super::{Client, ClientError};
 use crate::service::{ClusterChange, ClusterInfo};
 use crate::text::rollback_status::RollbackStatus;
+use crate::text::scrub_status::ScrubStatus;
+use crate::text::time::display_time;
 use crate::wire::v1;
+
+impl From<&v1::ServerHealth> for ScrubStatus {
+    fn from(health: &v1::ServerHealth) -> ScrubStatus {
+        ScrubStatus {
+            interval_seconds: health.scrub_interval_seconds,
+            completed_time: health.scrub_completed_us.map(display_time),
+            damaged_files: health.n_damaged_files,
+        }
+    }
+}
 
 impl Client {
     /// Returns the cluster's members, as the responding node sees them.
@@ -32,6 +44,14 @@ impl Client {
             obstacles: response.obstacles,
             new_formats: Some(response.new_formats),
         })
+    }
+
+    /// Asks for the scrub, the damage and the safeguards. Servers before 0.1.5 reject the call.
+    pub(crate) async fn health_report(&self) -> Result<v1::GetHealthResponse, ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.logs.get_health(v1::GetHealthRequest {}).await
+        };
+        self.call_with_retries(call).await
     }
 
     /// Changes the cluster's membership, or transfers leadership.

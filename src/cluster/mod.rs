@@ -31,6 +31,7 @@ mod runtime;
 pub mod simulation;
 
 pub use self::bootstrap::offline::{Membership, StoppedServer};
+pub(crate) use self::member::config::ServerParts;
 pub use self::member::config::{NodeConfig, NodeLimits, PeerTls, Seeds};
 pub(crate) use self::member::sequencer::MAX_RECORD_BYTES;
 pub use self::peers::peer::{Peer, parse_address, parse_name};

@@ -1,18 +1,17 @@
 //! Starts a node and its background tasks.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use super::bootstrap::auto_promote;
 use super::health::gossip::{announce_stop, run_gossip};
-use super::health::{damage_monitor, disk_monitor, lag_monitor};
+use super::health::{certificate_monitor, damage_monitor, disk_monitor, lag_monitor};
 use super::logs::cluster_log::ClusterLog;
 use super::logs::cluster_log_set::ClusterLogSet;
 use super::logs::frontend::Frontend;
-use super::member::config::{NodeConfig, NodeLimits, PeerTls};
+use super::member::config::{NodeConfig, NodeLimits, ServerParts};
 use super::member::node_state::NodeState;
 use super::member::sequencer::MAX_RECORD_BYTES;
 use super::member::{checkpoints, membership_guard, producer_scans};
@@ -21,12 +20,8 @@ use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::log::{LogError, LogId, LogName};
-use crate::service::{KafkaAddresses, ServedBucket};
 use crate::telemetry::Metrics;
 use crate::wire::peers::LeaderCause;
-
-/// How often certificate files are checked for changes.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A running node of a cluster. Dropping it stops it as a crash would; [`ClusterLog::close`] shuts it down gracefully.
 pub struct Node {
@@ -60,21 +55,21 @@ impl Node {
         limits: NodeLimits,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
-        Node::start_on(listener, config, limits, (KafkaAddresses::default(), None), metrics).await
+        Node::start_on(listener, config, limits, ServerParts::default(), metrics).await
     }
 
-    /// Like [`Node::start`], also in a simulation. Its peers learn `kafka` before it can lead.
+    /// Like [`Node::start`], also in a simulation. Its peers learn `kafka` and `vitals` before it can lead.
     pub(crate) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
-        (kafka, bucket): (KafkaAddresses, Option<Arc<ServedBucket>>),
+        ServerParts { kafka, bucket, vitals }: ServerParts,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let state = Arc::new(NodeState::new(config, limits, kafka, thread));
+        let state = Arc::new(NodeState::new(config, limits, kafka, vitals, thread));
         bucket.map(|bucket| state.bucket.set(bucket));
         state.peer_table.load(&state.peer_table_file());
         // The peer port is served only afterwards, or peers would take this node for an empty one.
@@ -84,9 +79,8 @@ impl Node {
         let mut tasks = JoinSet::new();
         let served = peer_port::serve(listener, Arc::clone(&state));
         tasks.spawn_on(served, state.thread.runtime());
-        if let Some(PeerTls { server, client }) = state.config.tls.clone() {
-            tasks.spawn(server.reload_every(RELOAD_INTERVAL));
-            tasks.spawn(client.reload_every(RELOAD_INTERVAL));
+        if let Some(tls) = state.config.tls.clone() {
+            tasks.spawn(certificate_monitor::watch(&state, tls));
         }
         tasks.spawn(checkpoints::run(Arc::clone(&state)));
         tasks.spawn(producer_scans::run(Arc::clone(&state)));

@@ -12,7 +12,7 @@ use turmoil::net::{TcpListener, TcpStream};
 
 use super::ClusterLogSet;
 use super::bootstrap::offline::beginning;
-use super::member::config::{NodeConfig, NodeLimits};
+use super::member::config::{NodeConfig, NodeLimits, ServerParts};
 use super::node::Node;
 use super::runtime::machine::{Listener, now_us, spawn_blocking};
 pub use super::runtime::simulated_machine::Machine;
@@ -21,7 +21,7 @@ use crate::bucket::{Restore, Scope};
 use crate::log::fs::FileSystem;
 use crate::log::replica::Replica;
 use crate::log::{LogError, LogId, Offset, PackOptions, Packed};
-use crate::service::{BucketAction, BucketSettings, KafkaAddresses, ServedBucket, ServiceError};
+use crate::service::{BucketAction, BucketSettings, ServedBucket, ServiceError};
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
 /// checkpoints, snapshots and compressed rounds, and logs are often closed.
@@ -41,14 +41,7 @@ pub async fn start_node_behind<S: AsyncRead + AsyncWrite + Unpin + Send + 'stati
     filter: impl Fn(TcpStream) -> S + Send + Sync + 'static,
     config: NodeConfig,
 ) -> Result<Node, LogError> {
-    Node::start_on(
-        Filtered(listener, filter),
-        config,
-        limits(),
-        (KafkaAddresses::default(), None),
-        None,
-    )
-    .await
+    Node::start_on(Filtered(listener, filter), config, limits(), ServerParts::default(), None).await
 }
 
 /// Like [`start_node_behind`], with a bucket. The node uploads small packs each second, evicts all that it may, and
@@ -69,7 +62,8 @@ pub async fn start_node_with_bucket<S: AsyncRead + AsyncWrite + Unpin + Send + '
         pack_bytes: 2 << 10,
         ..BucketSettings::default()
     };
-    let served = (KafkaAddresses::default(), Some(ServedBucket::new(bucket.client(), settings)));
+    let bucket = Some(ServedBucket::new(bucket.client(), settings));
+    let served = ServerParts { bucket, ..ServerParts::default() };
     let node = Node::start_on(Filtered(listener, filter), config, limits(), served, None).await?;
     let uploads = node.logs().service().start_bucket();
     tokio::spawn(async move {

@@ -92,6 +92,8 @@ pub(crate) use catalog::{
     TopicCompression, TransactionChange, TransactionState, count_partitions, counted_for_hold,
     describe_hole, held_before, max_segment_bytes,
 };
+#[cfg(feature = "program")]
+pub(crate) use checking::scrub::{FileDamage, ScrubbedDir, SegmentVerdict};
 pub(crate) use format::batch_codec::BatchCodec;
 pub(crate) use format::checksum::extend as extend_checksum;
 pub(crate) use format::pack::ONLY_GAPS;

@@ -7,7 +7,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicU32;
 
-use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fallocate, fstatfs, statfs};
+use rustix::fs::{
+    Advice, FallocateFlags, OFlags, fadvise, fallocate, fcntl_setfl, fstatfs, statfs,
+};
 use rustix::thread::futex;
 
 #[cfg(feature = "program")]
@@ -38,6 +40,10 @@ pub(super) fn evict(file: &File, range: Range<u64>) -> io::Result<()> {
     // The length 0 would stand for the rest of the file.
     let Some(len) = NonZeroU64::new(range.end.saturating_sub(range.start)) else { return Ok(()) };
     Ok(fadvise(file, range.start, Some(len), Advice::DontNeed)?)
+}
+
+pub(super) fn bypass_cache(file: &File) -> io::Result<()> {
+    Ok(fcntl_setfl(file, OFlags::DIRECT)?)
 }
 
 pub(super) fn sync_data(file: &File) -> io::Result<()> {

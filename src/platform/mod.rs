@@ -58,6 +58,9 @@ switched! {
     /// Drops the clean pages of a range from the page cache, or fails with `Unsupported`.
     fn evict(file: &File, range: Range<u64>) -> io::Result<()>;
 
+    /// Lets the aligned reads of an open file bypass the page cache, or fails if the file system can't do that.
+    fn bypass_cache(file: &File) -> io::Result<()>;
+
     /// Starts to write the dirty pages of a range to the disk, or fails with `Unsupported`. Makes nothing durable.
     fn start_writeback(file: &File, range: Range<u64>) -> io::Result<()>;
 

@@ -29,6 +29,10 @@ pub(super) fn evict(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
+pub(super) fn bypass_cache(_: &File) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
 /// The next sync writes the pages instead.
 pub(super) fn start_writeback(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())

@@ -181,6 +181,7 @@ impl Service {
             protocol,
             config: Arc::clone(&config),
             metrics: metrics.requests.connections_of(protocol),
+            waits: Arc::clone(&logs.vitals.waits),
             shutdown: shutdown.clone(),
         };
         let http = async {
@@ -254,6 +255,7 @@ impl Service {
             config: Arc::clone(&config),
             // This registry is never scraped.
             metrics: Metrics::default().requests.connections_of(Protocol::Http.as_str()),
+            waits: Arc::default(),
             shutdown: end.clone(),
         };
         let serve = move |stream, slots| {

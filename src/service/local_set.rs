@@ -32,6 +32,7 @@ use crate::log::{
     LogSummary, SyncPolicy, max_segment_bytes,
 };
 use crate::service::ServedBucket;
+use crate::service::vitals::ScrubState;
 use crate::telemetry::Metrics;
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
@@ -116,6 +117,11 @@ impl LocalLogSet {
     /// Gives the logs their bucket, before they are served. [`Logs::start_bucket`] begins the uploads.
     pub(crate) fn set_bucket(&self, served: Arc<ServedBucket>) {
         let _ = self.direct.slots.directory.bucket.set(served);
+    }
+
+    /// Says where to record the damage that reads find.
+    pub(crate) fn set_scrub(&self, scrub: Arc<ScrubState>) {
+        let _ = self.direct.slots.directory.scrub.set(scrub);
     }
 
     /// Lets a server serve these logs.

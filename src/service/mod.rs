@@ -29,6 +29,7 @@ mod periodic;
 mod producer;
 mod retention;
 mod types;
+pub(crate) mod vitals;
 
 pub(crate) use append::{Append, Decision, Records, TopicRules};
 pub(crate) use appends::append_span::AppendSpan;
@@ -58,6 +59,7 @@ pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
 pub(crate) use logs::schemas::{Decoder, Schemas};
+pub(crate) use logs::scrub::ScrubThread;
 pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
 pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;

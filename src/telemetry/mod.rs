@@ -19,8 +19,9 @@ pub use metrics::{
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use metrics::{
-    BucketRequests, BucketStats, ConnectionMetrics, CursorStats, FetchMetrics, GroupStats,
-    LogSetStats, NamedLogStats, PackFigures, TransactionEnd, TransactionStats, WriterStats,
+    BucketRequests, BucketStats, ConnectionMetrics, CursorStats, DamageStats, FetchMetrics,
+    GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, TransactionEnd,
+    TransactionStats, WriterStats,
 };
 pub(crate) use traces::HttpExport;
 #[doc(hidden)]

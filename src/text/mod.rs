@@ -32,6 +32,8 @@ pub(crate) mod read_range;
 pub(crate) mod reset_to;
 #[cfg(feature = "directory")]
 pub(crate) mod rollback_status;
+#[cfg(feature = "directory")]
+pub(crate) mod scrub_status;
 pub(crate) mod settings;
 #[cfg(feature = "directory")]
 pub(crate) mod settings_json;

@@ -1,6 +1,7 @@
 //! `proglog cluster`: shows the status of a Raft cluster, and changes its membership.
 
 mod forget;
+mod health;
 pub(super) mod hints;
 mod init;
 mod recover;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use self::health::Reports;
 use self::init::InitArgs;
 use self::recover::RecoverArgs;
 use crate::cli::parsing::server_args::ServerArgs;
@@ -148,17 +150,18 @@ fn status(
     let cluster = server.call(server.client.cluster())?;
     // A node before version 0.1.4 doesn't say.
     let rollback = server.block_on(server.client.rollback_status()).ok();
+    let reports = Reports(server.block_on(server.client.health_report()).unwrap_or_default().nodes);
     if context.is_json() {
-        print_json(out, &to_json(&cluster, rollback.as_ref()))?;
+        print_json(out, &to_json(&cluster, &reports, rollback.as_ref()))?;
     } else {
-        print(&cluster, rollback.as_ref(), out)?;
+        print(&cluster, &reports, rollback.as_ref(), out)?;
     }
     let has_problem = !cluster.problems.is_empty()
         || cluster.servers.iter().any(|server| server.problem.is_some());
     Ok(if check && has_problem { Exit::Failed } else { Exit::Done })
 }
 
-fn to_json(cluster: &ClusterInfo, rollback: Option<&RollbackStatus>) -> Value {
+fn to_json(cluster: &ClusterInfo, reports: &Reports, rollback: Option<&RollbackStatus>) -> Value {
     let server = |server: &ServerInfo| {
         json!({
             "name": server.name,
@@ -176,6 +179,7 @@ fn to_json(cluster: &ClusterInfo, rollback: Option<&RollbackStatus>) -> Value {
             "clock_ms": server.clock_ms,
             "silence_ms": server.silence.map(|silence| silence.as_millis() as u64),
             "problem": server.problem,
+            "scrub": reports.scrub(server),
         })
     };
     json!({
@@ -183,6 +187,7 @@ fn to_json(cluster: &ClusterInfo, rollback: Option<&RollbackStatus>) -> Value {
         "seen_by": cluster.seen_by,
         "servers": cluster.servers.iter().map(server).collect::<Vec<_>>(),
         "problems": cluster.problems,
+        "notes": reports.notes(cluster),
         "nodes_to_upgrade": versions::older_nodes(cluster),
         "rollback": rollback,
     })
@@ -191,6 +196,7 @@ fn to_json(cluster: &ClusterInfo, rollback: Option<&RollbackStatus>) -> Value {
 /// Prints a table of the nodes, then the problems.
 fn print(
     cluster: &ClusterInfo,
+    reports: &Reports,
     rollback: Option<&RollbackStatus>,
     out: &mut impl Write,
 ) -> io::Result<()> {
@@ -202,13 +208,13 @@ fn print(
     let version = width(&mut cluster.servers.iter().map(|server| server.version.len())).max(7);
     writeln!(
         out,
-        "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     {:version$}  CLIENTS AT",
+        "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     SCRUBBED    {:version$}  CLIENTS AT",
         "NAME", "VERSION"
     )?;
     for server in &cluster.servers {
         writeln!(
             out,
-            "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {:version$}  {}",
+            "{:name$}  {:8}  {:>11}  {:>9}  {:>6}  {:>4}  {:>8}  {:8}  {:10}  {:version$}  {}",
             server.name,
             server.role.as_str(),
             server.next_offset.0,
@@ -217,6 +223,7 @@ fn print(
             or_dash(server.disk_percent.map(|percent| format!("{percent} %"))),
             or_dash(server.clock_ms.map(clock)),
             heard(server.silence),
+            or_dash(reports.scrubbed(server)),
             if server.version.is_empty() { "-" } else { &server.version },
             or_dash(server.grpc_address.clone()),
         )?;
@@ -225,7 +232,8 @@ fn print(
         server.problem.as_ref().map(|problem| format!("{}: {problem}", server.name))
     });
     let problems = cluster.problems.iter().cloned().chain(of_servers);
-    let problems: Vec<String> = problems.chain(versions::advice(cluster)).collect();
+    let notes = reports.notes(cluster).into_iter().map(|note| format!("note: {note}"));
+    let problems: Vec<String> = problems.chain(versions::advice(cluster)).chain(notes).collect();
     if !problems.is_empty() {
         writeln!(out)?;
     }
@@ -304,14 +312,14 @@ mod tests {
             problems: vec!["one more".to_owned()],
         };
         let mut out = Vec::new();
-        print(&cluster, None, &mut out).expect("memory");
+        print(&cluster, &Reports::default(), None, &mut out).expect("memory");
         let expected = "\
 cluster 000000000000000a, as log-a sees it
 
-NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     VERSION  CLIENTS AT
-log-a  leader           1200          0     0 s   7 %       0 s  now       0.1.10   log-a:8400
-log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   0.1.1    log-b:8400
-c      learner          1200          -       -     -         -  never     -        c:8400
+NAME   ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     SCRUBBED    VERSION  CLIENTS AT
+log-a  leader           1200          0     0 s   7 %       0 s  now       -           0.1.10   log-a:8400
+log-b  follower         1200      9,000     9 s   7 %   -11.2 s  9 s ago   -           0.1.1    log-b:8400
+c      learner          1200          -       -     -         -  never     -           -        c:8400
 
 one more
 log-b: slow

@@ -22,6 +22,7 @@ mod probe_port;
 mod reload;
 mod retention_args;
 mod runtime;
+mod scrub_args;
 mod security_args;
 mod service_manager;
 mod serving;
@@ -49,6 +50,7 @@ use self::logs_args::LogSetArgs;
 use self::packer_args::PackerArgs;
 use self::probe_port::ProbePort;
 use self::retention_args::RetentionArgs;
+use self::scrub_args::ScrubArgs;
 use self::security_args::SecurityArgs;
 use self::service_manager::Notifier;
 use self::serving::Serving;
@@ -60,14 +62,15 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::streams;
 use crate::cli::system::{file_limit, log_dir};
-use crate::cluster::{NodeConfig, NodeLimits};
+use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{self, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger};
+use crate::service::vitals::{ScrubState, Vitals};
 use crate::service::{
-    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, ProgressNote,
-    ServedBucket, ServiceError,
+    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, Logs, ProgressNote,
+    ScrubThread, ServedBucket, ServiceError,
 };
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
@@ -134,6 +137,9 @@ pub(crate) struct ServeArgs {
 
     #[command(flatten)]
     disk: DiskArgs,
+
+    #[command(flatten)]
+    scrub: ScrubArgs,
 
     #[command(flatten)]
     logs: LogSetArgs,
@@ -249,7 +255,10 @@ async fn serve(
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
-    let logs = Arc::new(LogRegistry::starting(progress.clone(), node.is_some()));
+    let scrub = Arc::new(ScrubState::load(&context.dir, args.scrub.interval(), node.is_some()));
+    let vitals = watch_vitals(args, &scrub, &metrics);
+    let logs = LogRegistry::starting(progress.clone(), node.is_some());
+    let logs = Arc::new(logs.with_vitals(Arc::clone(&vitals)));
     let server = |config| {
         Server::<LocalLog>::of_registry(Arc::clone(&logs), config)
             .with_metrics(Arc::clone(&metrics))
@@ -257,7 +266,7 @@ async fn serve(
     let addresses = BoundAddresses::of(&ports)?;
     let node = node.zip(ports.peers.take());
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
-    let opener = opening.opener(disk, node, bucket);
+    let opener = opening.opener(disk, node, bucket, vitals);
     let probes = ports.probes.map(|listener| {
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
@@ -272,13 +281,11 @@ async fn serve(
     tracing::info!(target: LIFECYCLE, "proglog {} is starting", env!("CARGO_PKG_VERSION"));
     tracing::info!("listening, {addresses}; opening the log");
     let mut open = None;
-    let mut uploads = None;
+    let mut tasks = Tasks::default();
     let start = async {
-        let opened = opener.run().await?;
-        opened.service().set_max_transaction_timeout(args.logs.transaction_max_timeout);
-        opened.service().watch_bucket(&metrics);
-        uploads = opened.service().start_bucket();
-        open.insert(opened).offer(&logs);
+        let opened = open.insert(opener.run().await?);
+        tasks.start(opened.service(), args, &metrics, scrub)?;
+        opened.offer(&logs);
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
         notifier.status(&addresses);
         notifier.ready();
@@ -298,7 +305,7 @@ async fn serve(
         trigger.request();
     }
     let served = serving.stop(shutdown, open.as_ref(), notifier, args.grace).await;
-    let closed = close(open.as_ref(), uploads).await;
+    let closed = close(open.as_ref(), tasks).await;
     if let Some(probes) = probes {
         probes.close().await;
     }
@@ -306,6 +313,40 @@ async fn serve(
     started?;
     served?;
     Ok(Exit::Done)
+}
+
+/// The background work that has to end before the logs are closed.
+#[derive(Default)]
+struct Tasks {
+    uploads: Option<BucketTask>,
+    scrub: Option<ScrubThread>,
+}
+
+impl Tasks {
+    fn start(
+        &mut self,
+        logs: Logs,
+        args: &ServeArgs,
+        metrics: &Metrics,
+        scrub: Arc<ScrubState>,
+    ) -> Result<(), Failure> {
+        logs.set_max_transaction_timeout(args.logs.transaction_max_timeout);
+        logs.watch_bucket(metrics);
+        let scrub = ScrubThread::start(&logs, scrub);
+        self.scrub = Some(scrub.map_err(|error| failed("start the thread for the scrub", &error))?);
+        self.uploads = logs.start_bucket();
+        Ok(())
+    }
+}
+
+/// Begins to measure the server's own health, and exports it.
+fn watch_vitals(args: &ServeArgs, scrub: &Arc<ScrubState>, metrics: &Metrics) -> Arc<Vitals> {
+    let safeguards = args.security.safeguards();
+    let vitals =
+        Arc::new(Vitals { scrub: Some(Arc::clone(scrub)), safeguards, ..Vitals::default() });
+    tokio::spawn(Arc::clone(&vitals.waits).probe_runtime());
+    Arc::clone(&vitals).export(metrics);
+    vitals
 }
 
 /// Lets SIGINT and SIGTERM request the shutdown, and SIGHUP a reload.
@@ -336,6 +377,7 @@ impl Opening<'_> {
         disk: DiskWatch,
         node: Option<(ClusterNode<'_>, TcpListener)>,
         bucket: Option<Arc<ServedBucket>>,
+        vitals: Arc<Vitals>,
     ) -> LogOpener {
         let Opening { args, context, ports, metrics, progress } = self;
         let observer = Some(service::observer(metrics, progress.clone()));
@@ -364,8 +406,7 @@ impl Opening<'_> {
                     metrics,
                     retention,
                     packing,
-                    kafka,
-                    bucket,
+                    parts: ServerParts { kafka, bucket, vitals },
                 };
                 LogOpener::Cluster(Box::new(opener))
             }
@@ -373,7 +414,9 @@ impl Opening<'_> {
                 let config = log_config;
                 let metrics = Arc::clone(metrics);
                 let has_kafka = !ports.kafka.is_empty();
-                let opener = LocalOpener { dir, config, metrics, disk, limits, has_kafka, bucket };
+                let scrub = vitals.scrub.clone();
+                let opener =
+                    LocalOpener { dir, config, metrics, disk, limits, has_kafka, scrub, bucket };
                 LogOpener::Local(Box::new(opener))
             }
         }
@@ -396,9 +439,12 @@ fn default_settings(args: &ServeArgs) -> LogSettings {
     }
 }
 
-/// Uploads the last changes to the bucket, and closes the log, if it was opened.
-async fn close(log: Option<&Opened>, uploads: Option<BucketTask>) -> Result<(), Failure> {
-    if let Some(uploads) = uploads {
+/// Stops the scrub, uploads the last changes to the bucket, and closes the log, if it was opened.
+async fn close(log: Option<&Opened>, tasks: Tasks) -> Result<(), Failure> {
+    if let Some(scrub) = tasks.scrub {
+        scrub.stop().await;
+    }
+    if let Some(uploads) = tasks.uploads {
         uploads.finish().await;
     }
     let Some(log) = log else { return Ok(()) };

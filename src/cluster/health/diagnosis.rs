@@ -63,7 +63,8 @@ impl<'a> Diagnosis<'a> {
         gossip.map_or_else(Default::default, |(info, at)| (info, Some(at.elapsed())))
     }
 
-    /// The most important problem of a node. `clock_ms` is how far its clock is ahead.
+    /// The most important problem of a node, followed by those that only the node itself can see. `clock_ms` is how far
+    /// its clock is ahead.
     pub(crate) fn of_node(&self, node: &peers::Member, clock_ms: Option<i64>) -> Option<String> {
         let peer = self.peer(node.id);
         let (info, silence) = self.last_report(node.id);
@@ -83,13 +84,17 @@ impl<'a> Diagnosis<'a> {
         // If two nodes have diverged, the problem is reported for the fenced one.
         let blocked = peer.block_reason().filter(|_| !self.state.peer_table.is_fenced(self.me.id));
         let is_old = silence.is_some() && !self.member.is_upgraded(node.id);
-        self.unreachable(node, &peer, silence)
-            .or_else(|| is_old.then(|| OLD_VERSION.to_owned()))
+        if let Some(unreachable) = self.unreachable(node, &peer, silence) {
+            return Some(unreachable);
+        }
+        let main = is_old
+            .then(|| OLD_VERSION.to_owned())
             .or_else(|| self.own_problem(node, &info))
             .or_else(|| blocked.map(str::to_owned))
             .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))
             .or_else(|| wrong_clock(clock_ms?, &self.me.name))
-            .or_else(|| self.reported_by_leader(node))
+            .or_else(|| self.reported_by_leader(node));
+        main.into_iter().chain(info.problems).reduce(|one, other| format!("{one}; {other}"))
     }
 
     /// The problem that a node reports about itself.

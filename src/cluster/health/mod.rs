@@ -6,9 +6,10 @@
 //! - `step_down`: makes a leader give way that commits nothing, or can't be reached
 //! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
 //! - `events`, `leader_changes`: log lines for the operator
-//! - `damage_monitor`, `disk_monitor`, `lag_monitor`, `metrics`: measurements
+//! - `certificate_monitor`, `damage_monitor`, `disk_monitor`, `lag_monitor`, `metrics`: measurements
 
 pub(super) mod broker_monitor;
+pub(super) mod certificate_monitor;
 pub(super) mod damage_monitor;
 pub(super) mod diagnosis;
 pub(super) mod disk_monitor;

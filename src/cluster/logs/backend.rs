@@ -23,6 +23,7 @@ use crate::service::{
     LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
 };
 use crate::wire::peers;
+use crate::wire::v1::ServerHealth;
 
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
@@ -199,6 +200,17 @@ impl Backend for Frontend {
 
     fn watch_state(&self) -> BrokerWatch {
         BrokerWatch::new(&self.broker_state)
+    }
+
+    fn health_of_nodes(&self) -> Vec<ServerHealth> {
+        let Frontend { state, member, .. } = self;
+        let report = |node: peers::Member| {
+            if node.id == member.id() {
+                return state.vitals.report(node.id);
+            }
+            state.peer_table.get(node.id)?.gossip?.0.health
+        };
+        member.consensus.status().members.into_iter().filter_map(report).collect()
     }
 
     fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {

@@ -161,7 +161,13 @@ impl LocalCopy for ClusterLog {
         self.frontend.member.check_not_diverged()?;
         let replica = Arc::clone(self.frontend.member.consensus.replica());
         let log = Arc::clone(&self.log);
-        let read = move || replica.with_log(&log, |log| work(&log.committed()));
+        let wait =
+            self.frontend.state.vitals.waits.begin("a read of its records hangs: check its disk");
+        let read = move || {
+            // The wait goes on if the client gives up.
+            let _wait = wait;
+            replica.with_log(&log, |log| work(&log.committed()))
+        };
         Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
     }
 

@@ -7,7 +7,8 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::Timing;
 use crate::log::{LogConfig, Release};
 use crate::security::tls::{ClientTls, ServerTls};
-use crate::service::{LocalLogSetConfig, ProgressNote, Watermarks};
+use crate::service::vitals::Vitals;
+use crate::service::{KafkaAddresses, LocalLogSetConfig, ProgressNote, ServedBucket, Watermarks};
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -86,6 +87,14 @@ impl Default for NodeLimits {
     fn default() -> NodeLimits {
         NodeLimits::of(&LocalLogSetConfig::default(), None)
     }
+}
+
+/// What a node shares with the server around it.
+#[derive(Default)]
+pub(crate) struct ServerParts {
+    pub(crate) kafka: KafkaAddresses,
+    pub(crate) bucket: Option<Arc<ServedBucket>>,
+    pub(crate) vitals: Arc<Vitals>,
 }
 
 /// The certificates for mutual TLS between nodes.

@@ -17,6 +17,7 @@ use super::local_member::Member;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::inbound::Inbound;
+use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
@@ -28,6 +29,7 @@ use crate::locks;
 use crate::log::LogError;
 use crate::log::member::Boundary;
 use crate::log::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
+use crate::service::vitals::Vitals;
 use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, ServiceError};
 use crate::wire::peers::{self, NodeInfo};
 
@@ -60,6 +62,7 @@ pub(crate) struct NodeState {
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: locks::Mutex<Instant>,
     pub(crate) inbound: Inbound,
+    pub(crate) vitals: Arc<Vitals>,
 }
 
 impl NodeState {
@@ -67,6 +70,7 @@ impl NodeState {
         config: NodeConfig,
         limits: NodeLimits,
         kafka: KafkaAddresses,
+        vitals: Arc<Vitals>,
         thread: TaskThread,
     ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
@@ -87,6 +91,7 @@ impl NodeState {
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
             inbound: Inbound::default(),
+            vitals,
         }
     }
 
@@ -153,7 +158,7 @@ impl NodeState {
             from: identity.node,
             channels: Arc::clone(&self.channels),
             peer_table: Arc::clone(&self.peer_table),
-            damage: Arc::default(),
+            damage: Arc::new(Damage::new(self.vitals.scrub.clone())),
             reads: Default::default(),
             quorum: Default::default(),
         };
@@ -255,6 +260,8 @@ impl NodeState {
             is_out_of_space: member.disk.is_out_of_space(),
             damage: member.links.damage.first().unwrap_or_default(),
             reports,
+            problems: self.vitals.problems(),
+            health: self.vitals.report(identity.node),
             is_stalled: member.consensus.is_stalled(),
             retention: self.retention.get().copied(),
             ..info
@@ -316,8 +323,14 @@ mod tests {
             watermarks: None,
         };
         let thread = TaskThread::start("test").expect("a thread");
-        let info = NodeState::new(config, NodeLimits::default(), KafkaAddresses::default(), thread)
-            .describe();
+        let info = NodeState::new(
+            config,
+            NodeLimits::default(),
+            KafkaAddresses::default(),
+            Arc::default(),
+            thread,
+        )
+        .describe();
         assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 8));
     }
 }

@@ -1,21 +1,34 @@
 //! Tracks damage that this node finds in its log while it runs. It then serves its peers' copies.
 
+use std::sync::Arc;
+
 use rustix::io::Errno;
 
 use crate::locks::Mutex;
 use crate::log::LogError;
+use crate::service::vitals::ScrubState;
 
-/// The first damage that this node has found since it started.
+/// The damage that this node knows of.
 #[derive(Debug, Default)]
 pub(crate) struct Damage {
+    /// Keeps the damage in segments across restarts. A node that a program embeds has none.
+    scrub: Option<Arc<ScrubState>>,
+    /// The first other damage since the start, such as a lost directory.
     first: Mutex<Option<String>>,
     /// A peer that has records which this node has just failed to serve, since the peer's copy doesn't fit its own.
     pub(crate) better_peer: Mutex<Option<u64>>,
 }
 
 impl Damage {
-    /// Records and logs a failed read, if it is the first one that means damage.
+    pub(crate) fn new(scrub: Option<Arc<ScrubState>>) -> Damage {
+        Damage { scrub, ..Damage::default() }
+    }
+
+    /// Records and logs a failed read, if it shows new damage.
     pub(crate) fn note(&self, damage: &LogError) {
+        if self.scrub.as_ref().is_some_and(|scrub| scrub.note(damage)) {
+            return;
+        }
         // Other I/O errors, such as running out of files or memory, are transient.
         if let LogError::Io { source, .. } = damage
             && source.raw_os_error() != Some(Errno::IO.raw_os_error())
@@ -31,7 +44,8 @@ impl Damage {
     }
 
     pub(crate) fn first(&self) -> Option<String> {
-        self.first.lock().clone()
+        let first = self.first.lock().clone();
+        first.or_else(|| self.scrub.as_ref()?.summary())
     }
 }
 

@@ -1,5 +1,5 @@
 //! Checks and repairs a log: `verify` reports what is wrong, `repair` fixes it with the user's consent, `dump` shows
-//! the entries of an index.
+//! the entries of an index, and `scrub` checks single files for a running server.
 
 mod all_segments;
 mod catalog_entry;
@@ -17,5 +17,7 @@ pub(in crate::log) mod repair_plan;
 pub(in crate::log) mod replacement;
 pub(in crate::log) mod replica;
 pub(in crate::log) mod rewrite;
+#[cfg(feature = "program")]
+pub(in crate::log) mod scrub;
 mod segment_check;
 pub(in crate::log) mod verify;

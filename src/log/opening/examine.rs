@@ -101,6 +101,30 @@ pub(in crate::log) fn examine_fully(
     Ok(report)
 }
 
+/// Like [`examine_fully`], for the process that writes the log. It knows the segment's `extent`, so it needs no index,
+/// and nothing within the extent can pass for a torn tail.
+pub(in crate::log) fn examine_known(
+    dir: &LogDir,
+    base: Offset,
+    extent: SegmentExtent,
+    store: Arc<dyn StorageFile>,
+    on_record: &mut dyn FnMut(&RecordRef<'_>),
+) -> std::io::Result<SegmentReport> {
+    let next_base = Some(base.plus(extent.n_records));
+    let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
+    if let Some(pack) = Pack::open(&store, base)? {
+        examine_head(&mut report, &pack);
+        examine_blocks(&mut report, &pack, &dir.store_path(base), on_record)?;
+        return Ok(report);
+    }
+    let end = extent.end.min(store.len()?);
+    let start = RecordPosition { offset: base, position: Position(0) };
+    let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;
+    walk.expect(SegmentExtent { end, ..extent });
+    walk.run(&mut report, on_record)?;
+    Ok(report)
+}
+
 /// Calls `examine` for a segment. If a writer has merged it into a pack since it was listed, calls it for that pack.
 pub(in crate::log) fn or_its_pack<T>(
     dir: &LogDir,
@@ -125,10 +149,8 @@ enum OpenSegment {
     Storeless(SegmentReport),
 }
 
-fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogError> {
-    let store_path = dir.store_path(files.base);
-    let index_path = dir.index_path(files.base);
-    let mut report = SegmentReport {
+fn blank_report(files: SegmentFiles) -> SegmentReport {
+    SegmentReport {
         files,
         store_id: None,
         store_len: 0,
@@ -138,7 +160,13 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
         state: State::Clean,
         pack: None,
         n_in_lost_blocks: 0,
-    };
+    }
+}
+
+fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogError> {
+    let store_path = dir.store_path(files.base);
+    let index_path = dir.index_path(files.base);
+    let mut report = blank_report(files);
     if !files.has_store {
         return examine_storeless(dir, report).map(OpenSegment::Storeless);
     }

@@ -6,9 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::Guard;
-use rustls::ServerConfig;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::{RootCertStore, ServerConfig};
 
+use super::client::ClientTls;
 use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
 use super::{IdentityFiles, Reloaded, TlsError, pem};
@@ -35,6 +39,8 @@ pub(in crate::security) struct ServerSetup {
     /// For a listener that asks for no client certificate, even if the server has CAs for them.
     pub(super) without_client_auth: ServerConfig,
     not_after: i64,
+    chain: Vec<CertificateDer<'static>>,
+    client_roots: Option<Arc<RootCertStore>>,
 }
 
 impl ServerTls {
@@ -62,6 +68,25 @@ impl ServerTls {
     #[must_use]
     pub fn not_after(&self) -> i64 {
         self.current.get().not_after
+    }
+
+    /// Verifies the certificate as a peer with the same CAs would now: as that of a client, and of a server at `host`.
+    pub(crate) fn verify_as_peer(
+        &self,
+        client: &ClientTls,
+        host: &str,
+    ) -> Result<(), Box<dyn std::error::Error>> {
+        let setup = self.setup();
+        let Some(roots) = &setup.client_roots else { return Ok(()) };
+        let Some((leaf, intermediates)) = setup.chain.split_first() else { return Ok(()) };
+        let now = UnixTime::now();
+        let of_clients =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), provider()).build()?;
+        of_clients.verify_client_cert(leaf, intermediates, now)?;
+        let of_servers =
+            WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), provider()).build()?;
+        of_servers.verify_server_cert(leaf, intermediates, &client.server_name(host)?, &[], now)?;
+        Ok(())
     }
 
     pub(super) fn setup(&self) -> Guard<Arc<ServerSetup>> {
@@ -102,12 +127,13 @@ impl FileSource for TlsFiles {
         let without_client_auth = builder
             .clone()
             .with_no_client_auth()
-            .with_single_cert(chain, key)
+            .with_single_cert(chain.clone(), key)
             .map_err(|error| self.identity.map_error(&error))?;
         let client_ca = self.client_ca.as_deref().zip(contents.client_ca.as_deref());
-        let builder = match client_ca {
-            Some((path, bytes)) => {
-                let roots = pem::ca_certificates(path, bytes)?;
+        let client_roots =
+            client_ca.map(|(path, bytes)| pem::ca_certificates(path, bytes)).transpose()?;
+        let builder = match client_roots.clone() {
+            Some(roots) => {
                 let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
                 builder.with_client_cert_verifier(verifier.build().map_err(setup_error)?)
             }
@@ -118,7 +144,13 @@ impl FileSource for TlsFiles {
             disable_resumption(&mut config);
         }
         validity.warn_unless_now(&self.identity.cert);
-        Ok(ServerSetup { config, without_client_auth, not_after: validity.not_after })
+        Ok(ServerSetup {
+            config,
+            without_client_auth,
+            not_after: validity.not_after,
+            chain,
+            client_roots,
+        })
     }
 
     fn name(&self) -> &'static str {

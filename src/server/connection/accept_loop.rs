@@ -4,6 +4,7 @@
 //! one closes, and idle connections are evicted for it. Each address has its own queue, so it delays nobody else; by
 //! default, it leaves a quarter of all connections to other addresses.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -21,6 +22,7 @@ use super::slot_holder::SlotHolder;
 use crate::platform::has_hung_up;
 use crate::server::limits::warnings::LimitWarnings;
 use crate::server::{ServerConfig, Shutdown};
+use crate::service::vitals::Waits;
 use crate::telemetry::ConnectionMetrics;
 
 /// How often the server checks whether the client of a waiting connection is still there.
@@ -33,12 +35,19 @@ const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The backoff after `accept` fails for lack of file descriptors or memory.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
+// Why connections wait, as the cluster's status says it.
+const AT_TOTAL_LIMIT: &str = "all connections are in use: raise --max-connections";
+const AT_ADDRESS_LIMIT: &str =
+    "all connections of their address are in use: raise --max-connections-per-address";
+const CANNOT_ACCEPT: &str = "it can't accept connections: see its log, and its limit of open files";
+
 /// Accepts the connections of one interface.
 #[derive(Clone, Debug)]
 pub(crate) struct AcceptLoop {
     pub(crate) protocol: &'static str,
     pub(crate) config: Arc<ServerConfig>,
     pub(crate) metrics: ConnectionMetrics,
+    pub(crate) waits: Arc<Waits>,
     pub(crate) shutdown: Shutdown,
 }
 
@@ -59,7 +68,8 @@ impl AcceptLoop {
         let mut address_slots =
             AddressSlots::new(config.max_connections_per_address, config.max_waiting());
         let mut connections = JoinSet::new();
-        let mut arrivals = Arrivals { listener, may_have_waited: false };
+        let mut arrivals =
+            Arrivals { listener, waits: Arc::clone(&self.waits), may_have_waited: false };
         while let Some((stream, address)) =
             self.until_shutdown(&mut connections, arrivals.next()).await
         {
@@ -69,7 +79,9 @@ impl AcceptLoop {
                 warnings.all_wait(self.protocol, &self.config);
                 arrivals.may_have_waited = true;
             }
+            let wait = self.waits.begin(AT_TOTAL_LIMIT);
             let slot = self.until_shutdown(&mut connections, claim.slot()).await;
+            drop(wait);
             let Some(all_slot) = slot else { break };
             if arrivals.may_have_waited && has_hung_up(&stream) {
                 continue;
@@ -140,6 +152,7 @@ impl AcceptLoop {
             SlotClaim::Rejected => return None,
         };
         let mut shutdown = self.shutdown.clone();
+        let _wait = self.waits.begin(AT_ADDRESS_LIMIT);
         tokio::select! {
             slot = ticket.slot() => Some(slot).filter(|_| !has_hung_up(stream)),
             () = hang_up(stream) => None,
@@ -151,6 +164,7 @@ impl AcceptLoop {
 /// New connections, in the order in which they came.
 struct Arrivals {
     listener: TcpListener,
+    waits: Arc<Waits>,
     /// Whether the next connection may have waited in the listen backlog while the one before it waited for a slot. Its
     /// client may have timed out since, as in [`AcceptLoop::slot_of_address`].
     may_have_waited: bool,
@@ -158,7 +172,7 @@ struct Arrivals {
 
 impl Arrivals {
     async fn next(&mut self) -> (TcpStream, SocketAddr) {
-        let mut next = pin!(accept(&self.listener));
+        let mut next = pin!(accept(&self.listener, &self.waits));
         if let Some(next) = next.as_mut().now_or_never() {
             return next;
         }
@@ -176,9 +190,18 @@ async fn hang_up(stream: &TcpStream) {
 }
 
 /// Accepts the next connection. Errors are logged, and don't end the loop.
-async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+async fn accept(listener: &TcpListener, waits: &Arc<Waits>) -> (TcpStream, SocketAddr) {
+    let mut failing = None;
     loop {
-        match listener.accept().await {
+        let accepted = poll_fn(|context| {
+            let polled = listener.poll_accept(context);
+            if polled.is_pending() {
+                // No connection is waiting any more.
+                failing = None;
+            }
+            polled
+        });
+        match accepted.await {
             Ok((stream, address)) => {
                 if let Err(error) = stream.set_nodelay(true) {
                     tracing::debug!(%error, "can't set TCP_NODELAY: small responses may be delayed");
@@ -193,6 +216,7 @@ async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
                     %error,
                     "can't accept connections; retrying shortly (too many open files? see `ulimit -n`)"
                 );
+                failing.get_or_insert_with(|| waits.begin(CANNOT_ACCEPT));
                 sleep(ACCEPT_BACKOFF).await;
             }
         }

@@ -10,7 +10,7 @@ use crate::security::AccessError;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 51] = [
+pub(super) const METHODS: [(&str, Access); 52] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -57,6 +57,7 @@ pub(super) const METHODS: [(&str, Access); 51] = [
     ("/log.v1.Logs/ConfirmBucket", Access::PerLog),
     ("/log.v1.Logs/GetBucket", Access::Needs(Action::Metrics)),
     ("/log.v1.Logs/GetRollback", Access::Known),
+    ("/log.v1.Logs/GetHealth", Access::Known),
     ("/log.v1.Cluster/GetCluster", Access::Known),
     ("/log.v1.Cluster/ChangeCluster", Access::Needs(Action::Admin)),
     ("/grpc.health.v1.Health/Check", Access::Open),

@@ -388,6 +388,18 @@ impl extended::logs_server::Logs for LogService {
         })
     }
 
+    async fn get_health(
+        &self,
+        request: Request<extended::GetHealthRequest>,
+    ) -> Responded<extended::GetHealthResponse> {
+        let caller = target::caller(&request);
+        Ok(Response::new(extended::GetHealthResponse {
+            nodes: self.set()?.backend.health_of_nodes(),
+            server: self.logs.vitals.report(0),
+            damage: self.logs.vitals.damage(|name| caller.may_see(name)),
+        }))
+    }
+
     async fn get_bucket(
         &self,
         request: Request<extended::BucketRequest>,

@@ -48,6 +48,9 @@ pub(in crate::service) trait SlotOwner: Debug + Send + Sync {
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;
 
+    /// Records the error of a read, if it shows damage. Never blocks.
+    fn note_damage(&self, error: &LogError);
+
     /// Whether the catalog in memory is known to be the durable one. Never blocks.
     fn is_catalog_durable(&self) -> bool;
 
@@ -197,7 +200,8 @@ impl Slot {
             check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };
-        owner.open_logs().with_log(self, open, Slot::close_idle, work)
+        let done = owner.open_logs().with_log(self, open, Slot::close_idle, work);
+        done.inspect_err(|error| owner.note_damage(error))
     }
 
     /// Works with the log if it is open. That doesn't count as a use.

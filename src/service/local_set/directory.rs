@@ -14,6 +14,7 @@ use crate::log::{
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
+use crate::service::vitals::ScrubState;
 use crate::service::{ServedBucket, ServedLog, kept_for_hold};
 
 /// The state of the directory that slots share. It doesn't own the slots.
@@ -26,6 +27,7 @@ pub(super) struct Directory {
     pub(super) served: ServedCatalog,
     pub(super) producer_budget: Arc<ProducerBudget>,
     pub(super) bucket: OnceLock<Arc<ServedBucket>>,
+    pub(super) scrub: OnceLock<Arc<ScrubState>>,
     open: OpenLogs<Slot>,
 }
 
@@ -45,6 +47,7 @@ impl Directory {
             served,
             producer_budget,
             bucket: OnceLock::new(),
+            scrub: OnceLock::new(),
             open,
         })
     }
@@ -138,6 +141,12 @@ impl SlotOwner for Directory {
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
         self.bucket.get()
+    }
+
+    fn note_damage(&self, error: &LogError) {
+        if let Some(scrub) = self.scrub.get() {
+            scrub.note(error);
+        }
     }
 
     fn is_catalog_durable(&self) -> bool {

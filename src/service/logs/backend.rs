@@ -18,6 +18,7 @@ use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
+use crate::wire::v1::ServerHealth;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -112,6 +113,11 @@ pub(crate) trait Backend: Send + Sync {
     /// Notifies of later changes, such as the end of that term.
     fn watch_state(&self) -> BrokerWatch {
         BrokerWatch::default()
+    }
+
+    /// What the nodes of the cluster have last reported about their health. Never waits.
+    fn health_of_nodes(&self) -> Vec<ServerHealth> {
+        Vec::new()
     }
 
     /// The id and the nodes of the cluster.

@@ -5,6 +5,7 @@
 //! - `expiry`: warns of records that arrive older than the retention
 //! - `deletion`: how far Kafka's DeleteRecords goes
 //! - `packer`, `backlog`: compression and compaction, and the records that wait for them
+//! - `scrub`: verifies the records on the disk in the background
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `cut`: one version of the catalog, for backups
 //! - `topics`: the calls about all logs of a topic
@@ -37,6 +38,7 @@ pub(super) mod registry;
 pub(super) mod retention;
 mod rollback;
 pub(super) mod schemas;
+pub(super) mod scrub;
 pub(super) mod search;
 pub(super) mod service;
 pub(super) mod starting;

@@ -9,6 +9,7 @@ use super::expiry::ExpiryCheck;
 use super::reads::LocalCopy;
 use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogName, LogSummary};
 use crate::service::audit::{Actor, Event, Summary};
+use crate::service::vitals::Vitals;
 use crate::service::{
     ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, ProgressNote, ServiceError,
 };
@@ -25,6 +26,7 @@ pub(crate) struct LogRegistry {
     expiry: ExpiryCheck,
     /// The frequent removals by clients of all interfaces.
     pub(crate) summary: Summary,
+    pub(crate) vitals: Arc<Vitals>,
 }
 
 struct Opened {
@@ -43,6 +45,10 @@ impl LogRegistry {
     /// A registry whose logs are being opened.
     pub(crate) fn starting(progress: ProgressNote, is_replicated: bool) -> LogRegistry {
         LogRegistry { progress, is_replicated, ..LogRegistry::default() }
+    }
+
+    pub(crate) fn with_vitals(self, vitals: Arc<Vitals>) -> LogRegistry {
+        LogRegistry { vitals, ..self }
     }
 
     /// Sets cursors for a client, and leaves a trace if that releases a hold or moves a group.

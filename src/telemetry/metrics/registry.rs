@@ -13,6 +13,7 @@ use super::bucket::{BucketCollector, BucketStats};
 use super::collectors::{CertificateCollector, DenialCollector, DroppedLinesCollector, LogFigures};
 use super::disk::{DiskCollector, DiskFigures};
 use super::exposition::{ExpositionFormat, families};
+use super::health::{HealthCollector, HealthStats};
 use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
@@ -155,6 +156,11 @@ impl Metrics {
     /// Exports how many lines of the server's log were dropped.
     pub(crate) fn watch_dropped_lines(&self, n_lines: fn() -> u64) {
         self.collect(DroppedLinesCollector(n_lines));
+    }
+
+    /// Exports what a server knows about its own health.
+    pub(crate) fn watch_health(&self, stats: impl Fn() -> HealthStats + Send + Sync + 'static) {
+        self.collect(HealthCollector(Box::new(stats)));
     }
 
     fn collect(&self, collector: impl Collector) {

@@ -112,7 +112,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 51] = [
+const METHODS: [(&str, Permission); 52] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -157,6 +157,7 @@ const METHODS: [(&str, Permission); 51] = [
     ("/log.v1.Logs/FlushBucket", Permission::Admin),
     ("/log.v1.Logs/TakeOverBucket", Permission::Admin),
     ("/log.v1.Logs/GetRollback", Permission::Authenticated),
+    ("/log.v1.Logs/GetHealth", Permission::Authenticated),
     ("/log.v1.Logs/PreviewTakeOver", Permission::Admin),
     ("/log.v1.Logs/ConfirmBucket", Permission::Admin),
     ("/log.v1.Cluster/GetCluster", Permission::Authenticated),

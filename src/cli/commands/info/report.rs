@@ -11,6 +11,7 @@ use crate::log::member::MemberLog;
 use crate::log::{Checksums, LogError, LogReader, Offset, ReadStop, Recovery};
 use crate::text::printable::printable;
 use crate::text::rollback_status::RollbackStatus;
+use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::display_time;
 
 /// The fields that are printed, in this order.
@@ -75,6 +76,12 @@ pub(super) struct Serving {
     /// Whether the offsets may be stale.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) unconfirmed: bool,
+    /// `None` if the server is too old to say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) scrub: Option<ScrubStatus>,
+    /// The damage that the server knows of, in any log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) damage: Vec<String>,
 }
 
 impl Info {
@@ -209,6 +216,8 @@ impl Serving {
         if self.unconfirmed {
             rows.push(("offsets", "unconfirmed; other nodes may have more".to_owned()));
         }
+        rows.extend(self.scrub.iter().map(|scrub| ("scrub", scrub.to_string())));
+        rows.extend(self.damage.iter().map(|damage| ("damage", damage.clone())));
         rows
     }
 }

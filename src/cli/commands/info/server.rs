@@ -7,6 +7,7 @@ use crate::client::FullStatus;
 use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
 use crate::text::time::display_time;
+use crate::wire::v1::GetHealthResponse;
 
 const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
 
@@ -23,7 +24,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
     let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
     let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
     let summary = server.block_on(server.client.describe_log(log)).unwrap_or_default();
-    Ok(Info {
+    let info = Info {
         other_logs,
         first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
         removed: summary.n_removed,
@@ -32,7 +33,8 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         backlog: summary.backlog,
         rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
-    })
+    };
+    Ok(info.with_health(log, server.block_on(server.client.health_report()).unwrap_or_default()))
 }
 
 /// Asks a node for its own state, without a read index.
@@ -44,13 +46,28 @@ pub(super) fn unconfirmed(
     let server = args.client(address)?;
     let status = server.call(server.client.log(log).unconfirmed_status())?;
     let responder = server.block_on(server.client.server());
-    Ok(Info {
+    let info = Info {
         rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true)
-    })
+    };
+    Ok(info.with_health(log, server.block_on(server.client.health_report()).unwrap_or_default()))
 }
 
 impl Info {
+    /// Adds the scrub and its findings. The report of a server before version 0.1.5 is empty.
+    fn with_health(mut self, log: &LogName, health: GetHealthResponse) -> Info {
+        let n_damaged = health.damage.iter().filter(|file| file.log == log.as_str()).count() as u64;
+        if n_damaged > self.damaged {
+            self.damaged = n_damaged;
+            self.state = "damaged";
+        }
+        if let Some(serving) = &mut self.serving {
+            serving.scrub = health.server.as_ref().map(Into::into);
+            serving.damage = health.damage.into_iter().map(|file| file.message).collect();
+        }
+        self
+    }
+
     fn of_server(address: String, status: &FullStatus, unconfirmed: bool) -> Info {
         let log = &status.log;
         Info {
@@ -82,6 +99,8 @@ impl Info {
                 max_record_bytes: log.max_record_bytes,
                 refusal: log.refusal.as_ref().map(|(code, _)| code.clone()),
                 unconfirmed,
+                scrub: None,
+                damage: Vec::new(),
             }),
         }
     }

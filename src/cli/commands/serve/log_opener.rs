@@ -10,11 +10,12 @@ use tokio::task;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
-use crate::cluster::{Node, NodeConfig, NodeLimits};
+use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::log::{Log, LogConfig};
+use crate::service::vitals::ScrubState;
 use crate::service::{
-    DiskWatch, KafkaAddresses, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing,
-    Retention, ServedBucket, ServiceError, disk_figures,
+    DiskWatch, LocalLogSet, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
+    ServiceError, disk_figures,
 };
 use crate::telemetry::Metrics;
 
@@ -79,8 +80,7 @@ pub(super) struct ClusterOpener {
     pub(super) metrics: Arc<Metrics>,
     pub(super) retention: Retention,
     pub(super) packing: Packing,
-    pub(super) kafka: KafkaAddresses,
-    pub(super) bucket: Option<Arc<ServedBucket>>,
+    pub(super) parts: ServerParts,
 }
 
 impl ClusterOpener {
@@ -90,14 +90,8 @@ impl ClusterOpener {
         let marks = self.config.watermarks;
         self.metrics.watch_disk(move || disk_figures(&dir, marks));
         let metrics = Some(Arc::clone(&self.metrics));
-        let node = Node::start_on(
-            self.listener,
-            self.config,
-            self.limits,
-            (self.kafka, self.bucket),
-            metrics,
-        )
-        .await?;
+        let node =
+            Node::start_on(self.listener, self.config, self.limits, self.parts, metrics).await?;
         let packed = node.log().pack(self.packing);
         packed.map_err(|error| failed("start the thread for packing", &error))?;
         // Retention comes second, since it has to know which logs are compressed.
@@ -115,6 +109,7 @@ pub(super) struct LocalOpener {
     pub(super) disk: DiskWatch,
     pub(super) limits: LocalLogSetConfig,
     pub(super) has_kafka: bool,
+    pub(super) scrub: Option<Arc<ScrubState>>,
     pub(super) bucket: Option<Arc<ServedBucket>>,
 }
 
@@ -149,6 +144,9 @@ impl LocalOpener {
         let logs = logs.map_err(|error| failed("start to serve the logs", &error))?;
         if let Some(bucket) = self.bucket {
             logs.set_bucket(bucket);
+        }
+        if let Some(scrub) = self.scrub {
+            logs.set_scrub(scrub);
         }
         logs.watch_disk(self.disk)
             .map_err(|error| failed("start the thread for the disk", &error))?;

@@ -15,6 +15,7 @@ use crate::security::{
     AccessList, AccessListConfig, DEFAULT_LEEWAY, Guard, GuardConfig, TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
+use crate::service::vitals::Safeguards;
 
 /// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]
@@ -90,6 +91,14 @@ impl SecurityArgs {
 
     pub(super) const fn has_tls_or_logins(&self) -> bool {
         self.has_tls() || self.has_logins()
+    }
+
+    pub(super) fn safeguards(&self) -> Safeguards {
+        Safeguards {
+            has_tls: self.has_tls(),
+            has_logins: self.knows_callers(),
+            has_acl: self.acl_policy_file.is_some(),
+        }
     }
 
     fn knows_callers(&self) -> bool {

@@ -114,6 +114,7 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "ConfirmBucket"
         | "GetCluster"
         | "GetRollback"
+        | "GetHealth"
         | "ChangeCluster"
         | "Check"
         | "Watch"

@@ -1,0 +1,53 @@
+//! What the nodes report about their scrubs and safeguards. A node before version 0.1.5 reports neither.
+
+use crate::service::{ClusterInfo, ServerInfo};
+use crate::text::scrub_status::ScrubStatus;
+use crate::text::time::now_us;
+use crate::wire::v1::ServerHealth;
+
+#[derive(Debug, Default)]
+pub(super) struct Reports(pub(super) Vec<ServerHealth>);
+
+impl Reports {
+    fn of(&self, server: &ServerInfo) -> Option<&ServerHealth> {
+        self.0.iter().find(|report| report.node_id == server.id)
+    }
+
+    pub(super) fn scrub(&self, server: &ServerInfo) -> Option<ScrubStatus> {
+        self.of(server).map(Into::into)
+    }
+
+    /// How long ago the node's last full pass ended, for the table.
+    pub(super) fn scrubbed(&self, server: &ServerInfo) -> Option<String> {
+        let report = self.of(server)?;
+        let age_seconds =
+            report.scrub_completed_us.map(|time| now_us().saturating_sub(time) / 1_000_000);
+        Some(match age_seconds {
+            _ if report.scrub_interval_seconds.is_none() => "off".to_owned(),
+            None => "never".to_owned(),
+            Some(seconds @ ..60) => format!("{seconds} s ago"),
+            Some(seconds @ ..3600) => format!("{} min ago", seconds / 60),
+            Some(seconds @ ..86_400) => format!("{} h ago", seconds / 3600),
+            Some(seconds) => format!("{} d ago", seconds / 86_400),
+        })
+    }
+
+    /// Names each node that lacks a safeguard which another one has. That is normal while safeguards are turned on node
+    /// by node, so it doesn't count as a problem for `--check`.
+    pub(super) fn notes(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let note = |server: &ServerInfo| {
+            let own = self.of(server)?;
+            let lacks = |has: fn(&ServerHealth) -> bool| !has(own) && self.0.iter().any(has);
+            let lacking = [
+                lacks(|node| node.has_tls).then_some("TLS"),
+                lacks(|node| node.has_logins).then_some("logins"),
+                lacks(|node| node.has_acl).then_some("an ACL"),
+            ];
+            let lacking = Vec::from_iter(lacking.into_iter().flatten()).join(" and without ");
+            (!lacking.is_empty()).then(|| {
+                format!("{} serves clients without {lacking}, unlike other nodes: give all the same flags", server.name)
+            })
+        };
+        cluster.servers.iter().filter_map(note).collect()
+    }
+}

@@ -1,0 +1,36 @@
+//! How often a server verifies its records.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::text::time::parse_duration;
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct ScrubArgs {
+    /// Verify all records on the disk this often, in the background; or `off`
+    ///
+    /// The scrub reads at most 16 MiB a second, so a pass over a large disk may take longer.
+    #[arg(long, env = "PROGLOG_SCRUB_INTERVAL", value_name = "DURATION", default_value = "7d")]
+    #[arg(value_parser = parse_interval)]
+    scrub_interval: Interval,
+}
+
+/// `None` stands for `off`. The alias keeps clap from taking the flag for one without a default.
+type Interval = Option<Duration>;
+
+impl ScrubArgs {
+    pub(super) const fn interval(&self) -> Interval {
+        self.scrub_interval
+    }
+}
+
+fn parse_interval(text: &str) -> Result<Interval, String> {
+    if text == "off" {
+        return Ok(None);
+    }
+    match parse_duration(text) {
+        Ok(interval) if interval >= Duration::from_secs(1) => Ok(Some(interval)),
+        _ => Err("use a duration of at least 1s, such as 12h or 7d, or `off`".to_owned()),
+    }
+}

@@ -1,0 +1,196 @@
+//! The file operations of a server's scrub: it checks one file at a time without opening its log, and stores its state.
+
+use std::ops::{ControlFlow, Range};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustix::io::Errno;
+
+use crate::log::catalog::{LogEntry, LogsFolder};
+use crate::log::opening::examine::examine_known;
+use crate::log::opening::segment_state::{SegmentReport, State};
+use crate::log::reading::view::SegmentInfo;
+use crate::log::segments::segment::SegmentExtent;
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::direct::DirectFile;
+use crate::log::system::fs::{self, Access, OsFileSystem, attribute};
+use crate::log::transactions::Outcomes;
+use crate::log::types::{CorruptReason, LogError, LogId, LogName, Offset};
+
+/// The file in `logs/` with the scrub's state.
+const STATE_FILE: &str = "scrub.json";
+
+/// The attribute that holds the state of a directory without `logs/`.
+const STATE_ATTRIBUTE: &str = "user.proglog.scrub";
+
+/// No more of the state's file is read. That is enough for 100,000 damaged segments.
+const MAX_STATE_BYTES: u64 = 64 << 20;
+
+/// The damage in one file of a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FileDamage {
+    /// The base offset of the segment; `None` for the file `outcomes`.
+    pub(crate) segment: Option<Offset>,
+    /// From the first damaged record to the last one, if they are known.
+    pub(crate) offsets: Option<Range<Offset>>,
+    pub(crate) reason: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SegmentVerdict {
+    Sound,
+    Damaged(FileDamage),
+    Cancelled,
+}
+
+/// The directory of a server.
+#[derive(Debug)]
+pub(crate) struct ScrubbedDir {
+    folder: LogsFolder,
+}
+
+impl ScrubbedDir {
+    pub(crate) fn new(path: &Path) -> ScrubbedDir {
+        let root = LogDir { fs: Arc::new(OsFileSystem), path: path.to_owned() };
+        ScrubbedDir { folder: LogsFolder::of(&root) }
+    }
+
+    /// Reads a segment's records from the disk. A store that is missing counts as damaged, so the caller has to rule
+    /// out that it was removed on purpose. `on_read` gets the number of bytes after each read, and may wait or cancel.
+    pub(crate) fn check_segment(
+        &self,
+        log: &LogEntry,
+        segment: &SegmentInfo,
+        on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<SegmentVerdict, LogError> {
+        let dir = self.folder.log_dir(&log.name, log.id);
+        let base = segment.base_offset;
+        let path = dir.store_path(base);
+        let extent =
+            SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
+        let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
+            let report = examine_known(&dir, base, extent, Arc::clone(&store) as _, &mut |_| {
+                let n_bytes = store.take_read_bytes();
+                if n_bytes > 0 && on_read(n_bytes).is_break() {
+                    store.cancel();
+                }
+            });
+            if store.is_cancelled() {
+                return Ok(SegmentVerdict::Cancelled);
+            }
+            Ok(judge(&report?, segment, &path))
+        });
+        match checked.map_err(|error| LogError::io("read", &path, error)) {
+            Err(error) if error.is_not_found() || is_disk_fault(&error) => {
+                Ok(damaged(base, base..segment.next_offset, error.to_string()))
+            }
+            checked => checked,
+        }
+    }
+
+    /// Checks the file with the outcomes of a log's transactions, if there is one.
+    pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<Option<FileDamage>, LogError> {
+        match Outcomes::load(&self.folder.log_dir(&log.name, log.id)) {
+            Err(error)
+                if matches!(error, LogError::OutcomesDamaged { .. }) || is_disk_fault(&error) =>
+            {
+                Ok(Some(FileDamage { segment: None, offsets: None, reason: error.to_string() }))
+            }
+            loaded => loaded.map(|_| None),
+        }
+    }
+
+    /// The id and the name of the log in whose segment a read has failed, and the damage. `None` for any other error.
+    pub(crate) fn locate(&self, error: &LogError) -> Option<(LogId, String, FileDamage)> {
+        let (path, offsets) = match error {
+            // The record itself is intact then.
+            LogError::Corrupt(found) if found.reason == CorruptReason::UnknownOutcome => {
+                return None;
+            }
+            LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
+            LogError::Io { action: "read", path, .. } if is_disk_fault(error) => (path, None),
+            _ => return None,
+        };
+        let base = path.file_name()?.to_str()?.strip_suffix(".store")?.parse().ok()?;
+        let damage = FileDamage { segment: Some(Offset(base)), offsets, reason: error.to_string() };
+        let dir = LogDir { path: path.parent()?.to_owned(), ..self.folder.root.clone() };
+        if dir.path == self.folder.root.path {
+            return Some((LogId::default(), LogName::default().to_string(), damage));
+        }
+        let (_, id) = dir.as_named()?;
+        Some((id, dir.name()?.to_owned(), damage))
+    }
+
+    pub(crate) fn state_path(&self) -> PathBuf {
+        self.folder.dir.path.join(STATE_FILE)
+    }
+
+    /// The state that was last saved.
+    pub(crate) fn load_state(&self) -> Result<Option<Vec<u8>>, LogError> {
+        let path = self.state_path();
+        let file = match self.folder.dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() || !self.folder.exists()? => {
+                return Ok(attribute::read(&self.folder.root.path, STATE_ATTRIBUTE));
+            }
+            opened => opened?,
+        };
+        let failed = |error| LogError::io("read", &path, error);
+        let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_STATE_BYTES) as usize];
+        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+        Ok(Some(bytes))
+    }
+
+    /// Replaces the state. Only findings justify creating `logs/` for it: the Go original must not open a directory
+    /// with that folder, and would take a file beside the segments for one of them.
+    pub(crate) fn save_state(&self, bytes: &[u8], has_findings: bool) -> Result<(), LogError> {
+        let LogsFolder { root, dir } = &self.folder;
+        if !self.folder.exists()? {
+            if !has_findings {
+                let written = attribute::write(&root.path, STATE_ATTRIBUTE, bytes);
+                return written
+                    .map_err(|error| LogError::io("set an attribute of", &root.path, error));
+            }
+            self.folder.create(dir)?;
+        }
+        dir.replace_file(&self.state_path(), |file| fs::write_full(&**file, bytes, 0)).map(drop)
+    }
+}
+
+/// Whether the disk can't deliver the bytes. Other errors, such as too many open files, say nothing about them.
+fn is_disk_fault(error: &LogError) -> bool {
+    let LogError::Io { source, .. } = error else { return false };
+    // A direct read passes on the errors of the block layer for a bad sector and for a wrong checksum.
+    matches!(
+        Errno::from_io_error(source),
+        Some(Errno::IO | Errno::NODATA | Errno::ILSEQ | Errno::BADMSG)
+    )
+}
+
+fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentVerdict {
+    let SegmentInfo { base_offset, next_offset, .. } = *segment;
+    if let Some(damage) = report.damage()
+        && let Some((first, last)) = damage.ranges().first().zip(damage.ranges().last())
+    {
+        let end = if damage.is_full() { next_offset } else { last.offsets.end };
+        return damaged(base_offset, first.offsets.start..end, first.first.to_string());
+    }
+    if report.next() < next_offset {
+        return damaged(
+            base_offset,
+            report.next()..next_offset,
+            format!("{} ends before them", path.display()),
+        );
+    }
+    if let State::StalePack { has_intact_outline: false } = report.state {
+        tracing::warn!(
+            "a head or the table of the pack {} is damaged, but no record: check the disk",
+            path.display()
+        );
+    }
+    SegmentVerdict::Sound
+}
+
+fn damaged(base: Offset, offsets: Range<Offset>, reason: String) -> SegmentVerdict {
+    let offsets = (!offsets.is_empty()).then_some(offsets);
+    SegmentVerdict::Damaged(FileDamage { segment: Some(base), offsets, reason })
+}

@@ -1,0 +1,100 @@
+//! Checks one file of a log that the server may change meanwhile, and updates the findings.
+
+use std::ops::ControlFlow;
+use std::time::Instant;
+
+use super::listing::Listing;
+use super::pacer::{LOOK_INTERVAL, Pacer};
+use crate::log::{LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
+use crate::service::vitals::Finding;
+
+/// What a segment counts towards the rate besides its bytes. It bounds the CPU time for thousands of small logs.
+pub(super) const SEGMENT_COST_BYTES: u64 = 64 << 10;
+
+/// Why a check has no result.
+pub(super) enum Halt {
+    Stopping,
+    Failed(LogError),
+}
+
+impl From<LogError> for Halt {
+    fn from(error: LogError) -> Halt {
+        Halt::Failed(error)
+    }
+}
+
+/// Checks the segment that holds `offset`, or else the first one after it. Returns its end, or `None` if there is none.
+pub(super) fn segment(
+    pacer: &mut Pacer<'_>,
+    log: &LogEntry,
+    offset: Offset,
+) -> Result<Option<Offset>, Halt> {
+    let mut suspect = None;
+    loop {
+        if pacer.pay(SEGMENT_COST_BYTES).is_break() {
+            return Err(Halt::Stopping);
+        }
+        let Some(segment) = Listing::of(pacer.table, log)?.at_or_after(offset).cloned() else {
+            return Ok(None);
+        };
+        let base = segment.base_offset;
+        let bases = base.0..segment.next_offset.max(base.next()).0;
+        let mut known = pacer.state.findings();
+        known.retain(|it| {
+            it.log_id == log.id.0 && it.segment.is_some_and(|base| bases.contains(&base))
+        });
+        let found = match read(pacer, log, &segment)? {
+            SegmentVerdict::Sound => None,
+            SegmentVerdict::Cancelled => continue,
+            SegmentVerdict::Damaged(damage) => {
+                let after = Listing::of(pacer.table, log)?;
+                let is_unchanged = after.at_or_after(base) == Some(&segment);
+                // A segment that has changed may have been replaced, or has only grown. A second check tells which.
+                let is_repeated = suspect.replace(base) == Some(base) && after.has_segment(base);
+                if !is_unchanged && !is_repeated {
+                    continue;
+                }
+                Some(Finding::new(log.id, log.name.to_string(), damage))
+                    .filter(|it| after.has_records_of(it))
+            }
+        };
+        pacer.state.replace(&known, found);
+        return Ok(Some(segment.next_offset));
+    }
+}
+
+/// Reads at the pacer's rate. Cancels once the segment is removed, because an open file keeps its disk space.
+fn read(
+    pacer: &mut Pacer<'_>,
+    log: &LogEntry,
+    segment: &SegmentInfo,
+) -> Result<SegmentVerdict, LogError> {
+    let mut listed_at = Instant::now();
+    let state = pacer.state;
+    state.dir.check_segment(log, segment, &mut |n_bytes| {
+        state.count_read(n_bytes);
+        pacer.pay(n_bytes)?;
+        if listed_at.elapsed() >= LOOK_INTERVAL {
+            listed_at = Instant::now();
+            let Ok(listing) = Listing::of(pacer.table, log) else { return ControlFlow::Break(()) };
+            let is_replaced = listing.at_or_after(segment.base_offset).is_none_or(|now| {
+                now.base_offset != segment.base_offset || now.store_bytes < segment.store_bytes
+            });
+            if is_replaced {
+                return ControlFlow::Break(());
+            }
+        }
+        ControlFlow::Continue(())
+    })
+}
+
+/// Checks the file with the outcomes of the log's transactions.
+pub(super) fn outcomes(pacer: &Pacer<'_>, log: &LogEntry) -> Result<(), Halt> {
+    let mut known = pacer.state.findings();
+    known.retain(|finding| finding.log_id == log.id.0 && finding.segment.is_none());
+    let damage = pacer.state.dir.check_outcomes(log)?;
+    pacer
+        .state
+        .replace(&known, damage.map(|damage| Finding::new(log.id, log.name.to_string(), damage)));
+    Ok(())
+}

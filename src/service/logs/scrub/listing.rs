@@ -1,0 +1,71 @@
+//! The segments that a log has on this server's disk, as the server lists them at one moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
+use crate::service::logs::backend::LogTable;
+use crate::service::vitals::Finding;
+
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    /// Empty if the log was deleted.
+    pub(super) segments: Vec<SegmentInfo>,
+    /// The records before this offset are deleted or evicted.
+    start: Offset,
+}
+
+impl Listing {
+    pub(super) fn of(table: &dyn LogTable, entry: &LogEntry) -> Result<Listing, LogError> {
+        let log = match table.log(entry) {
+            Err(LogError::Catalog(
+                CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. },
+            )) => {
+                return Ok(Listing::default());
+            }
+            log => log?,
+        };
+        let mut segments = log.segments();
+        let start = log.first_local().max(log.first_readable());
+        // Each segment has to reach to the next one. It doesn't if a log was opened with a segment missing.
+        for number in 1..segments.len() {
+            let next_base = segments[number].base_offset;
+            let before = &mut segments[number - 1];
+            before.next_offset = before.next_offset.max(next_base);
+        }
+        segments.retain(|segment| segment.base_offset >= start || segment.next_offset > start);
+        Ok(Listing { segments, start })
+    }
+
+    /// The segment that holds `offset`, or else the first one after it. That may be an empty active segment.
+    pub(super) fn at_or_after(&self, offset: Offset) -> Option<&SegmentInfo> {
+        self.segments.iter().find(|it| it.base_offset >= offset || it.next_offset > offset)
+    }
+
+    pub(super) fn has_segment(&self, base: Offset) -> bool {
+        self.at_or_after(base).is_some_and(|segment| segment.base_offset == base)
+    }
+
+    /// Whether the log still has what is damaged.
+    pub(super) fn has_records_of(&self, finding: &Finding) -> bool {
+        let Some(base) = finding.segment.map(Offset) else { return true };
+        self.at_or_after(base).is_some_and(|segment| segment.base_offset <= base)
+            && finding.offsets.as_ref().is_none_or(|offsets| offsets.end > self.start.0)
+    }
+}
+
+/// The log of each finding, by its id. Deleted logs are missing.
+pub(super) fn logs_of(
+    table: &dyn LogTable,
+    findings: &[Finding],
+) -> Result<BTreeMap<u64, LogEntry>, LogError> {
+    if findings.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let ids = BTreeSet::from_iter(findings.iter().map(|finding| finding.log_id));
+    let catalog = table.catalog()?;
+    Ok(catalog
+        .logs()
+        .filter(|log| ids.contains(&log.id.0))
+        .map(|log| (log.id.0, log.clone()))
+        .collect())
+}

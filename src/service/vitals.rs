@@ -1,0 +1,98 @@
+//! What a server knows about its own health, for `info`, `cluster status` and metrics. None of it affects `/readyz`.
+//!
+//! - `waits`: how long clients' requests have been waiting
+//! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
+
+mod finding;
+mod scrub_state;
+mod waits;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) use self::finding::Finding;
+pub(crate) use self::scrub_state::{Position, ScrubState};
+pub(crate) use self::waits::Waits;
+use crate::locks::Mutex;
+use crate::log::LogName;
+use crate::telemetry::{DamageStats, HealthStats, Metrics};
+use crate::wire::v1::{DamagedFile, ServerHealth};
+
+/// The most findings that a response lists, and that get a series of their own.
+const MAX_LISTED_FINDINGS: usize = 100;
+
+/// How a server protects its clients' connections.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Safeguards {
+    pub(crate) has_tls: bool,
+    pub(crate) has_logins: bool,
+    pub(crate) has_acl: bool,
+}
+
+/// The default is that of a server which a program embeds.
+#[derive(Debug, Default)]
+pub(crate) struct Vitals {
+    pub(crate) waits: Arc<Waits>,
+    pub(crate) scrub: Option<Arc<ScrubState>>,
+    pub(crate) safeguards: Safeguards,
+    /// Why peers would reject this node's certificate.
+    pub(crate) certificate_problem: Mutex<Option<String>>,
+}
+
+impl Vitals {
+    /// The problems other than damage, each with advice.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.waits.problem().into_iter().chain(self.certificate_problem.lock().clone()).collect()
+    }
+
+    /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
+    pub(crate) fn report(&self, node_id: u64) -> Option<ServerHealth> {
+        let scrub = self.scrub.as_ref()?;
+        let Safeguards { has_tls, has_logins, has_acl } = self.safeguards;
+        Some(ServerHealth {
+            node_id,
+            scrub_interval_seconds: scrub.interval.map(|interval| interval.as_secs()),
+            scrub_completed_us: scrub.progress().completed_us,
+            n_damaged_files: scrub.n_findings(),
+            has_tls,
+            has_logins,
+            has_acl,
+        })
+    }
+
+    /// The first damaged files of the logs that `is_visible` accepts.
+    pub(crate) fn damage(&self, is_visible: impl Fn(&LogName) -> bool) -> Vec<DamagedFile> {
+        let findings = self.scrub.iter().flat_map(|scrub| scrub.findings());
+        let visible = findings
+            .filter(|finding| LogName::new(&finding.log).is_ok_and(|name| is_visible(&name)));
+        let describe = |finding: Finding| DamagedFile {
+            first_offset: finding.offsets.as_ref().map(|offsets| offsets.start),
+            last_offset: finding.offsets.as_ref().map(|offsets| offsets.end.saturating_sub(1)),
+            message: finding.to_string(),
+            log: finding.log,
+        };
+        visible.take(MAX_LISTED_FINDINGS).map(describe).collect()
+    }
+
+    pub(crate) fn export(self: Arc<Self>, metrics: &Metrics) {
+        let Some(scrub) = self.scrub.clone() else { return };
+        let damage = |finding: Finding| DamageStats {
+            offsets: finding
+                .offsets
+                .as_ref()
+                .map(|it| format!("{}-{}", it.start, it.end.saturating_sub(1)))
+                .unwrap_or_default(),
+            file: finding.segment.map_or("outcomes".to_owned(), |base| format!("{base}.store")),
+            log: finding.log,
+        };
+        metrics.watch_health(move || HealthStats {
+            longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
+            is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
+            scrub_interval: scrub.interval.unwrap_or_default(),
+            scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),
+            n_scrubbed_bytes: scrub.n_read_bytes(),
+            n_damaged_files: scrub.n_findings(),
+            damage: scrub.findings().into_iter().take(MAX_LISTED_FINDINGS).map(damage).collect(),
+        });
+    }
+}

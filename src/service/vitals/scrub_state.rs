@@ -1,0 +1,222 @@
+//! What the scrub remembers across restarts: its progress, and the damage that it or any read has found.
+//!
+//! Only the scrub's thread saves the state, so that no read waits for that. The serialized names are part of the format.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::finding::Finding;
+use crate::locks::{Condvar, Mutex};
+use crate::log::{LogError, ScrubbedDir};
+
+#[derive(Debug)]
+pub(crate) struct ScrubState {
+    pub(crate) dir: ScrubbedDir,
+    /// The time from the start of one pass to that of the next; `None` if there are no passes.
+    pub(crate) interval: Option<Duration>,
+    /// What an operator should do about damage.
+    advice: &'static str,
+    shared: Mutex<Shared>,
+    woken: Condvar,
+    /// What the disk holds.
+    saved: Mutex<Stored>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    stored: Stored,
+    has_changed_findings: bool,
+    is_stopping: bool,
+    n_read_bytes: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Stored {
+    progress: Progress,
+    /// At most one for each file, the oldest first.
+    findings: Vec<Finding>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// When the last pass began, in Unix microseconds.
+    pub(crate) begun_us: Option<u64>,
+    /// When the last pass ended that skipped nothing.
+    pub(crate) completed_us: Option<u64>,
+    /// Where the pass continues; `None` between two passes.
+    pub(crate) position: Option<Position>,
+    /// Whether the last pass has failed to check some log.
+    pub(crate) has_skipped: bool,
+}
+
+/// A pass goes through the logs in the order of their names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(crate) log: String,
+    pub(crate) offset: u64,
+}
+
+impl ScrubState {
+    /// Reads the state. If that fails, the scrub begins anew, and its first pass finds the damage again.
+    pub(crate) fn load(dir: &Path, interval: Option<Duration>, is_node: bool) -> ScrubState {
+        let dir = ScrubbedDir::new(dir);
+        let stored = read(&dir).unwrap_or_else(|error| {
+            let path = dir.state_path();
+            tracing::warn!(%error, "{} can't be read, so the scrub forgets its progress and its findings", path.display());
+            Stored::default()
+        });
+        let advice = if is_node {
+            "`proglog cluster status` says what to do"
+        } else {
+            "stop the server and run `proglog repair` for this log to see what can be done"
+        };
+        let saved = Mutex::new(stored.clone());
+        let shared = Mutex::new(Shared { stored, ..Shared::default() });
+        ScrubState { dir, interval, advice, shared, woken: Condvar::default(), saved }
+    }
+
+    /// Saves the state, if it has changed.
+    pub(crate) fn save(&self) -> Result<(), LogError> {
+        let mut saved = self.saved.lock();
+        let stored = self.shared.lock().stored.clone();
+        if stored == *saved {
+            return Ok(());
+        }
+        let failed =
+            |error: serde_json::Error| LogError::io("write", &self.dir.state_path(), error.into());
+        self.dir.save_state(
+            &serde_json::to_vec(&stored).map_err(failed)?,
+            !stored.findings.is_empty(),
+        )?;
+        *saved = stored;
+        Ok(())
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        self.shared.lock().stored.progress.clone()
+    }
+
+    pub(crate) fn update_progress(&self, update: impl FnOnce(&mut Progress)) {
+        update(&mut self.shared.lock().stored.progress);
+    }
+
+    pub(crate) fn count_read(&self, n_bytes: u64) {
+        self.shared.lock().n_read_bytes += n_bytes;
+    }
+
+    pub(super) fn n_read_bytes(&self) -> u64 {
+        self.shared.lock().n_read_bytes
+    }
+
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        self.shared.lock().stored.findings.clone()
+    }
+
+    pub(super) fn n_findings(&self) -> u64 {
+        self.shared.lock().stored.findings.len() as u64
+    }
+
+    /// Describes the oldest finding, and counts the others.
+    pub(crate) fn summary(&self) -> Option<String> {
+        match &self.shared.lock().stored.findings[..] {
+            [] => None,
+            [only] => Some(only.to_string()),
+            all @ [first, ..] => {
+                Some(format!("{first}, and {} files are damaged in all", all.len()))
+            }
+        }
+    }
+
+    /// Records the error of a read if it shows damage in a segment, and returns whether it does.
+    pub(crate) fn note(&self, error: &LogError) -> bool {
+        let Some((id, log, damage)) = self.dir.locate(error) else { return false };
+        self.replace(&[], Some(Finding::new(id, log, damage)));
+        true
+    }
+
+    /// Replaces the findings that a file had before a check by the result of that check. What a read has found in the
+    /// meantime stays.
+    pub(crate) fn replace(&self, outdated: &[Finding], found: Option<Finding>) {
+        let mut shared = self.shared.lock();
+        let findings = &mut shared.stored.findings;
+        let before = findings.clone();
+        findings.retain(|known| !outdated.contains(known) || Some(known) == found.as_ref());
+        if let Some(found) = found {
+            if outdated.is_empty() && !findings.iter().any(|known| known.is_in_same_file(&found)) {
+                self.log(&found);
+            }
+            add(findings, found);
+        } else {
+            for Finding { log, segment, .. } in outdated {
+                tracing::warn!(log, segment, "records that were damaged are now sound or gone");
+            }
+        }
+        if *findings != before {
+            shared.has_changed_findings = true;
+            self.woken.notify_all();
+        }
+    }
+
+    pub(crate) fn log(&self, finding: &Finding) {
+        tracing::error!("{finding}; {}", self.advice);
+    }
+
+    /// Waits for this long, unless the server stops or the findings change. Continues with whether they have changed.
+    pub(crate) fn wait(&self, timeout: Duration) -> ControlFlow<(), bool> {
+        let is_quiet = |shared: &mut Shared| !shared.is_stopping && !shared.has_changed_findings;
+        let mut shared = self.woken.wait_timeout_while(self.shared.lock(), timeout, is_quiet);
+        if shared.is_stopping {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(std::mem::take(&mut shared.has_changed_findings))
+    }
+
+    pub(crate) fn stop(&self) {
+        self.shared.lock().is_stopping = true;
+        self.woken.notify_all();
+    }
+}
+
+fn read(dir: &ScrubbedDir) -> Result<Stored, Box<dyn std::error::Error>> {
+    let Some(bytes) = dir.load_state()? else { return Ok(Stored::default()) };
+    Ok(serde_json::from_slice(&bytes)?)
+}
+
+/// Adds a finding, or widens the offsets of the one that its file has already.
+fn add(findings: &mut Vec<Finding>, found: Finding) {
+    let Some(known) = findings.iter_mut().find(|known| known.is_in_same_file(&found)) else {
+        return findings.push(found);
+    };
+    let both = known.offsets.take().zip(found.offsets);
+    known.offsets = both.map(|(one, other)| one.start.min(other.start)..one.end.max(other.end));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    const GOLDEN: &str = include_str!("../../../tests/data/scrub-v1.json");
+
+    #[test]
+    fn the_golden_state_is_read_and_written() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("logs/scrub.json");
+        fs::create_dir(dir.path().join("logs")).unwrap();
+        fs::write(&path, GOLDEN).unwrap();
+        let state = ScrubState::load(dir.path(), None, false);
+        assert!(
+            state.summary().unwrap().starts_with("log orders~1 is damaged at offsets 200 to 209")
+        );
+        state.update_progress(|progress| progress.has_skipped = true);
+        state.save().unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), GOLDEN.trim_end().replace("false", "true"));
+
+        fs::write(&path, &GOLDEN[..50]).unwrap();
+        assert_eq!(ScrubState::load(dir.path(), None, false).progress(), Progress::default());
+    }
+}

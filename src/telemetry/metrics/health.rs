@@ -1,0 +1,89 @@
+//! The metrics of a server's own health: the scrub, known damage, waiting clients, and its peer certificate.
+
+use std::fmt;
+use std::time::Duration;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::metrics::MetricType;
+
+use super::collectors::{Probe, counter, family, gauge};
+
+#[derive(Debug, Default)]
+pub(crate) struct HealthStats {
+    pub(crate) longest_wait: Duration,
+    pub(crate) is_peer_certificate_rejected: bool,
+    pub(crate) scrub_interval: Duration,
+    /// The time since 1970.
+    pub(crate) scrub_completed: Duration,
+    pub(crate) n_scrubbed_bytes: u64,
+    pub(crate) n_damaged_files: u64,
+    pub(crate) damage: Vec<DamageStats>,
+}
+
+/// The labels of a damaged file.
+#[derive(Debug, Default)]
+pub(crate) struct DamageStats {
+    pub(crate) log: String,
+    pub(crate) file: String,
+    pub(crate) offsets: String,
+}
+
+pub(super) struct HealthCollector(pub(super) Probe<HealthStats>);
+
+impl fmt::Debug for HealthCollector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("HealthCollector")
+    }
+}
+
+impl Collector for HealthCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let stats = self.0();
+        for (name, help, value) in [
+            (
+                "proglog_longest_wait_seconds",
+                "For how long clients have been waiting for a connection, a thread or a node's disk",
+                stats.longest_wait.as_secs(),
+            ),
+            (
+                "proglog_peer_tls_cert_rejected",
+                "1 if peers with this node's CAs would reject its certificate",
+                stats.is_peer_certificate_rejected.into(),
+            ),
+            (
+                "proglog_scrub_interval_seconds",
+                "The interval of the scrub; 0 if it is off",
+                stats.scrub_interval.as_secs(),
+            ),
+            (
+                "proglog_scrub_completed_seconds",
+                "When the last full pass of the scrub ended, in seconds since 1970; 0 before the first",
+                stats.scrub_completed.as_secs(),
+            ),
+            (
+                "proglog_damaged_files",
+                "Files of logs that are known to be damaged",
+                stats.n_damaged_files,
+            ),
+        ] {
+            gauge(&mut encoder, name, help, value as f64)?;
+        }
+        counter(
+            &mut encoder,
+            "proglog_scrub_read_bytes",
+            "Bytes that the scrub has read",
+            stats.n_scrubbed_bytes as f64,
+        )?;
+        let labels = Vec::from_iter(stats.damage.iter().map(|it| {
+            vec![
+                ("log", it.log.as_str()),
+                ("file", it.file.as_str()),
+                ("offsets", it.offsets.as_str()),
+            ]
+        }));
+        let described =
+            ("proglog_damage", "A file that is known to be damaged; the value is always 1");
+        family(&mut encoder, described, labels.iter().map(|labels| (labels, 1)), MetricType::Gauge)
+    }
+}
