@@ -257,3 +257,32 @@ tests:
             exp_annotations:
               summary: "The backup of b in its bucket is 16m 0s old"
               description: "A loss of all machines would cost the newer records. `proglog bucket status` shows what is waiting, and why."
+  - name: damage is named, and a scrub is overdue unless it is recent, new or off
+    interval: 1m
+    input_series:
+      - {series: 'proglog_damage{instance="a", log="orders", file="0.store", offsets="7-9"}', values: '1x130'}
+      - {series: 'proglog_scrub_interval_seconds{instance="a"}', values: '600x130'}
+      - {series: 'proglog_scrub_completed_seconds{instance="a"}', values: '1x130'}
+      - {series: 'proglog_scrub_interval_seconds{instance="recent"}', values: '600x130'}
+      - {series: 'proglog_scrub_completed_seconds{instance="recent"}', values: '1+60x130'}
+      - {series: 'process_start_time_seconds{instance="recent"}', values: '0x130'}
+      - {series: 'proglog_scrub_interval_seconds{instance="new"}', values: '600x130'}
+      - {series: 'proglog_scrub_completed_seconds{instance="new"}', values: '0x130'}
+      - {series: 'process_start_time_seconds{instance="new"}', values: '7000x130'}
+      - {series: 'proglog_scrub_interval_seconds{instance="off"}', values: '0x130'}
+      - {series: 'proglog_scrub_completed_seconds{instance="off"}', values: '1x130'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: ProglogDamagedFile
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, log: orders, file: 0.store, offsets: 7-9}
+            exp_annotations:
+              summary: "The log orders on a is damaged in 0.store, at offsets 7-9"
+              description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog repair` says what can be done."
+      - eval_time: 2h
+        alertname: ProglogScrubOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a hasn't verified all of its records for two intervals of its scrub"
+              description: "Its log names the logs that it can't check. If there are none, --scrub-interval is too short for its data."

@@ -43,6 +43,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found corrupt records{{ with $labels.log }} in {{ . }}{{ end }}"
           description: "`proglog verify --all` says where. On a standalone server, `proglog repair` says what can be done. Replace a cluster's node once `proglog cluster status` shows that the others are healthy."
+      - alert: ProglogDamagedFile
+        expr: proglog_damage == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The log {{ $labels.log }} on {{ $labels.instance }} is damaged in {{ $labels.file }}{{ with $labels.offsets }}, at offsets {{ . }}{{ end }}"
+          description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog repair` says what can be done."
+      - alert: ProglogScrubOverdue
+        # A new server has had no pass yet, so its time counts from its start.
+        expr: |
+          time() - (proglog_scrub_completed_seconds > 0 or process_start_time_seconds)
+            > 2 * (proglog_scrub_interval_seconds > 0)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} hasn't verified all of its records for two intervals of its scrub"
+          description: "Its log names the logs that it can't check. If there are none, --scrub-interval is too short for its data."
+      - alert: ProglogClientsWait
+        expr: proglog_longest_wait_seconds >= 30
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has kept clients waiting for {{ $value | humanizeDuration }}"
+          description: "`proglog cluster status` says why. Check its limits of connections and of open files, and its disk."
+      - alert: ProglogLogLinesDropped
+        expr: increase(proglog_dropped_log_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its own log"
+          description: "Its standard error isn't read fast enough. Check journald or the container's log driver."
       - alert: ProglogCatalogDamaged
         expr: proglog_catalog_damaged == 1
         labels: {severity: critical}
@@ -114,6 +142,13 @@ groups:
         annotations:
           summary: "The peer certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Without it the nodes can't talk to each other, and appends stop. New files are loaded within 10 s."
+      - alert: ProglogPeerCertificateRejected
+        expr: proglog_peer_tls_cert_rejected == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The peers of {{ $labels.instance }} would reject its certificate"
+          description: "Restart no node until that is corrected. `proglog cluster status` gives the reason."
       - alert: ProglogConnectionsRefused
         expr: increase(proglog_connections_refused_total[5m]) > 0
         labels: {severity: warning}
