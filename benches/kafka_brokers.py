@@ -152,6 +152,13 @@ class Proglog(Brokers):
             response = connection.getresponse()
             return response.status, response.read()
 
+    def metric(self, name: str) -> float:
+        """The value of a metric without labels, on the first server."""
+        return float(self.http_get(f"/metrics?name[]={name}")[1].split()[-1])
+
+    def scrubbed_bytes(self) -> float:
+        return self.metric("proglog_scrub_read_bytes_total")
+
     def folders_of(self, topic: str) -> list[Path]:
         """Each server has only one topic, so all its files count, also the WAL."""
         return self.folders
