@@ -12,6 +12,7 @@ mod client;
 mod cluster;
 mod docs;
 mod grpc;
+mod health;
 mod http;
 mod moving;
 mod released;

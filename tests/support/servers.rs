@@ -250,6 +250,10 @@ impl Servers {
 
     /// What a node has logged, over all its starts.
     pub(crate) fn said(&self, number: usize) -> String {
+        // A server writes its lines on a thread of their own, maybe after its response.
+        while self.running[number].as_ref().is_some_and(is_writing_lines) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
         let file = self.dir.path().join(format!("{}.log", NAMES[number]));
         std::fs::read_to_string(file).unwrap_or_default()
     }
@@ -264,6 +268,15 @@ impl Servers {
         }
         values
     }
+}
+
+/// Whether the thread that writes a server's standard error is running, or waiting for the disk.
+fn is_writing_lines(server: &Child) -> bool {
+    let threads =
+        std::fs::read_dir(format!("/proc/{}/task", server.id())).into_iter().flatten().flatten();
+    let mut states =
+        threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+    states.any(|state| state.contains("(proglog-stderr) R") || state.contains("(proglog-stderr) D"))
 }
 
 impl Drop for Servers {

@@ -26,8 +26,8 @@ const ALERTS: &str = include_str!("../../../deploy/helm/proglog/files/alerts.yml
 const DASHBOARD: &str = include_str!("../../../deploy/helm/proglog/files/dashboard.json");
 const DOCUMENTATION: &str = include_str!("../../../docs/reference/metrics.md");
 
-/// Returns all metrics of a server after one request of each kind, those of a server with transactions or a
-/// bucket, and those of a cluster node.
+/// Returns all metrics of a server after one request of each kind, those of a server with transactions, a
+/// bucket or damage, and those of a cluster node.
 async fn all_shown() -> BTreeSet<String> {
     let server = Server::start().await;
     server.use_all().await;
@@ -36,6 +36,7 @@ async fn all_shown() -> BTreeSet<String> {
     let scene = Scene::new();
     shown.extend(shown_in(&scrape(scene.server.http, "*/*").await.text));
     shown.extend(shown_in(&with_bucket::metrics().await));
+    shown.extend(shown_in(&crate::health::scrub::metrics_with_damage().await));
     let nodes = Nodes::bootstrap(&["a"]).await;
     nodes.leader().await;
     shown.extend(shown_in(&nodes.scrape(0)));
