@@ -44,6 +44,12 @@ impl Bucket {
         }
         self.swap_root(&root, condition).await?;
         tracing::warn!("the root of {} was written again, without its earlier states", self.url);
+        if state.is_none() {
+            tracing::warn!(
+                "nothing can be restored from {} until the next upload has finished",
+                self.url
+            );
+        }
         Ok(())
     }
 
@@ -77,7 +83,7 @@ impl Bucket {
     }
 
     /// The time of a manifest's cut. `None` for the probe of `conditions.rs`, which is only named like a manifest.
-    async fn cut_time(&self, id: ObjectId) -> Result<Option<u64>, LogError> {
+    pub(super) async fn cut_time(&self, id: ObjectId) -> Result<Option<u64>, LogError> {
         let bytes = self.get(Key::Manifest(id), None).await?;
         if bytes.starts_with(CHECK_TEXT) {
             return Ok(None);

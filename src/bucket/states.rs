@@ -54,10 +54,9 @@ async fn first_of_cut(
         if id.cycle + 1 < first.cycle || is_marked_unfinished {
             break;
         }
-        match bucket.manifest(id).await {
-            Ok(manifest) if manifest.cut_us == chosen.cut_us => first = id,
-            // Skip the probe of `conditions.rs`, which is named like a manifest but isn't one.
-            Ok(_) | Err(LogError::BucketDamaged { .. }) => {}
+        match bucket.cut_time(id).await {
+            Ok(Some(cut_us)) if cut_us == chosen.cut_us => first = id,
+            Ok(_) => {}
             Err(error) if purpose == Purpose::TakeOver => {
                 let reason = format!(
                     "the takeover needs {}/{} to tell whether the state of {} is that of one moment, but can't read \

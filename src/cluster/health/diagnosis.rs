@@ -99,20 +99,22 @@ impl<'a> Diagnosis<'a> {
 
     /// The problem that a node reports about itself.
     fn own_problem(&self, node: &peers::Member, info: &NodeInfo) -> Option<String> {
+        let percent = info.disk_percent;
+        let full_disk = (percent > 0).then(|| {
+            format!("its disk is {percent} % full, so it takes no more records: free some space or inodes")
+        });
         // Damage may also make a node unavailable, and then a restart doesn't help.
         if !info.damage.is_empty() {
             let gives_way = if node.is_voter && self.voters.n_all > 1 { GIVES_WAY } else { "" };
-            return Some(format!("{}; {gives_way}{}", info.damage, self.replacement(node)));
+            let damage = format!("{}; {gives_way}{}", info.damage, self.replacement(node));
+            return Some(
+                full_disk.map_or(damage.clone(), |full_disk| format!("{full_disk}; {damage}")),
+            );
         }
-        let percent = info.disk_percent;
-        let own = if percent > 0 {
-            Some(format!(
-                "its disk is {percent} % full, so it takes no more records: free some space or inodes"
-            ))
-        } else {
+        let own = full_disk.or_else(|| {
             let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty());
             reason.map(|reason| format!("it is unavailable: {reason}"))
-        };
+        });
         let snapshot = Some(info.snapshot_status.clone()).filter(|status| !status.is_empty());
         own.into_iter().chain(snapshot).reduce(|own, snapshot| format!("{own}; {snapshot}"))
     }

@@ -178,14 +178,13 @@ fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentV
         return damaged(
             base_offset,
             report.next()..next_offset,
-            format!("{} ends before them", path.display()),
+            format!("{} lacks these records", path.display()),
         );
     }
     if let State::StalePack { has_intact_outline: false } = report.state {
-        tracing::warn!(
-            "a head or the table of the pack {} is damaged, but no record: check the disk",
-            path.display()
-        );
+        let reason =
+            format!("a head or the table of the pack {} is damaged, but no record", path.display());
+        return damaged(base_offset, base_offset..base_offset, reason);
     }
     SegmentVerdict::Sound
 }

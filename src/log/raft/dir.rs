@@ -77,7 +77,9 @@ impl RaftDir {
     ) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
         let path = self.path(kind);
         match self.dir.fs.open(&path, access) {
-            Ok(file) if access == Access::ReadWrite => self.dir.unshare(&path, file).map(Some),
+            Ok(file) if access == Access::ReadWrite => {
+                self.dir.unshare(&path, file, u64::MAX).map(Some)
+            }
             Ok(file) => Ok(Some(file)),
             Err(error) if is_absent(&error) => Ok(None),
             Err(error) => Err(LogError::io("open", &path, error)),

@@ -17,22 +17,29 @@ pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
         dir.remove_segment(*later)?;
     }
     // Truncate the index before the store, so that a crash never leaves an index entry that points to a missing record.
-    shorten(dir, &dir.index_path(log.segment), log.extent.next.since(log.segment) * ENTRY_BYTES)?;
-    shorten(dir, &dir.store_path(log.segment), log.position)?;
+    let index_len = log.extent.next.since(log.segment) * ENTRY_BYTES;
+    let was_open = shorten(dir, &dir.index_path(log.segment), index_len)?;
+    let store = dir.store_path(log.segment);
+    if !shorten(dir, &store, log.position)? && was_open {
+        // The segment looks closed now, but a node that shares it by a hard link may still be appending to it.
+        dir.unshare(&store, dir.open_file(&store, Access::ReadWrite)?, log.position)?;
+    }
     let mut trimmed = segments.iter().take_while(|files| log.has_trimmed(files));
     trimmed.try_for_each(|files| dir.remove_segment(*files))
 }
 
-fn shorten(dir: &LogDir, path: &Path, len: u64) -> Result<(), LogError> {
+/// Returns whether the file was longer.
+fn shorten(dir: &LogDir, path: &Path, len: u64) -> Result<bool, LogError> {
     let file = match dir.open_file(path, Access::ReadWrite) {
         // Opening the log rebuilds a missing index.
-        Err(error) if error.is_not_found() => return Ok(()),
+        Err(error) if error.is_not_found() => return Ok(false),
         opened => opened?,
     };
     let failed = |error| LogError::io("truncate", path, error);
     if file.len().map_err(failed)? <= len {
-        return Ok(());
+        return Ok(false);
     }
-    let file = dir.unshare(path, file)?;
-    file.set_len(len).and_then(|()| file.sync_all()).map_err(failed)
+    let file = dir.unshare(path, file, len)?;
+    file.set_len(len).and_then(|()| file.sync_all()).map_err(failed)?;
+    Ok(true)
 }

@@ -191,19 +191,29 @@ impl LogDir {
         &self,
         path: &Path,
     ) -> Result<Arc<dyn StorageFile>, LogError> {
-        self.unshare(path, self.open_file(path, Access::ReadWrite)?)
+        self.unshare(path, self.open_file(path, Access::ReadWrite)?, u64::MAX)
     }
 
-    /// Like [`LogDir::open_unshared`], for a file that is open already.
+    /// Like [`LogDir::open_unshared`], for a file that is open already. The copy ends after `max_bytes`.
     pub(in crate::log) fn unshare(
         &self,
         path: &Path,
         file: Arc<dyn StorageFile>,
+        max_bytes: u64,
     ) -> Result<Arc<dyn StorageFile>, LogError> {
         if !file.is_hard_linked().map_err(|error| LogError::io("stat", path, error))? {
             return Ok(file);
         }
-        self.replace_file(path, |new| copy(&*file, &**new, 0..file.len()?))
+        let copied =
+            self.replace_file(path, |new| copy(&*file, &**new, 0..file.len()?.min(max_bytes)));
+        copied.inspect_err(|_| {
+            tracing::warn!(
+                "{} has a hard link, and can't be copied: free space for it, or remove the directory that links to it",
+                path.display()
+            );
+            // A part of the copy must not keep the disk full.
+            let _ = self.remove_if_there(&successor_of(path));
+        })
     }
 
     pub(in crate::log) fn sync(&self) -> Result<(), LogError> {
@@ -265,9 +275,7 @@ impl LogDir {
         &self,
         path: &Path,
     ) -> Result<(PathBuf, Arc<dyn StorageFile>), LogError> {
-        let mut new = path.as_os_str().to_owned();
-        new.push(UNFINISHED);
-        let new = PathBuf::from(new);
+        let new = successor_of(path);
         // A crash may have left one.
         self.remove_if_there(&new)?;
         self.open_file(&new, Access::CreateNew).map(|file| (new, file))
@@ -356,6 +364,13 @@ impl LogDir {
         listing.strays.sort();
         Ok(listing)
     }
+}
+
+/// The name of the file that will replace `path`.
+fn successor_of(path: &Path) -> PathBuf {
+    let mut new = path.as_os_str().to_owned();
+    new.push(UNFINISHED);
+    new.into()
 }
 
 /// The file of a segment that a name stands for.

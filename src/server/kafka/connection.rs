@@ -319,6 +319,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 write_reply(reply, &mut out);
             }
             Request::Produce(request) => {
+                // Once the batches are submitted, they have a deadline.
+                let _wait = self.broker.begin_wait();
                 let wants_response = request.acks != 0;
                 let call =
                     call(self.broker, (self.client, self.opened), &self.login, &self.header)?;

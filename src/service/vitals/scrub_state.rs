@@ -140,6 +140,9 @@ impl ScrubState {
     /// Replaces the findings that a file had before a check by the result of that check. What a read has found in the
     /// meantime stays.
     pub(crate) fn replace(&self, outdated: &[Finding], found: Option<Finding>) {
+        if outdated.is_empty() && found.is_none() {
+            return;
+        }
         let mut shared = self.shared.lock();
         let findings = &mut shared.stored.findings;
         let before = findings.clone();
@@ -190,8 +193,8 @@ fn add(findings: &mut Vec<Finding>, found: Finding) {
     let Some(known) = findings.iter_mut().find(|known| known.is_in_same_file(&found)) else {
         return findings.push(found);
     };
-    let both = known.offsets.take().zip(found.offsets);
-    known.offsets = both.map(|(one, other)| one.start.min(other.start)..one.end.max(other.end));
+    let both = known.offsets.take().into_iter().chain(found.offsets);
+    known.offsets = both.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
 }
 
 #[cfg(test)]

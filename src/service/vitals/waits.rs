@@ -51,7 +51,7 @@ impl Waits {
 
     pub(crate) fn problem(&self) -> Option<String> {
         let (waited, cause) = self.longest().filter(|(waited, _)| *waited >= MAX_WAIT)?;
-        Some(format!("it has kept clients waiting for {} s, since {cause}", waited.as_secs()))
+        Some(format!("it has kept clients waiting for {} s, because {cause}", waited.as_secs()))
     }
 }
 
@@ -79,7 +79,7 @@ mod tests {
 
         let _younger = waits.begin("another cause");
         sleep(Duration::from_secs(2)).await;
-        assert!(waits.problem().unwrap().contains("for 30 s, since the threads"));
+        assert!(waits.problem().unwrap().contains("for 30 s, because the threads"));
 
         let _ = timeout(Duration::from_secs(1), &mut probe).await;
         assert_eq!(waits.problem(), None);

@@ -125,8 +125,23 @@ async fn a_restart_continues_the_pass_and_remembers_its_end() {
     servers.flags[0][0] = NEVER.to_owned();
     start(&mut servers, 0).await;
     let said = servers.said(0);
-    assert!(said.find("damaged at offset 4") < said.find("damaged at offset 0"), "{said}");
+    let place = |offset| said.find(&format!("damaged at offset {offset}")).expect("a line");
+    assert!(place(4) < place(0), "{said}");
     assert!(metric(&servers, 0, "proglog_scrub_completed_seconds").await > Some(0.0));
+}
+
+#[tokio::test]
+async fn a_lost_first_store_does_not_pass_for_retention_after_a_restart() {
+    let mut servers = with_records(OFTEN).await;
+    fs::remove_file(servers.log_dir(0).join("0.store")).expect("removed");
+    wait_for_damaged_files(&servers, 0, 1).await;
+    servers.end(0, Signal::TERM);
+    servers.start_one(0);
+    let is_confirmed = async || {
+        (servers.said(0).matches("is damaged at offsets 0 to 1").count() == 2).then_some(())
+    };
+    until("the finding is confirmed", is_confirmed).await;
+    wait_for_damaged_files(&servers, 0, 1).await;
 }
 
 fn first_store(servers: &Servers, number: usize, topic: &str) -> Option<PathBuf> {

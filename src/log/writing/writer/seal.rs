@@ -54,9 +54,9 @@ impl Writer {
         self.next == self.active.base
     }
 
-    /// Whether the active segment is still closed, and may belong to another log as well, because a file has a hard
-    /// link. It must not be changed then. Once a segment is being written, another log that opens it recovers it, and
-    /// copies it for that.
+    /// Whether the active segment may belong to another log as well, because a file has a hard link. It must not be
+    /// changed then. This matters only until the first append: from then on the segment looks unclean to another log,
+    /// which copies it in order to recover it.
     pub(super) fn is_active_shared(&self) -> bool {
         let may_be_linked = |file: &dyn StorageFile| file.is_hard_linked().unwrap_or(true);
         self.index_len.is_multiple_of(ENTRY_BYTES)

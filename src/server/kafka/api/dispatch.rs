@@ -18,6 +18,7 @@ pub(in crate::server::kafka) async fn respond(
     watched: &mut Watched,
     out: &mut Writer,
 ) -> Option<ResponseReservation> {
+    let _wait = (!may_take_long(&request)).then(|| call.broker.begin_wait());
     match request {
         Other::Fetch(request) => {
             let memory = fetch::fetch(call, &request, watched, out).await;
@@ -82,4 +83,17 @@ pub(in crate::server::kafka) async fn respond(
         Other::DescribeLogDirs(topics) => cluster::describe_log_dirs(call, topics, out).await,
     }
     Some(ResponseReservation::default())
+}
+
+/// Whether a request waits for other clients, or may have thousands of directories to change.
+const fn may_take_long(request: &Other) -> bool {
+    matches!(
+        request,
+        Other::Fetch(_)
+            | Other::JoinGroup(..)
+            | Other::SyncGroup(..)
+            | Other::CreateTopics { .. }
+            | Other::CreatePartitions { .. }
+            | Other::DeleteTopics(_)
+    )
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
+use crate::service::ServiceError;
 use crate::service::logs::backend::LogTable;
 use crate::service::vitals::Finding;
 
@@ -12,6 +13,8 @@ pub(super) struct Listing {
     pub(super) segments: Vec<SegmentInfo>,
     /// The records before this offset are deleted or evicted.
     start: Offset,
+    /// Whether the log was found damaged when it was opened. Its list then lacks the segments that have lost their store.
+    is_damaged: bool,
 }
 
 impl Listing {
@@ -33,7 +36,8 @@ impl Listing {
             before.next_offset = before.next_offset.max(next_base);
         }
         segments.retain(|segment| segment.base_offset >= start || segment.next_offset > start);
-        Ok(Listing { segments, start })
+        let is_damaged = matches!(log.problem(), Some(ServiceError::Damaged(_)));
+        Ok(Listing { segments, start, is_damaged })
     }
 
     /// The segment that holds `offset`, or else the first one after it. That may be an empty active segment.
@@ -48,6 +52,9 @@ impl Listing {
     /// Whether the log still has what is damaged.
     pub(super) fn has_records_of(&self, finding: &Finding) -> bool {
         let Some(base) = finding.segment.map(Offset) else { return true };
+        if self.is_damaged {
+            return true;
+        }
         self.at_or_after(base).is_some_and(|segment| segment.base_offset <= base)
             && finding.offsets.as_ref().is_none_or(|offsets| offsets.end > self.start.0)
     }

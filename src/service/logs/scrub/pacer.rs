@@ -1,6 +1,7 @@
 //! Keeps the scrub to its rate. While it waits, it saves the state and drops the findings of records that are gone, so
 //! that neither has to wait for the end of a large segment.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::slice;
 use std::time::{Duration, Instant};
@@ -91,10 +92,12 @@ impl<'a> Pacer<'a> {
     fn drop_gone_findings(&self) {
         let findings = self.state.findings();
         let Ok(logs) = logs_of(self.table, &findings) else { return };
+        let listings =
+            BTreeMap::from_iter(logs.iter().map(|(id, log)| (*id, Listing::of(self.table, log))));
         for finding in &findings {
-            let is_gone = logs.get(&finding.log_id).is_none_or(|log| {
-                Listing::of(self.table, log).is_ok_and(|listing| !listing.has_records_of(finding))
-            });
+            let is_gone = listings
+                .get(&finding.log_id)
+                .is_none_or(|listing| listing.as_ref().is_ok_and(|it| !it.has_records_of(finding)));
             if is_gone {
                 self.state.replace(slice::from_ref(finding), None);
             }
