@@ -11,7 +11,7 @@ use crate::service::logs::backend::LogTable;
 use crate::service::vitals::ScrubState;
 
 /// The bounds of the rate, in bytes a second. The upper one covers 9 TiB in a week.
-pub(super) const MIN_RATE: u64 = 1 << 20;
+pub(super) const MIN_RATE: u64 = 256 << 10;
 pub(super) const MAX_RATE: u64 = 16 << 20;
 
 /// How often the scrub looks for what was removed.
