@@ -29,7 +29,7 @@ pub(crate) fn watch(state: &NodeState, tls: PeerTls) -> impl Future<Output = ()>
 
 fn check(tls: &PeerTls, address: &str, vitals: &Vitals) {
     let host = strip_brackets(address.rsplit_once(':').map_or(address, |(host, _)| host));
-    let problem = tls.server.verify_as_peer(&tls.client, host).err().map(|error| {
+    let problem = tls.client.verify_own(&tls.server, host).err().map(|error| {
         format!(
             "its own --peer-tls-ca rejects its peer certificate ({error}), so new connections between nodes may fail: \
              before any node restarts, give it a valid certificate for {host}, or add the certificate's CA on all nodes"

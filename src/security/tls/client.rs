@@ -9,6 +9,7 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
 use super::load::{Identity, VERSIONS, provider, setup_error};
+use super::server::ServerTls;
 use super::validity::Validity;
 use super::{Alpn, IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
@@ -50,6 +51,15 @@ impl ClientTls {
     /// within a Tokio runtime.
     pub async fn reload_every(self: Arc<Self>, period: Duration) {
         reload_every(period, move || self.reload_if_changed()).await;
+    }
+
+    /// Verifies a node's own certificate, as its peers would when they reach it at `host`.
+    pub(crate) fn verify_own(
+        &self,
+        server: &ServerTls,
+        host: &str,
+    ) -> Result<(), Box<dyn std::error::Error>> {
+        server.verify_as_peer(&self.server_name(host)?)
     }
 
     /// Returns the current configuration, for a connection with this protocol.

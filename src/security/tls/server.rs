@@ -8,11 +8,10 @@ use std::time::Duration;
 use arc_swap::Guard;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{RootCertStore, ServerConfig};
 
-use super::client::ClientTls;
 use super::load::{Identity, VERSIONS, provider, setup_error};
 use super::validity::Validity;
 use super::{IdentityFiles, Reloaded, TlsError, pem};
@@ -70,11 +69,10 @@ impl ServerTls {
         self.current.get().not_after
     }
 
-    /// Verifies the certificate as a peer with the same CAs would now: as that of a client, and of a server at `host`.
-    pub(crate) fn verify_as_peer(
+    /// Verifies the certificate as a peer with the same CAs would now: as that of a client, and of the server `name`.
+    pub(super) fn verify_as_peer(
         &self,
-        client: &ClientTls,
-        host: &str,
+        name: &ServerName<'_>,
     ) -> Result<(), Box<dyn std::error::Error>> {
         let setup = self.setup();
         let Some(roots) = &setup.client_roots else { return Ok(()) };
@@ -85,7 +83,7 @@ impl ServerTls {
         of_clients.verify_client_cert(leaf, intermediates, now)?;
         let of_servers =
             WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), provider()).build()?;
-        of_servers.verify_server_cert(leaf, intermediates, &client.server_name(host)?, &[], now)?;
+        of_servers.verify_server_cert(leaf, intermediates, name, &[], now)?;
         Ok(())
     }
 
