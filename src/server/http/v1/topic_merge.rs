@@ -1,6 +1,7 @@
 //! Reads one page of a topic: the records of all partitions, merged by time, in bounded memory.
 //!
-//! 1. Each partition gets a buffer with its next matching records. It is small at first, and grows while it is used.
+//! 1. Each partition gets a buffer with its next matching records. At first it has about as many as the previous page
+//!    took from that partition, and it grows while it is used.
 //! 2. The oldest first record of all buffers goes into the page. Times never go back in a partition, so no older record
 //!    is left anywhere. Of records with the same time, that of the lower partition comes first.
 //! 3. A buffer that has run empty is filled again before the next record is chosen.
@@ -45,6 +46,8 @@ pub(super) struct Partition {
     /// The time of the first unread record that matches, if an earlier page has seen it. It needn't be read again
     /// before its turn then.
     pub(super) next_time_us: Option<u64>,
+    /// The number of its records in the last page.
+    pub(super) n_taken: usize,
 }
 
 /// The position of a reader in a topic, and what it may still get.
@@ -80,8 +83,18 @@ struct Buffer {
     undecoded: Vec<Offset>,
     missing: Vec<Missing>,
     n_bytes: usize,
-    /// The number of records that the last scan has asked for.
-    n_asked: usize,
+    /// The number of records that the next scan asks for.
+    n_wanted: usize,
+}
+
+impl Buffer {
+    /// A buffer that one scan probably fills for the whole page. Each scan reads and verifies a whole stored batch or
+    /// block, however few of its records it takes.
+    fn for_next_page(partition: &mut Partition) -> Buffer {
+        let n_taken = std::mem::take(&mut partition.n_taken);
+        // One more record has to be read to know the time of the partition's next one.
+        Buffer { n_wanted: n_taken + n_taken.div_ceil(4) + 1, ..Buffer::default() }
+    }
 }
 
 impl TopicReader {
@@ -101,9 +114,10 @@ impl TopicReader {
     /// Reads a page with about `room` bytes of text, and returns it with the reader for the next page. A search may
     /// return an empty page, but it always moves on.
     pub(super) async fn next_page(&self, room: usize) -> Result<(Page, TopicReader), ServiceError> {
+        let mut reader = self.clone();
         let mut merge = Merge {
-            reader: self.clone(),
-            buffers: self.partitions.iter().map(|_| Buffer::default()).collect(),
+            buffers: reader.partitions.iter_mut().map(Buffer::for_next_page).collect(),
+            reader,
             heads: BinaryHeap::new(),
             held_bytes: 0,
             deadline: Instant::now() + MAX_SEARCH_TIME,
@@ -182,13 +196,13 @@ impl Merge {
         *next_time_us = None;
         let buffer = &mut self.buffers[index];
         while buffer.records.is_empty() && !unread.is_empty() {
-            buffer.n_asked = buffer.n_asked.saturating_mul(SCAN_GROWTH).max(1);
             let limits = ScanLimits {
                 end: Some(unread.end),
-                max_records: buffer.n_asked,
+                max_records: buffer.n_wanted,
                 max_bytes: share,
                 skips_corrupt: *skips_corrupt,
             };
+            buffer.n_wanted = buffer.n_wanted.saturating_mul(SCAN_GROWTH);
             let found =
                 search_decoded(log, unread.start, limits, filter.as_ref(), decoder.as_ref())
                     .await?;
@@ -240,6 +254,7 @@ impl Merge {
             return Ok(false);
         }
         reader.has_started = true;
+        reader.partitions[index].n_taken += 1;
         reader.max_records -= 1;
         reader.max_bytes = reader.max_bytes.saturating_sub(record.content_bytes());
         self.buffers[index].records.pop_front();

@@ -88,7 +88,13 @@ pub(super) async fn find(
             OffsetSpec::Times { to: Some(time), .. } => at(time).await?.max(start),
             _ => next,
         };
-        partitions.push(Partition { number, log, unread: start..end, next_time_us: None });
+        partitions.push(Partition {
+            number,
+            log,
+            unread: start..end,
+            next_time_us: None,
+            n_taken: 0,
+        });
     }
     if let (OffsetSpec::Newest(n_records), None) = (spec, resume) {
         keep_newest(&mut partitions, n_records).await?;
