@@ -26,8 +26,9 @@ fn check(frame: &[u8]) {
         assert_eq!(claimed, Some(header.position));
         assert_eq!(BlockHeader::decode(&header.encode(data)), Ok((header, data)));
     }
-    let Ok(block) = Block::decode(frame) else { return };
-    assert!(block.frames.len() as u64 <= MAX_DECODED_BYTES.max(frame.len() as u64));
+    let Ok(block) = Block::decode(frame.to_vec()) else { return };
+    let Ok(frames) = block.frames() else { return };
+    assert!(frames.len() as u64 <= MAX_DECODED_BYTES.max(frame.len() as u64));
     let mut allowed = block.header.offsets.clone();
     let _: Result<(), CorruptReason> = block.for_each(|record, _| {
         assert!(allowed.contains(&record.offset));

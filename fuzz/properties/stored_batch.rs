@@ -29,13 +29,13 @@ fn check(stored: &StoredFrame<'_>) {
     assert_eq!(batch.encode(stored.compressed), stored.bytes);
     assert!(frame::decode(stored.bytes).is_err(), "a batch passes for a record");
     let Ok(expansion) = stored.expand() else { return };
-    let mut rest = expansion.frames();
+    let mut rest = &expansion.frames[..];
     assert!(rest.len() as u64 <= MAX_EXPANDED_BYTES);
     let mut timestamp_us = Some(batch.timestamp_us);
     for offset in (batch.offset.0..batch.end().0).map(Offset) {
         let (bytes, after) = split_frame(rest).expect("a frame");
         let record = frame::decode(bytes).expect("a record");
-        assert_eq!((record.offset, bytes), (offset, expansion.frame(offset)));
+        assert_eq!(record.offset, offset);
         assert!(record.timestamp_us >= timestamp_us, "TIME GOES BACK");
         timestamp_us = record.timestamp_us;
         rest = after;

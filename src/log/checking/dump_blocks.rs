@@ -79,7 +79,10 @@ fn describe(segment: Offset, start: BlockStart, span: Span) -> DumpedBlock {
         damage: None,
     };
     let header = match span {
-        Span::Block(block) => block.header,
+        Span::Block(block) => match block.frames() {
+            Ok(_) => block.header,
+            Err(reason) => return DumpedBlock { damage: Some(reason), ..dumped },
+        },
         Span::Damaged(damaged) => return DumpedBlock { damage: Some(damaged.reason), ..dumped },
     };
     let kind = match header.kind {

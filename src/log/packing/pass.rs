@@ -200,7 +200,7 @@ impl<'a> PackPass<'a> {
         if segment.base >= end {
             return Ok(false);
         }
-        let mut scan = Scan::new(self.view, segment.base)?;
+        let mut scan = Scan::uncached(self.view, segment.base)?;
         Ok(scan.next_record().transpose()?.is_some_and(|first| first.offset < end))
     }
 
@@ -229,7 +229,7 @@ impl<'a> PackPass<'a> {
         self.progress.total_bytes += 2 * dirty.map(|segment| segment.frame_bytes()).sum::<u64>();
         let mut keys = KeyMap::new(limit.since(clean_to), self.options.memory_bytes);
         if clean_to < limit {
-            let mut scan = Scan::new(self.view, clean_to)?;
+            let mut scan = Scan::uncached(self.view, clean_to)?;
             while scan.position() < limit {
                 let Some(record) = scan.next_record().transpose()? else { break };
                 if record.offset >= limit {

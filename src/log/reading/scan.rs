@@ -39,6 +39,7 @@ pub struct Scan {
     last: Option<Fingerprint>,
     /// Whether the scan ends with the file that it is reading.
     is_pinned: bool,
+    uses_cache: bool,
     gate: Gate,
 }
 
@@ -81,6 +82,7 @@ impl Scan {
             returns_tombstones: false,
             last: None,
             is_pinned: false,
+            uses_cache: true,
             gate: Gate::RAW,
         })
     }
@@ -91,6 +93,11 @@ impl Scan {
         from: Offset,
     ) -> Result<Self, LogError> {
         Ok(Scan { returns_tombstones: true, ..Scan::new(view, from)? })
+    }
+
+    /// A raw scan for background work, which leaves the cache of decompressed frames to readers.
+    pub(in crate::log) fn uncached(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
+        Ok(Scan { uses_cache: false, ..Scan::new(view, from)? })
     }
 
     /// Remembers the record before the start as if the scan had returned it. A reader that waits at
@@ -300,7 +307,11 @@ impl Scan {
             return Err(self.view.replaced(self.at));
         }
         let opened = ScanPosition::open(segment, files, self.at..next);
-        self.current = Some(opened.map_err(|error| self.view.unless_removed(self.at, error))?);
+        let mut opened = opened.map_err(|error| self.view.unless_removed(self.at, error))?;
+        if !self.uses_cache {
+            opened.cursor.cached_as = None;
+        }
+        self.current = Some(opened);
         Ok(true)
     }
 
@@ -406,7 +417,7 @@ impl ScanPosition {
         visible: Range<Offset>,
     ) -> Result<ScanPosition, LogError> {
         let segment = Arc::clone(segment);
-        if let Some((blocks, cursor)) = files.pack.as_ref().map(PackCursor::new) {
+        if let Some((blocks, cursor)) = files.pack.as_ref().map(|pack| segment.pack_cursor(pack)) {
             let until = visible.start;
             return Ok(ScanPosition {
                 segment,

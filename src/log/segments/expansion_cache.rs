@@ -1,74 +1,89 @@
-//! Keeps the process's last expansions of stored batches. Each page and each single read starts anew, and would
-//! otherwise decompress the same batch again.
+//! Keeps the decompressed frames of stored batches and of large blocks, for the whole process. Each page and each single
+//! read starts anew, and would otherwise decompress the same megabyte again.
 //!
-//! The key is the whole frame, which the reader has just read and verified. So nothing is ever invalidated, and the
-//! cache never hides damage.
+//! A reader of many partitions takes turns between more batches than fit into memory. If the least recently used batch
+//! were dropped, each would be gone just before its turn. So the cache keeps a part of every batch: the slices that are
+//! nearest to its reader. If the batches take N times the cache, each is decompressed about N times.
+//!
+//! Invariant: a reader has read and verified the compressed bytes before it asks the cache, and their checksum is part
+//! of the key. So nothing is ever invalidated, and the cache never hides damage. Logs share no entries, since a
+//! producer could forge the checksum of a batch in another log.
 
-use std::collections::VecDeque;
+mod table;
+
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::Instant;
 
-use crate::locks::Mutex;
-use crate::log::format::stored_batch::{Expansion, StoredFrame};
-use crate::log::types::CorruptReason;
+use self::table::Table;
+use super::slice::Slice;
+use crate::log::system::dir::LogDir;
+use crate::log::types::{CorruptReason, Offset};
 
-const MAX_BYTES: usize = 32 << 20;
+pub(super) use self::table::Key;
 
-/// A lookup compares the checksum of each entry.
-const MAX_ENTRIES: usize = 256;
+const MAX_BYTES: usize = 64 << 20;
 
-static CACHE: Mutex<Cache> = Mutex::new(Cache::new());
+/// What one reader has of the frames of one batch or block.
+#[derive(Debug, Default)]
+pub(super) struct Slices(Vec<Arc<Slice>>);
 
-/// The entries, the oldest first.
-struct Cache {
-    entries: VecDeque<Entry>,
-    n_bytes: usize,
-}
-
-struct Entry {
-    checksum: u32,
-    frame: Box<[u8]>,
-    expansion: Arc<Expansion>,
-}
-
-/// Expands a batch, unless the cache has its expansion.
-pub(in crate::log) fn expand(stored: &StoredFrame<'_>) -> Result<Arc<Expansion>, CorruptReason> {
-    if let Some(expansion) = CACHE.lock().get(stored) {
-        return Ok(expansion);
-    }
-    let expansion = Arc::new(stored.expand()?);
-    let entry = Entry::new(stored, Arc::clone(&expansion));
-    CACHE.lock().insert(entry);
-    Ok(expansion)
-}
-
-impl Entry {
-    fn new(stored: &StoredFrame<'_>, expansion: Arc<Expansion>) -> Entry {
-        Entry { checksum: stored.checksum(), frame: stored.bytes.into(), expansion }
-    }
-
-    fn memory_bytes(&self) -> usize {
-        self.frame.len() + self.expansion.memory_bytes()
-    }
-}
-
-impl Cache {
-    const fn new() -> Cache {
-        Cache { entries: VecDeque::new(), n_bytes: 0 }
-    }
-
-    fn get(&self, stored: &StoredFrame<'_>) -> Option<Arc<Expansion>> {
-        let checksum = stored.checksum();
-        let is_same = |entry: &&Entry| entry.checksum == checksum && *entry.frame == *stored.bytes;
-        self.entries.iter().rfind(is_same).map(|entry| Arc::clone(&entry.expansion))
-    }
-
-    fn insert(&mut self, entry: Entry) {
-        self.n_bytes += entry.memory_bytes();
-        self.entries.push_back(entry);
-        while (self.n_bytes > MAX_BYTES || self.entries.len() > MAX_ENTRIES)
-            && let Some(oldest) = self.entries.pop_front()
-        {
-            self.n_bytes -= oldest.memory_bytes();
+impl Slices {
+    /// Returns the slice with `offset`, which lies in `key.offsets`. Calls `decompress` unless this reader or the cache
+    /// has that slice. Without a `log`, the cache isn't used.
+    pub(super) fn holding(
+        &mut self,
+        offset: Offset,
+        log: Option<&LogDir>,
+        key: &Key,
+        decompress: impl FnOnce() -> Result<Vec<u8>, CorruptReason>,
+    ) -> Result<Arc<Slice>, CorruptReason> {
+        if !self.offsets().contains(&offset) {
+            let whole = || Ok(Slice::whole(key.offsets.clone(), decompress()?));
+            self.0 = match log {
+                Some(log) => through_cache(offset, log, key, whole)?,
+                None => vec![Arc::new(whole()?)],
+            };
         }
+        Ok(Arc::clone(&self.0[self.0.partition_point(|slice| slice.offsets.end <= offset)]))
     }
+
+    fn offsets(&self) -> Range<Offset> {
+        let ends = self.0.first().zip(self.0.last());
+        ends.map(|(first, last)| first.offsets.start..last.offsets.end).unwrap_or_default()
+    }
+}
+
+/// Returns consecutive slices, of which one has `offset`.
+fn through_cache(
+    offset: Offset,
+    log: &LogDir,
+    key: &Key,
+    decompress: impl FnOnce() -> Result<Slice, CorruptReason>,
+) -> Result<Vec<Arc<Slice>>, CorruptReason> {
+    let log = log.path.as_os_str();
+    let now = Instant::now();
+    if let Some(slices) = with_table(|table| table.get(log, key, offset, now)) {
+        return Ok(slices);
+    }
+    let slices = decompress()?.split();
+    with_table(|table| table.insert(log, key, offset, &slices, now));
+    Ok(slices)
+}
+
+#[cfg(not(test))]
+fn with_table<T>(work: impl FnOnce(&mut Table) -> T) -> T {
+    use crate::locks::Mutex;
+
+    static TABLE: Mutex<Table> = Mutex::new(Table::new(MAX_BYTES));
+    work(&mut TABLE.lock())
+}
+
+/// In unit tests, each thread has its own cache, so that a test can count its misses.
+#[cfg(test)]
+pub(in crate::log) fn with_table<T>(work: impl FnOnce(&mut Table) -> T) -> T {
+    use std::cell::RefCell;
+
+    thread_local!(static TABLE: RefCell<Table> = const { RefCell::new(Table::new(MAX_BYTES)) });
+    TABLE.with_borrow_mut(work)
 }

@@ -8,15 +8,19 @@
 
 mod resync;
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use super::expansion_cache;
+use super::expansion_cache::{Key, Slices};
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
+use super::slice::Slice;
 use super::window::SCAN_BLOCK_BYTES;
 use crate::log::format::frame::{self, MAX_TOMBSTONE_BYTES, PREFIX_BYTES};
+use crate::log::format::pack::split_frame;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::format::stored_batch::{Expansion, StoredBatch, StoredFrame};
+use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::system::dir::LogDir;
 use crate::log::system::fs::StorageFile;
 use crate::log::types::{CorruptReason, Offset, Position};
 
@@ -37,6 +41,9 @@ pub(in crate::log) struct FrameCursor {
     timestamp_us: u64,
     /// The last stored batch that the cursor has entered.
     batch: Option<Box<EnteredBatch>>,
+    /// The log under which decompressed frames are cached. `None` for work that reads each record once, such as
+    /// recovery, `verify` and packing, which would only displace what readers need.
+    pub(in crate::log) cached_as: Option<Arc<LogDir>>,
 }
 
 /// A stored batch whose frame was found intact.
@@ -45,7 +52,46 @@ struct EnteredBatch {
     batch: StoredBatch,
     position: u64,
     n_bytes: u64,
-    expansion: Option<Arc<Expansion>>,
+    slices: Slices,
+    /// The record of the batch that was asked for last.
+    record: Option<ExpandedRecord>,
+}
+
+impl EnteredBatch {
+    fn frame_in<'a>(&self, reader: &'a FrameReader) -> Result<StoredFrame<'a>, CorruptReason> {
+        let frame = reader.held(self.position).get(..self.n_bytes as usize);
+        frame.and_then(StoredFrame::decode_verified).ok_or(NOT_IN_MEMORY)
+    }
+}
+
+/// A record in the expansion of a stored batch.
+#[derive(Debug)]
+struct ExpandedRecord {
+    slice: Arc<Slice>,
+    offset: Offset,
+    /// The place of its frame in the slice.
+    bytes: Range<usize>,
+}
+
+impl ExpandedRecord {
+    fn first_of(slice: Arc<Slice>) -> Result<ExpandedRecord, CorruptReason> {
+        let bytes = 0..split_frame(&slice.frames)?.0.len();
+        Ok(ExpandedRecord { offset: slice.offsets.start, slice, bytes })
+    }
+
+    /// Moves on to a record of the same slice.
+    fn advance_to(&mut self, offset: Offset) -> Result<(), CorruptReason> {
+        while self.offset < offset {
+            let start = self.bytes.end;
+            self.bytes = start..start + split_frame(&self.slice.frames[start..])?.0.len();
+            self.offset = self.offset.next();
+        }
+        Ok(())
+    }
+
+    fn frame(&self) -> &[u8] {
+        &self.slice.frames[self.bytes.clone()]
+    }
 }
 
 /// What the cursor has found at its position.
@@ -70,14 +116,21 @@ impl FrameCursor {
         base: Offset,
         at: RecordPosition,
     ) -> Self {
+        FrameCursor::with_reader(FrameReader::new(file, 0), base, at)
+    }
+
+    /// Takes over a reader, so that the frame in its buffer isn't read again.
+    pub(super) fn with_reader(mut reader: FrameReader, base: Offset, at: RecordPosition) -> Self {
+        reader.set_block_bytes(SCAN_BLOCK_BYTES);
         FrameCursor {
-            reader: FrameReader::new(file, SCAN_BLOCK_BYTES),
+            reader,
             base,
             position: at.position.0,
             expected: at.offset,
             checksummed: false,
             timestamp_us: 0,
             batch: None,
+            cached_as: None,
         }
     }
 
@@ -119,7 +172,7 @@ impl FrameCursor {
             }
             NextFrame::Batch => {
                 self.expand()?;
-                self.expanded_record(self.expected)?
+                self.decode_expanded()?
             }
         };
         Ok(RecordRef { segment, position, ..record })
@@ -177,8 +230,8 @@ impl FrameCursor {
     /// The frame of the last record, which takes `n_bytes`.
     pub(in crate::log) fn last_frame(&self, n_bytes: u64) -> &[u8] {
         let last = Offset(self.expected.0 - 1);
-        match self.expansion() {
-            Some(expansion) if expansion.offsets().contains(&last) => expansion.frame(last),
+        match self.expanded() {
+            Some(record) if record.offset == last => record.frame(),
             _ => &self.reader.held(self.position - n_bytes)[..n_bytes as usize],
         }
     }
@@ -228,12 +281,7 @@ impl FrameCursor {
 
     /// The frame of the stored batch that the cursor has entered last, unless it has read another frame since.
     pub(in crate::log) fn stored_frame(&self) -> Result<StoredFrame<'_>, FrameError> {
-        let frame = self.batch.as_ref().and_then(|entered| {
-            StoredFrame::decode_verified(
-                self.reader.held(entered.position).get(..entered.n_bytes as usize)?,
-            )
-        });
-        Ok(frame.ok_or(NOT_IN_MEMORY)?)
+        Ok(self.batch.as_ref().ok_or(NOT_IN_MEMORY)?.frame_in(&self.reader)?)
     }
 
     /// Moves past the next record. In a stored batch, it moves past all records before `offset`, without expanding them.
@@ -284,35 +332,43 @@ impl FrameCursor {
         }
         self.checksummed = true;
         let position = self.position;
-        self.batch = Some(Box::new(EnteredBatch { batch, position, n_bytes, expansion: None }));
+        let slices = Slices::default();
+        self.batch =
+            Some(Box::new(EnteredBatch { batch, position, n_bytes, slices, record: None }));
         Ok(NextFrame::Batch)
     }
 
     /// If the last record came from a stored batch: the size of that batch for each byte of its expansion.
     pub(in crate::log) fn last_batch_ratio(&self) -> Option<f64> {
         let entered = self.batch.as_ref()?;
-        let expanded_bytes = self.expansion()?.frames().len();
+        let expanded_bytes = self.expanded()?.slice.whole_bytes;
         let has_last = entered.batch.offset < self.expected && self.expected <= entered.batch.end();
         has_last.then(|| entered.n_bytes as f64 / expanded_bytes as f64)
     }
 
-    fn expansion(&self) -> Option<&Expansion> {
-        self.batch.as_ref()?.expansion.as_deref()
+    fn expanded(&self) -> Option<&ExpandedRecord> {
+        self.batch.as_ref()?.record.as_ref()
     }
 
-    /// Expands the current batch, unless that was done.
-    fn expand(&mut self) -> Result<(), FrameError> {
-        if self.expansion().is_none() {
-            let expansion = expansion_cache::expand(&self.stored_frame()?)?;
-            if let Some(entered) = &mut self.batch {
-                entered.expansion = Some(expansion);
-            }
+    /// Finds the next record in the expansion of the current batch.
+    fn expand(&mut self) -> Result<(), CorruptReason> {
+        let offset = self.expected;
+        let entered = self.batch.as_deref_mut().ok_or(NOT_IN_MEMORY)?;
+        if let Some(record) = &mut entered.record
+            && (record.offset..record.slice.offsets.end).contains(&offset)
+        {
+            return record.advance_to(offset);
         }
-        Ok(())
+        let stored = entered.frame_in(&self.reader)?;
+        let offsets = stored.batch.offset..stored.batch.end();
+        let key = Key { offsets, n_bytes: entered.n_bytes, checksum: stored.checksum() };
+        let decompress = || Ok(stored.expand()?.frames);
+        let slice = entered.slices.holding(offset, self.cached_as.as_deref(), &key, decompress)?;
+        entered.record.insert(ExpandedRecord::first_of(slice)?).advance_to(offset)
     }
 
-    fn expanded_record(&self, offset: Offset) -> Result<RecordRef<'_>, CorruptReason> {
-        frame::decode_with(self.expansion().ok_or(NOT_IN_MEMORY)?.frame(offset), true)
+    fn decode_expanded(&self) -> Result<RecordRef<'_>, CorruptReason> {
+        frame::decode_with(self.expanded().ok_or(NOT_IN_MEMORY)?.frame(), true)
     }
 
     #[inline(never)]
@@ -321,6 +377,6 @@ impl FrameCursor {
         let offset = self.expected;
         let position = Position(self.position);
         self.advance_in_batch(offset.next());
-        Ok(RecordRef { segment: self.base, position, ..self.expanded_record(offset)? })
+        Ok(RecordRef { segment: self.base, position, ..self.decode_expanded()? })
     }
 }

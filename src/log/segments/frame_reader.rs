@@ -33,6 +33,10 @@ impl FrameReader {
         FrameReader { window: Window::new(file, block_bytes), n_hashed: 0 }
     }
 
+    pub(super) fn set_block_bytes(&mut self, block_bytes: usize) {
+        self.window.block_bytes = block_bytes;
+    }
+
     /// Reads the frame that starts at `position` into the buffer, and returns its length. The frame has to end at or
     /// before `end`, and should hold the record `expected`.
     #[inline(always)]

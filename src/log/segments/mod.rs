@@ -4,7 +4,7 @@
 //! records in order. Both return a record only after `format` has checked its frame. A `pack` is a sealed
 //! segment that keeps its frames in blocks. The cursor expands stored batches, so its callers see only records.
 
-mod expansion_cache;
+pub(in crate::log) mod expansion_cache;
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;
 pub(in crate::log) mod frame_reader;
@@ -19,4 +19,5 @@ pub(in crate::log) mod read_ahead;
 pub(in crate::log) mod record_summary;
 pub(in crate::log) mod segment;
 pub(in crate::log) mod segment_list;
+mod slice;
 pub(in crate::log) mod window;

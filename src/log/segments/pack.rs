@@ -216,7 +216,7 @@ impl Pack {
         }
         let mut bytes = vec![0; needed as usize];
         read_full(&*self.store, &mut bytes, position)?;
-        let block = Block::decode(&bytes)?;
+        let block = Block::decode(bytes)?;
         let is_own = block.header.position == position
             && self.head.base <= block.header.offsets.start
             && block.header.offsets.end <= self.head.end;

@@ -30,7 +30,7 @@ pub(in crate::log) struct Window {
     start: u64,
     /// The part of the buffer that holds the window.
     held: Range<usize>,
-    block_bytes: usize,
+    pub(super) block_bytes: usize,
     /// Consecutive blocks that were read.
     n_in_a_row: u32,
     ahead: Option<ReadAhead>,

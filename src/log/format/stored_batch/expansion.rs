@@ -7,15 +7,13 @@
 //!
 //! Invariant: these rules never change, because the tags that clients keep depend on them.
 
-use std::ops::Range;
-
 use super::kafka_records::KafkaRecords;
 use super::{BatchSummary, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::kafka_fields::{MALFORMED, Parsed};
 use crate::log::format::{batch_decoders, compression};
-use crate::log::types::{CorruptReason, Offset};
+use crate::log::types::CorruptReason;
 
 const UNDECODABLE: CorruptReason = CorruptReason::Malformed("a batch that can't be decompressed");
 const MISMATCH: CorruptReason =
@@ -27,10 +25,8 @@ const EXPECTED_GROWTH_BYTES: usize = 40;
 /// The frames of the records of a stored batch.
 #[derive(Debug)]
 pub(in crate::log) struct Expansion {
-    first: Offset,
-    frames: Vec<u8>,
-    /// Where each frame begins, and where the last one ends.
-    bounds: Vec<u32>,
+    /// All frames, back to back.
+    pub(in crate::log) frames: Vec<u8>,
 }
 
 impl Expansion {
@@ -43,8 +39,6 @@ impl Expansion {
         let summary = &batch.summary;
         let n_records = summary.n_records as usize;
         let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);
-        let mut bounds = Vec::with_capacity(n_records + 1);
-        bounds.push(0);
         let mut records = KafkaRecords::new(plain, summary.base_timestamp_ms);
         let mut timestamp_us = batch.timestamp_us;
         for number in 0..summary.n_records {
@@ -69,35 +63,11 @@ impl Expansion {
             if frames.len() as u64 > MAX_EXPANDED_BYTES {
                 return Err(MALFORMED);
             }
-            bounds.push(frames.len() as u32);
         }
         let is_as_described = records.is_at_end()
             && records.content_bytes == summary.content_bytes
             && records.max_timestamp_ms == summary.max_timestamp_ms;
-        if is_as_described {
-            Ok(Expansion { first: batch.offset, frames, bounds })
-        } else {
-            Err(MALFORMED)
-        }
-    }
-
-    pub(in crate::log) fn offsets(&self) -> Range<Offset> {
-        self.first..self.first.plus(self.bounds.len() as u64 - 1)
-    }
-
-    /// The frame of a record among [`Expansion::offsets`].
-    pub(in crate::log) fn frame(&self, offset: Offset) -> &[u8] {
-        let number = offset.since(self.first) as usize;
-        &self.frames[self.bounds[number] as usize..self.bounds[number + 1] as usize]
-    }
-
-    /// All frames, back to back.
-    pub(in crate::log) fn frames(&self) -> &[u8] {
-        &self.frames
-    }
-
-    pub(in crate::log) fn memory_bytes(&self) -> usize {
-        self.frames.capacity() + self.bounds.capacity() * size_of::<u32>()
+        if is_as_described { Ok(Expansion { frames }) } else { Err(MALFORMED) }
     }
 }
 

@@ -2,10 +2,12 @@
 //!
 //! - `twins`: every reader gets the same from such a log as from one that has the same records one by one
 //! - `damage`: flipped bits, and indexes that are cut
+//! - `cache`: how often batches and large blocks are decompressed
 //! - `crashes`: kills and power cuts
 //! - `golden`: the bytes
 //! - `producer`: encodes and compresses records, without the product's code
 
+mod cache;
 mod crashes;
 mod damage;
 mod golden;

@@ -9,11 +9,16 @@ use super::{DamagedBlocks, Pack, Span};
 use crate::log::format::frame::{self, Stamp};
 use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, MALFORMED_PACK, split_frame};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
+use crate::log::segments::expansion_cache::Slices;
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::system::dir::LogDir;
 use crate::log::types::{CorruptReason, Offset, Position};
 
 /// How many tombstones of a lost block are made at once.
 const MAX_TOMBSTONES: usize = 1024;
+
+/// A smaller block is decompressed so quickly that caching it would only slow down random reads.
+const MIN_CACHED_BYTES: u64 = 128 << 10;
 
 /// What a pack has at an offset.
 #[derive(Debug)]
@@ -38,8 +43,18 @@ pub(in crate::log) enum Found {
 #[derive(Debug)]
 pub(in crate::log) struct PackCursor {
     pack: Arc<Pack>,
-    /// The block whose frames the frame cursor holds, and where the next one begins.
-    block: Option<(BlockHeader, BlockStart)>,
+    entered: Option<EnteredBlock>,
+}
+
+/// The block that a cursor is in.
+#[derive(Debug)]
+struct EnteredBlock {
+    block: Block,
+    slices: Slices,
+    /// The frame cursor holds the frames before this offset, and they take `loaded_bytes`. It gets a small block whole,
+    /// and a large one slice by slice.
+    loaded_to: Offset,
+    loaded_bytes: u64,
 }
 
 impl PackCursor {
@@ -47,7 +62,7 @@ impl PackCursor {
     pub(in crate::log) fn new(pack: &Arc<Pack>) -> (PackCursor, FrameCursor) {
         let start = RecordPosition { offset: pack.head.base, position: Position(0) };
         let frames = FrameCursor::new(Arc::clone(&pack.store), pack.head.base, start);
-        (PackCursor { pack: Arc::clone(pack), block: None }, frames)
+        (PackCursor { pack: Arc::clone(pack), entered: None }, frames)
     }
 
     pub(in crate::log) fn pack(&self) -> &Pack {
@@ -57,18 +72,19 @@ impl PackCursor {
     /// The part of the pack's count that falls to each decoded byte of the current block. Blocks share the count by
     /// their stored sizes.
     pub(in crate::log) fn count_ratio(&self) -> f64 {
-        let Some((header, end)) = self.block.as_ref().filter(|(it, _)| it.decoded_bytes > 0) else {
+        let Some(EnteredBlock { block, .. }) = &self.entered else { return 0.0 };
+        let header = &block.header;
+        if header.decoded_bytes == 0 {
             return 0.0;
-        };
+        }
         let head = &self.pack.head;
-        let share =
-            (end.position - header.position) as f64 / (head.table_position - HEAD_BYTES) as f64;
+        let share = block.stored_bytes as f64 / (head.table_position - HEAD_BYTES) as f64;
         share * head.count.unwrap_or(self.pack.len) as f64 / header.decoded_bytes as f64
     }
 
     /// The offsets of the current block, if that is a lost one.
     pub(in crate::log) fn lost_offsets(&self) -> Option<&Range<Offset>> {
-        let (header, _) = self.block.as_ref()?;
+        let header = &self.entered.as_ref()?.block.header;
         (header.kind == BlockKind::Lost).then_some(&header.offsets)
     }
 
@@ -79,35 +95,32 @@ impl PackCursor {
         offset: Offset,
     ) -> io::Result<Found> {
         loop {
-            let span = match &self.block {
-                Some((header, end)) if offset < end.offset => {
-                    let start = BlockStart { offset, position: header.position };
-                    let damaged =
-                        |reason| Found::Damaged(DamagedBlocks { start, end: *end, reason });
-                    return Ok(seek_in_block(header, frames, offset).unwrap_or_else(damaged));
+            let span = match &mut self.entered {
+                Some(entered) if offset < entered.block.end().offset => {
+                    let start = BlockStart { offset, position: entered.block.header.position };
+                    let end = entered.block.end();
+                    let damaged = |reason| Found::Damaged(DamagedBlocks { start, end, reason });
+                    return Ok(entered.seek(frames, offset).unwrap_or_else(damaged));
                 }
-                Some((_, end)) if offset == end.offset => self.pack.span_at(*end)?,
+                Some(EnteredBlock { block, .. }) if offset == block.end().offset => {
+                    self.pack.span_at(block.end())?
+                }
                 _ => self.pack.span_holding(offset)?,
             };
             match span {
-                Span::Block(block) => self.enter(block, frames),
+                Span::Block(block) => self.entered = Some(EnteredBlock::new(block)),
                 Span::Damaged(damaged) => return Ok(Found::Damaged(damaged)),
             }
         }
     }
 
-    fn enter(&mut self, block: Block, frames: &mut FrameCursor) {
-        let end = block.end();
-        frames.load(block.frames, block.header.offsets.start);
-        self.block = Some((block.header, end));
-    }
-
     /// After [`Found::Lost`]: loads the tombstones that stand for the first lost records from `offset` on.
     pub(in crate::log) fn tombstones(&self, frames: &mut FrameCursor, offset: Offset) -> Found {
-        let Some((header, end)) = &self.block else { return Found::Lost { until: offset } };
+        let Some(entered) = &self.entered else { return Found::Lost { until: offset } };
+        let header = &entered.block.header;
         let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
         let timestamp_us = Some(header.timestamp_us);
-        let until = end.offset.min(offset.plus(MAX_TOMBSTONES as u64));
+        let until = header.offsets.end.min(offset.plus(MAX_TOMBSTONES as u64));
         let mut bytes = Vec::new();
         for offset in (offset.0..until.0).map(Offset) {
             frame::encode(
@@ -122,13 +135,50 @@ impl PackCursor {
     }
 }
 
-fn seek_in_block(
+impl EnteredBlock {
+    fn new(block: Block) -> EnteredBlock {
+        let loaded_to = block.header.offsets.start;
+        EnteredBlock { block, slices: Slices::default(), loaded_to, loaded_bytes: 0 }
+    }
+
+    fn seek(&mut self, frames: &mut FrameCursor, offset: Offset) -> Result<Found, CorruptReason> {
+        if offset >= self.loaded_to {
+            let (offsets, bytes) = self.frames_around(offset, frames.cached_as.as_deref())?;
+            self.loaded_to = offsets.end;
+            self.loaded_bytes = bytes.len() as u64;
+            frames.load(bytes, offsets.start);
+        }
+        seek_in_loaded(&self.block.header, frames, offset, self.loaded_to, self.loaded_bytes)
+    }
+
+    /// The offsets and the frames of the part of the block that has `offset`.
+    fn frames_around(
+        &mut self,
+        offset: Offset,
+        log: Option<&LogDir>,
+    ) -> Result<(Range<Offset>, Vec<u8>), CorruptReason> {
+        let EnteredBlock { block, slices, .. } = self;
+        let header = &block.header;
+        let is_cached = log.is_some()
+            && header.kind == BlockKind::Zstd
+            && header.decoded_bytes >= MIN_CACHED_BYTES
+            && header.n_records > 1;
+        if !is_cached {
+            return Ok((header.offsets.clone(), block.frames()?));
+        }
+        let slice = slices.holding(offset, log, &block.cache_key(), || block.frames())?;
+        Ok((slice.offsets.clone(), slice.frames.clone()))
+    }
+}
+
+/// Moves `frames` to `offset`. It holds the block's frames before `until`, which end at `end`.
+fn seek_in_loaded(
     header: &BlockHeader,
     frames: &mut FrameCursor,
     offset: Offset,
+    until: Offset,
+    end: u64,
 ) -> Result<Found, CorruptReason> {
-    let until = header.offsets.end;
-    let end = header.decoded_bytes;
     if header.kind == BlockKind::Lost {
         return Ok(Found::Lost { until });
     }

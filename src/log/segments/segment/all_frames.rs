@@ -47,6 +47,7 @@ impl Segment {
         }
         let end = self.extent().end;
         let mut cursor = self.cursor_at(files, self.base)?;
+        cursor.cached_as = None;
         while cursor.expected() < self.next() {
             let offset = cursor.expected();
             let position = Position(cursor.position());

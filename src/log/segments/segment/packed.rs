@@ -4,18 +4,26 @@ use std::sync::Arc;
 
 use super::Segment;
 use crate::log::format::record::RecordRef;
+use crate::log::segments::frame_cursor::FrameCursor;
 use crate::log::segments::pack::cursor::{Found, PackCursor};
 use crate::log::segments::pack::{DamagedBlocks, Pack};
 use crate::log::types::{Corruption, LogError, Offset, Position};
 
 impl Segment {
+    /// A cursor in the segment's pack, and the frame cursor that it moves.
+    pub(in crate::log) fn pack_cursor(&self, pack: &Arc<Pack>) -> (PackCursor, FrameCursor) {
+        let (blocks, mut frames) = PackCursor::new(pack);
+        frames.cached_as = Some(Arc::clone(&self.dir));
+        (blocks, frames)
+    }
+
     pub(super) fn with_packed_record<T>(
         &self,
         pack: &Arc<Pack>,
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
-        let (mut cursor, mut frames) = PackCursor::new(pack);
+        let (mut cursor, mut frames) = self.pack_cursor(pack);
         let mut found = cursor.seek(&mut frames, offset).map_err(|error| self.io(error))?;
         if let Found::Lost { .. } = found {
             found = cursor.tombstones(&mut frames, offset);

@@ -24,7 +24,9 @@ impl Segment {
         files: &OpenFiles,
         offset: Offset,
     ) -> Result<FrameCursor, LogError> {
-        Ok(self.locate(files, offset)?.cursor)
+        let mut cursor = self.locate(files, offset)?.cursor;
+        cursor.cached_as = Some(Arc::clone(&self.dir));
+        Ok(cursor)
     }
 
     /// Where the frames of the records before `offset` end. Inside a stored batch, this is where that batch begins.
@@ -73,8 +75,8 @@ impl Segment {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {
-                        return Ok(self
-                            .cursor(files, RecordPosition { offset: frame.offsets.start, ..at }));
+                        let start = RecordPosition { offset: frame.offsets.start, ..at };
+                        return Ok(FrameCursor::with_reader(reader, self.base, start));
                     }
                     Err(FrameError::Corrupt(_)) => {}
                     Err(FrameError::Io(error)) => return Err(self.io(error)),
