@@ -27,7 +27,7 @@ use crate::servers::own_address;
 use crate::serving::Serving;
 
 #[track_caller]
-fn run(command: &mut Command) -> String {
+pub(super) fn run(command: &mut Command) -> String {
     let output = command.output().expect("proglog runs");
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).expect("text")
@@ -72,13 +72,17 @@ fn a_backup_and_a_copy_of_kafka_are_restored_whole() {
 
 #[test]
 fn a_compressed_wal_is_replayed() {
-    let cluster = copy_of("0.1.3/cluster");
+    assert_cluster_opens("0.1.3");
+}
+
+pub(super) fn assert_cluster_opens(version: &str) {
+    let cluster = copy_of(&format!("{version}/cluster"));
     let peers = NAMES.map(|name| format!("{name}={}", own_address())).join(",");
     let servers = NAMES.map(|name| {
         serve(&cluster.path().join(name), &format!("--node-name {name} --initial-nodes {peers}"))
     });
     for server in &servers {
-        assert_responds_as_released(server, "0.1.3/cluster.json");
+        assert_responds_as_released(server, &format!("{version}/cluster.json"));
     }
     for server in servers {
         assert_eq!(server.stop(Signal::TERM).0, Some(0));
@@ -98,8 +102,12 @@ fn upload(s3: &S3, path: &Path, name: &str) {
 
 #[test]
 fn evicted_records_are_restored_and_served_from_their_bucket() {
+    assert_evicted_records_are_kept("0.1.3", "0.1.3/evicted.json");
+}
+
+pub(super) fn assert_evicted_records_are_kept(version: &str, responses: &str) {
     let s3 = S3::start();
-    upload(&s3, &data("0.1.3/bucket"), "released");
+    upload(&s3, &data(&format!("{version}/bucket")), "released");
     let url = s3.url("released");
     let command = |dir: &Path, words: &str| {
         let mut command = proglog(dir, words);
@@ -109,14 +117,14 @@ fn evicted_records_are_restored_and_served_from_their_bucket() {
     let assert_restores = || {
         let restored = tempfile::tempdir().expect("a directory");
         run(&mut command(restored.path(), &format!("restore {url}")));
-        assert_responds_as_released(&serve(restored.path(), ""), "0.1.3/evicted.json");
+        assert_responds_as_released(&serve(restored.path(), ""), responses);
     };
     assert_restores();
 
-    let dir = copy_of("0.1.3/evicted");
+    let dir = copy_of(&format!("{version}/evicted"));
     let words = format!("serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0 --bucket {url}");
     let server = Serving::start(&mut command(dir.path(), &words));
-    assert_responds_as_released(&server, "0.1.3/evicted.json");
+    assert_responds_as_released(&server, responses);
     let mut flush = Command::new(env!("CARGO_BIN_EXE_proglog"));
     run(flush.args(["bucket", "flush", "--server", &server.grpc.to_string()]));
     assert_restores();
