@@ -7,7 +7,8 @@
 //!
 //! Invariant: a reader has read and verified the compressed bytes before it asks the cache, and their checksum is part
 //! of the key. So nothing is ever invalidated, and the cache never hides damage. Logs share no entries, since a
-//! producer could forge the checksum of a batch in another log.
+//! producer could forge the checksum of a batch in another log. Within a log, the checksum is trusted to tell apart two
+//! batches with the same offsets and length, as it is trusted to find damage.
 
 mod table;
 

@@ -41,8 +41,8 @@ pub(in crate::log) struct FrameCursor {
     timestamp_us: u64,
     /// The last stored batch that the cursor has entered.
     batch: Option<Box<EnteredBatch>>,
-    /// The log under which decompressed frames are cached. `None` for work that reads each record once, such as
-    /// recovery, `verify` and packing, which would only displace what readers need.
+    /// The log under which decompressed frames are cached. `None` for recovery, `verify` and packing, which would only
+    /// displace what readers need. Copies use the cache, because they read in chunks.
     pub(in crate::log) cached_as: Option<Arc<LogDir>>,
 }
 
