@@ -37,9 +37,13 @@ class Nodes:
 
     def start(self, name: str, binary: str, *flags: str) -> None:
         """A flag may name an address of the node, as in `--kafka-addr={kafka}`."""
-        flags = [flag.format_map({each: self.address(name, each) for each in PROTOCOLS}) for flag in flags]
         initial = ",".join(f"{each}={self.address(each, 'peer')}" for each in NAMES)
-        command = [binary, "-d", self.folder / name, "serve", "--node-name", name, "--initial-nodes", initial, *flags]
+        self.serve(name, binary, "--node-name", name, "--initial-nodes", initial, *flags)
+
+    def serve(self, name: str, binary: str, *flags: str) -> None:
+        """Like `start`, for a server that is standalone unless the flags make it a node."""
+        flags = [flag.format_map({each: self.address(name, each) for each in PROTOCOLS}) for flag in flags]
+        command = [binary, "-d", self.folder / name, "serve", *flags]
         command += ["--http-addr", self.address(name, "http"), "--grpc-addr", self.address(name, "grpc")]
         with open(self.folder / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(command, stdout=log, stderr=log)
