@@ -331,6 +331,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 8));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 9));
     }
 }
