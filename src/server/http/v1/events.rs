@@ -77,6 +77,10 @@ pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Respon
 }
 
 /// How a stream begins.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "there is one for each request, and it is taken apart at once"
+)]
 enum Start {
     Events(Bytes, RangeReader),
     /// The client has all that it asked for.

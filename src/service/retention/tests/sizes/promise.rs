@@ -138,7 +138,7 @@ impl Model {
                     self.enforce_and_check(&mut partition);
                 }
             }
-            Step::Seal => drop(partition.log.seal().unwrap()),
+            Step::Seal => partition.log.seal().unwrap(),
             Step::Compress => partition.pack(false),
             Step::Rest => {
                 partition.log.seal().unwrap();
