@@ -275,6 +275,9 @@ fn run_rounds(setup: Setup) {
         Setup::SmallDisk => "--segment-bytes 8KiB",
     };
     run.place.run(&format!("logs create {LOG} --compact --compress {limits}")).success();
+    if setup == Setup::TinyLimit {
+        run.append(10);
+    }
     for number in 0..n_rounds {
         run.round(number);
         if number % 8 == 2 {
