@@ -100,14 +100,21 @@ impl Cluster {
             let is_fenced = |server: &&ServerInfo| {
                 server.problem.as_ref().is_some_and(|problem| problem.contains("replace"))
             };
+            // The status advises to replace a fenced node only once the leader reaches the other voters again.
+            let must_stay = |server: &ServerInfo| {
+                server
+                    .problem
+                    .as_ref()
+                    .is_some_and(|it| it.contains("fenced") && it.contains("keep its directory"))
+            };
             let learner = all.iter().find(|server| server.role == ServerRole::Learner);
             match (learner, all.len()) {
                 (Some(_), 1) => Some(Repair::Vote(ClusterChange::Add((*name).to_owned()))),
                 (Some(_), _) => Some(Repair::Vote(ClusterChange::Replace((*name).to_owned()))),
                 // For some seconds the leader still lists a voter whose disk was lost, or replaced by an older one.
-                (None, 1) if !all.iter().any(is_fenced) => {
-                    (self.own_id(name) != Some(all[0].id)).then_some(Repair::Wait)
-                }
+                (None, 1) if !all.iter().any(is_fenced) => (self.own_id(name) != Some(all[0].id)
+                    || must_stay(all[0]))
+                .then_some(Repair::Wait),
                 (None, _) => Some(Repair::EmptyDisk(name)),
             }
         });
