@@ -12,7 +12,7 @@ use std::time::Duration;
 
 pub(crate) use self::finding::Finding;
 pub(crate) use self::scrub_state::{Position, ScrubState};
-pub(crate) use self::waits::{Wait, Waits};
+pub(crate) use self::waits::{RequestWait, Waits};
 use crate::locks::Mutex;
 use crate::log::LogName;
 use crate::telemetry::{DamageStats, HealthStats, Metrics};

@@ -43,7 +43,9 @@ impl Frontend {
         rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
         let (reply, outcome) = oneshot::channel();
         let deadline = Submission::deadline();
-        self.queue.send(Submission { request, deadline, reply: router::Reply::Change(reply) })?;
+        let reply = router::Reply::Change(reply);
+        let wait = self.state.vitals.waits.begin_request();
+        self.queue.send(Submission { request, deadline, reply, _wait: wait })?;
         Ok(outcome.await.unwrap_or(Outcome::Unknown))
     }
 

@@ -135,7 +135,8 @@ impl LocalCopy for ClusterLog {
         let log = (self.log.name.clone(), self.log.id);
         let request = Arc::new(Request::Append { log, append });
         let reply = Reply::Append(ticket, self.meter.clone());
-        queue.send(Submission { request, deadline, reply })?;
+        let wait = self.frontend.state.vitals.waits.begin_request();
+        queue.send(Submission { request, deadline, reply, _wait: wait })?;
         Ok(pending)
     }
 

@@ -122,6 +122,7 @@ impl Frontend {
         if self.state.is_removed() {
             return Err(ServiceError::Failed(LogError::Removed));
         }
+        let _wait = self.state.vitals.waits.begin_request();
         let rejection = self.health.borrow().rejection.clone();
         match rejection {
             Some(rejection) if rejection::is_final(&rejection) => Err(rejection),

@@ -20,6 +20,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::Request;
 use crate::log::{Appended, Durability, LogError};
+use crate::service::vitals::RequestWait;
 use crate::service::{AppendSpan, AppendStats, Meter, Receipt, Ticket};
 use crate::telemetry::TraceContext;
 
@@ -43,6 +44,8 @@ pub(crate) struct Submission {
     /// When it stops waiting for a leader.
     pub(crate) deadline: Instant,
     pub(crate) reply: Reply,
+    /// Shows the request in the status if it hangs in spite of all deadlines.
+    pub(crate) _wait: RequestWait,
 }
 
 /// Where an outcome goes.
@@ -289,7 +292,9 @@ mod tests {
             });
             let deadline = Submission::deadline();
             let reply = Reply::Append(ticket, Meter::default());
-            queue.send(Submission { request, deadline, reply }).expect("an open queue");
+            queue
+                .send(Submission { request, deadline, reply, _wait: <_>::default() })
+                .expect("an open queue");
             responses.push(pending);
         }
         responses

@@ -207,6 +207,8 @@ impl Calls {
             address: client.address.map(|address| address.0),
             certificate: client.certificate.as_ref(),
         };
+        // Checking a password or an ACL may have to wait for its turn.
+        let _wait = self.logs.vitals.waits.begin_request();
         let caller = self.admission.admit(needed, name.as_deref(), remote, request);
         let caller = caller.map_err(|denial| match denial {
             Denial::Refused(refusal) => reject(access::status(&refusal)),

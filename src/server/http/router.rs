@@ -177,6 +177,8 @@ fn admit(
         address: client.address.map(|address| address.0),
         certificate: client.certificate.as_ref(),
     };
+    // Checking a password or an ACL may have to wait for its turn.
+    let _wait = app.logs.vitals.waits.begin_request();
     let caller = app.admission.admit(access, name.as_deref(), remote, request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;

@@ -20,7 +20,7 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
 pub(crate) use crate::service::kafka_settings::topic_settings::TopicDefaults;
-use crate::service::vitals::Wait;
+use crate::service::vitals::RequestWait;
 use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::NONE;
@@ -193,10 +193,7 @@ impl Broker {
     }
 
     /// Counts a request as waiting until the result is dropped, so that the status shows it if it hangs.
-    pub(super) fn begin_wait(&self) -> Wait {
-        self.logs
-            .vitals
-            .waits
-            .begin("a request of a Kafka client hangs: see its log, and restart it")
+    pub(super) fn begin_wait(&self) -> RequestWait {
+        self.logs.vitals.waits.begin_request()
     }
 }

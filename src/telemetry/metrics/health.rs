@@ -43,7 +43,7 @@ impl Collector for HealthCollector {
         for (name, help, value) in [
             (
                 "proglog_longest_wait_seconds",
-                "For how long clients have been waiting for a connection, a thread or a node's disk",
+                "For how long clients have been waiting for a connection or a response",
                 stats.longest_wait.as_secs(),
             ),
             (
