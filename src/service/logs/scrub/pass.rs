@@ -98,7 +98,11 @@ impl Scrub<'_> {
             }
         });
         self.pacer.save();
-        tracing::info!("the scrub has finished a pass");
+        if state.progress().has_skipped {
+            tracing::warn!("the scrub has ended a pass without checking all logs");
+        } else {
+            tracing::info!("the scrub has finished a pass");
+        }
         ControlFlow::Continue(())
     }
 
