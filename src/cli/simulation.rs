@@ -1,10 +1,11 @@
-//! Joins a simulated node and its listener for Kafka's clients, as `serve` does, for the project's own tests.
+//! What `serve` does for a real node, for the simulated ones of the project's own tests.
 
 use std::io;
 
 use turmoil::net::TcpListener;
 
 use crate::cluster::Node;
+use crate::log::UnsafeRemoval;
 use crate::server;
 use crate::service::LogRegistry;
 
@@ -19,4 +20,10 @@ pub fn serve_kafka(
     let logs = LogRegistry::starting(<_>::default(), true);
     logs.open_all(node.log(), node.logs().service());
     server::simulation::serve_kafka(listener, logs)
+}
+
+/// Says why a safety check has kept records from being removed, if that has happened on any node.
+#[must_use]
+pub fn failed_safety_check() -> Option<String> {
+    UnsafeRemoval::first_reported().map(|failure| failure.to_string())
 }

@@ -14,7 +14,7 @@ pub(crate) use self::finding::Finding;
 pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{RequestWait, Waits};
 use crate::locks::Mutex;
-use crate::log::LogName;
+use crate::log::{LogName, UnsafeRemoval};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::v1::{DamagedFile, ServerHealth};
 
@@ -42,7 +42,12 @@ pub(crate) struct Vitals {
 impl Vitals {
     /// The problems other than damage, each with advice.
     pub(crate) fn problems(&self) -> Vec<String> {
-        self.waits.problem().into_iter().chain(self.certificate_problem.lock().clone()).collect()
+        // A process may embed several servers, and the failure doesn't say whose it is.
+        let removal = UnsafeRemoval::first_reported().filter(|_| self.scrub.is_some());
+        let removal =
+            removal.map(|failure| format!("{failure}: please report it with this node's log"));
+        let certificate = self.certificate_problem.lock().clone();
+        [self.waits.problem(), certificate, removal].into_iter().flatten().collect()
     }
 
     /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
@@ -88,6 +93,7 @@ impl Vitals {
         metrics.watch_health(move || HealthStats {
             longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
+            has_failed_safety_check: UnsafeRemoval::first_reported().is_some(),
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),
             n_scrubbed_bytes: scrub.n_read_bytes(),

@@ -2,6 +2,7 @@
 
 use std::process::{Child, Command, Stdio};
 
+use proglog::cli::simulation::failed_safety_check;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
@@ -107,6 +108,7 @@ fn one_simulation() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         report(panic);
+        failed_safety_check().inspect(|cause| eprintln!("Before that, {cause}"));
         std::process::exit(1);
     }));
     let (_, run) = SIMULATIONS.iter().find(|(known, _)| *known == name).expect("a simulation");
@@ -114,4 +116,6 @@ fn one_simulation() {
         Ok(summary) => note(&format!("{name}: {summary}")),
         Err(error) => panic!("{error}"),
     }
+    // The oracles miss a wrong removal if the program has prevented it.
+    assert_eq!(failed_safety_check(), None);
 }

@@ -62,6 +62,7 @@ impl NewPack {
 
     /// The error if this pack must not replace its inputs.
     pub(in crate::log) fn rejected(&self, failure: UnsafeRemoval) -> LogError {
+        failure.report();
         LogError::io("replace", &self.dir.store_path(self.head().base), io::Error::other(failure))
     }
 

@@ -175,6 +175,7 @@ impl Replica {
         let is_covered =
             self.durable().logs.get(&log.id).is_some_and(|it| before <= it.extent.lowest);
         if let Err(failure) = check_removal(is_covered, "the node's checkpoint still has them") {
+            failure.report();
             tracing::error!(log = log.name.as_str(), "{failure}");
             return Ok(());
         }

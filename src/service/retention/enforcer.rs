@@ -11,6 +11,9 @@ use crate::text::time::now_us;
 /// The time between two calls of [`RetentionEnforcer::tick`].
 pub(crate) const TICK: Duration = Duration::from_secs(1);
 
+/// One safety check may fail without a bug, if the packer has shrunk a segment since the size rule has counted it.
+const N_FAILURES_TO_REPORT: u64 = 2;
+
 /// A log whose old segments may be removed.
 pub(crate) trait RetainedLog {
     /// The segments that are still kept.
@@ -75,8 +78,8 @@ pub(crate) struct RetentionEnforcer {
     last_check: Option<(Instant, Retention, Option<Offset>)>,
     /// [`KeepFrom::for_size`] at the last check.
     last_for_size: Offset,
-    /// Whether the last removal has failed its safety check, which is logged once.
-    has_failed_check: bool,
+    /// How many removals in a row have failed their safety check.
+    n_failed_checks: u64,
     /// The log start offset after the latest removal.
     pub(crate) removed_to: Offset,
 }
@@ -91,7 +94,7 @@ impl Default for RetentionEnforcer {
             started: Instant::now(),
             last_check: None,
             last_for_size: Offset(0),
-            has_failed_check: false,
+            n_failed_checks: 0,
             removed_to: Offset(0),
         }
     }
@@ -171,14 +174,15 @@ impl RetentionEnforcer {
         let check = |start| retention.check_start(&kept, now_us, start);
         let mut new_start = start_for(keep_from.for_size);
         let failure = new_start.and_then(|start| check(start).err());
+        self.n_failed_checks = if failure.is_some() { self.n_failed_checks + 1 } else { 0 };
         if let Some(failure) = failure {
-            if !self.has_failed_check {
+            if self.n_failed_checks == N_FAILURES_TO_REPORT {
+                failure.report();
                 tracing::error!("retention is held up: {failure}");
             }
             // The limit of age still applies if only that of size is at fault.
             new_start = start_for(Offset(0)).filter(|start| check(*start).is_ok());
         }
-        self.has_failed_check = failure.is_some();
         if let Some(new_start) = new_start {
             let lowest = log.truncate_before(new_start)?;
             self.removed_to = lowest;

@@ -13,6 +13,7 @@ use super::collectors::{Probe, counter, family, gauge};
 pub(crate) struct HealthStats {
     pub(crate) longest_wait: Duration,
     pub(crate) is_peer_certificate_rejected: bool,
+    pub(crate) has_failed_safety_check: bool,
     pub(crate) scrub_interval: Duration,
     /// The time since 1970.
     pub(crate) scrub_completed: Duration,
@@ -50,6 +51,11 @@ impl Collector for HealthCollector {
                 "proglog_peer_tls_cert_rejected",
                 "1 if peers with this node's CAs would reject its certificate",
                 stats.is_peer_certificate_rejected.into(),
+            ),
+            (
+                "proglog_safety_check_failed",
+                "1 if a safety check has kept records from being removed since the start",
+                stats.has_failed_safety_check.into(),
             ),
             (
                 "proglog_scrub_interval_seconds",

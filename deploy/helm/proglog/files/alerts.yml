@@ -59,6 +59,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} hasn't verified all of its records for two intervals of its scrub"
           description: "Its log names the logs that it can't check. If there are none, --scrub-interval is too short for its data."
+      - alert: ProglogSafetyCheckFailed
+        expr: proglog_safety_check_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A safety check has kept {{ $labels.instance }} from removing records"
+          description: "No record is lost, but a log may outgrow its limits. Please report this as a bug, with the server's log."
       - alert: ProglogClientsWait
         expr: proglog_longest_wait_seconds >= 30
         labels: {severity: critical}

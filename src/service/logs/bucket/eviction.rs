@@ -172,6 +172,7 @@ async fn evict_log(
     before: Offset,
 ) -> Result<LogEviction, ServiceError> {
     if let Err(failure) = check_eviction(context, manifest, log.1, before) {
+        failure.report();
         return Ok(LogEviction::Failed(failure.to_string()));
     }
     match context.logs.backend.evict(context.term, log, before).await {
