@@ -14,10 +14,18 @@ pub(crate) fn counted(number: u64, noun: &str) -> String {
 
 /// `topic a`, `topics a and b`, `topics a, b, c and 997 more`. `None` if there are no names.
 pub(crate) fn named(noun: &str, names: &[impl AsRef<str>]) -> Option<String> {
-    const MAX_NAMED: usize = 3;
+    named_up_to(noun, names, 3)
+}
+
+/// Like [`named`], with up to `max_named` names.
+pub(crate) fn named_up_to(
+    noun: &str,
+    names: &[impl AsRef<str>],
+    max_named: usize,
+) -> Option<String> {
     let word = |name: &str| if name.is_empty() { "\"\"".to_owned() } else { name.to_owned() };
-    let mut words = Vec::from_iter(names.iter().take(MAX_NAMED).map(|name| word(name.as_ref())));
-    words.extend((names.len() > MAX_NAMED).then(|| format!("{} more", names.len() - MAX_NAMED)));
+    let mut words = Vec::from_iter(names.iter().take(max_named).map(|name| word(name.as_ref())));
+    words.extend((names.len() > max_named).then(|| format!("{} more", names.len() - max_named)));
     let last = words.pop()?;
     Some(match words.is_empty() {
         true => format!("{noun} {last}"),

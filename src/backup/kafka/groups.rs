@@ -42,6 +42,27 @@ pub(super) fn with_offsets(
     Ok(logs)
 }
 
+/// Names each group whose members can't go on with the copy as they are. A share group doesn't show its topics, so
+/// this is done whichever topics are selected.
+pub(super) fn note_protocols(groups: &Groups, notes: &mut Notes) {
+    for group in &groups.groups {
+        let text = match &*group.group_type {
+            "" | "classic" | "consumer" => continue,
+            "share" => "proglog has no share groups, so the position isn't copied. \
+                        Let the consumers finish in Kafka, and change them to use a consumer group"
+                .to_owned(),
+            "streams" => "proglog doesn't have group.protocol=streams. \
+                          Set group.protocol=classic, which goes on at the copied offsets"
+                .to_owned(),
+            other => format!(
+                "proglog has no groups of the type {other}, so only committed offsets are copied. \
+                 Change the members to use a consumer group"
+            ),
+        };
+        notes.of_each_group(&group.name, &text);
+    }
+}
+
 /// The failure to report if some groups couldn't be read. Their cursors stay as they are.
 pub(super) fn failure(groups: &Groups) -> Option<BackupError> {
     let failed =
@@ -136,7 +157,7 @@ fn cursor_for(
     if GroupChange::check_name(group).is_err() {
         let text = "the offsets aren't copied, because a group's name needs 1 to 255 bytes without \
                     control characters, and can't be a reserved one";
-        notes.of_group(group, text);
+        notes.of_each_group(group, text);
         return None;
     }
     let offset = Offset(committed.offset).min(end);

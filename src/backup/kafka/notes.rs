@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::backup::observer::Observer;
-use crate::text::words::named;
+use crate::text::words::{named, named_up_to};
 
 /// The notes of a whole run.
 #[derive(Default)]
@@ -16,6 +16,8 @@ pub(super) struct Notes {
 struct Subjects {
     known: BTreeSet<String>,
     unprinted: Vec<String>,
+    /// Whether the note has all names, and not only the first few.
+    names_all: bool,
 }
 
 impl Notes {
@@ -27,11 +29,17 @@ impl Notes {
         self.add("group", group, text.into());
     }
 
-    fn add(&mut self, noun: &'static str, name: &str, text: String) {
+    /// Like [`Notes::of_group`], for a note that names all its groups, because someone has to act on each.
+    pub(super) fn of_each_group(&mut self, group: &str, text: &str) {
+        self.add("group", group, text.to_owned()).names_all = true;
+    }
+
+    fn add(&mut self, noun: &'static str, name: &str, text: String) -> &mut Subjects {
         let subjects = self.subjects.entry((noun, text)).or_default();
         if subjects.known.insert(name.to_owned()) {
             subjects.unprinted.push(name.to_owned());
         }
+        subjects
     }
 
     /// Passes on what was added since the last call, and wasn't passed on before.
@@ -42,7 +50,12 @@ impl Notes {
     pub(super) fn take(&mut self) -> Vec<String> {
         let notes = self.subjects.iter_mut().filter_map(|((noun, text), subjects)| {
             let names = std::mem::take(&mut subjects.unprinted);
-            Some(format!("{}: {text}", named(noun, &names)?))
+            let names = if subjects.names_all {
+                named_up_to(noun, &names, usize::MAX)
+            } else {
+                named(noun, &names)
+            };
+            Some(format!("{}: {text}", names?))
         });
         notes.collect()
     }

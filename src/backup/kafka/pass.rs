@@ -115,6 +115,7 @@ impl<'a> KafkaPass<'a> {
                 KafkaCopyError::OtherCluster { own_id, id: listing.cluster_id, backup }.into()
             );
         }
+        groups::note_protocols(&self.source.groups, &mut self.notes);
         self.make_way(&mut listing, outcome)?;
         let catalog = session.own(session.backup.catalog())?;
         let partitions =

@@ -62,7 +62,8 @@ async fn groups_at(brokers: &Brokers, broker: &Address) -> Result<Vec<Group>, Ka
             // The broker's other groups would fail in the same way, each perhaps after a timeout.
             Err(error) if error.is_transient() => return Err(error),
             Err(error) => {
-                groups.push(Group { name: listed.name, error: Some(error), ..Group::default() });
+                let ListedGroup { name, group_type, .. } = listed;
+                groups.push(Group { name, group_type, error: Some(error), ..Group::default() });
             }
         }
     }
@@ -79,8 +80,9 @@ async fn details(
     let n_members = count_members(brokers, broker, listed).await?;
     let offsets = offsets(brokers, broker, &listed.name).await?;
     let name = listed.name.clone();
+    let group_type = listed.group_type.clone();
     match n_members {
-        Some(n_members) => Ok(Some(Group { name, n_members, offsets, error: None })),
+        Some(n_members) => Ok(Some(Group { name, group_type, n_members, offsets, error: None })),
         None if offsets.is_empty() => Ok(None),
         None => Err(unavailable(format!("the group {name} is changing its protocol"))),
     }
@@ -93,7 +95,7 @@ async fn count_members(
     listed: &ListedGroup,
 ) -> Result<Option<usize>, KafkaError> {
     let group = &listed.name;
-    let described = match listed.group_type.to_ascii_lowercase().as_str() {
+    let described = match listed.group_type.as_str() {
         _ if listed.state == "Empty" => return Ok(Some(0)),
         "" | "classic" => brokers.ask(broker, &DescribeGroups { group }).await?,
         "consumer" => brokers.ask(broker, &ConsumerGroupDescribe { group }).await?,

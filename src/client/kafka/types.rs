@@ -78,6 +78,8 @@ pub(crate) struct Groups {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Group {
     pub(crate) name: String,
+    /// `classic`, `consumer`, `share`, `streams` or a later type, in lower case. Empty before Kafka 3.8.
+    pub(crate) group_type: String,
     /// The members of a share group or a streams group aren't counted: this is 1 if it has any.
     pub(crate) n_members: usize,
     /// Ordered by partition. Kafka leaves out the topics that its ACL doesn't let the user describe.

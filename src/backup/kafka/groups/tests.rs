@@ -66,3 +66,19 @@ fn offsets_that_would_overfill_the_catalog_are_rejected() {
     let copied = with_offsets(logs, &listed(groups), &Catalog::default(), &mut Notes::default());
     assert_eq!(copied.unwrap_err().code(), "catalog_full");
 }
+
+#[test]
+fn each_group_whose_protocol_is_missing_is_named_once_and_keeps_its_offsets() {
+    let types =
+        ["", "classic", "consumer", "streams", "future", "share", "share", "share", "share"];
+    let groups = listed(Vec::from_iter(types.iter().enumerate().map(|(number, group_type)| {
+        Group { group_type: (*group_type).to_owned(), ..group(&format!("g{number}"), 7, "") }
+    })));
+    let mut notes = Notes::default();
+    for expected in [&["group g3", "group g4", "groups g5, g6, g7 and g8"][..], &[]] {
+        note_protocols(&groups, &mut notes);
+        let lines = notes.take();
+        assert_eq!(Vec::from_iter(lines.iter().filter_map(|it| it.split(':').next())), expected);
+    }
+    assert_eq!(copy(&empty_log(), &groups, 0).cursors().count(), types.len());
+}

@@ -14,7 +14,7 @@ pub(crate) struct ListedGroup {
     pub(crate) name: String,
     /// Empty before Kafka 2.6.
     pub(crate) state: String,
-    /// `classic`, `consumer`, `share` or `streams`, in any case. Empty before Kafka 3.8.
+    /// `classic`, `consumer`, `share` or `streams`, in lower case. Empty before Kafka 3.8.
     pub(crate) group_type: String,
 }
 
@@ -41,7 +41,7 @@ impl Query for ListGroups {
             Ok(ListedGroup {
                 name,
                 state: r.since(4, Reader::string)?,
-                group_type: r.since(5, Reader::string)?,
+                group_type: r.since(5, Reader::string)?.to_ascii_lowercase(),
             })
         };
         Ok((r.i16()?, r.array(group)?))
