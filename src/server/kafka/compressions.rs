@@ -30,7 +30,7 @@ impl Compressions {
         Compressions { permits: Arc::clone(permits), planned: Vec::new(), started: JoinSet::new() }
     }
 
-    /// Notes that the partition at this position of the response is to be compressed.
+    /// Notes that the partition at this position of the results is to be compressed.
     pub(super) fn plan(&mut self, position: usize, codec: BatchCodec) {
         self.planned.push((position, codec));
     }

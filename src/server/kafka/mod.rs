@@ -14,6 +14,7 @@
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
 //! fencing         rejects the requests of zombies, and those that a newer connection has overtaken
+//! read_order      gives each partition its turn in the fetches of a connection
 //! watched         remembers the partitions that a connection fetches, between its requests
 //! decompressor    decompresses produced batches on all cores
 //! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
@@ -49,6 +50,7 @@ mod groups;
 mod login;
 mod partition_read;
 mod producer_codecs;
+mod read_order;
 mod security;
 mod unacknowledged;
 mod watched;

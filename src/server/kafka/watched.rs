@@ -19,6 +19,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use super::call::{Call, partition_entry};
+use super::read_order::ReadOrder;
 use crate::log::{Catalog, Offset};
 use crate::server::admission::Action;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
@@ -45,6 +46,8 @@ pub(super) struct Watched {
     /// The catalog against which the entries were last checked.
     catalog: Weak<Catalog>,
     memory: Reservation,
+    /// This outlasts the entries, since it isn't merely a cache.
+    pub(super) order: ReadOrder,
 }
 
 struct Entry {
@@ -108,7 +111,7 @@ impl Watched {
             Arc::as_ptr(catalog) == self.catalog.as_ptr() || self.agrees_with(call, catalog)
         };
         if self.entries.len() > 2 * n_partitions || !catalog.as_ref().is_some_and(is_current) {
-            *self = Watched::default();
+            self.drop_entries();
         }
         self.catalog = catalog.as_ref().map(Arc::downgrade).unwrap_or_default();
     }
@@ -166,7 +169,11 @@ impl Watched {
         let fits =
             budget.resize(&mut self.memory, n_bytes).is_ok() && self.memory.n_bytes() == n_bytes;
         if !fits || self.numbers.is_empty() {
-            *self = Watched::default();
+            self.drop_entries();
         }
+    }
+
+    fn drop_entries(&mut self) {
+        *self = Watched { order: std::mem::take(&mut self.order), ..Watched::default() };
     }
 }

@@ -1,7 +1,11 @@
 //! Fetches on one connection, which keeps their logs and waiters between requests.
 
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::{FetchRequest, MetadataRequest};
+
 use crate::broker::support::{Broker, TOPIC};
-use crate::kafka::{Batch, Connection, Outcome, Record, code};
+use crate::broker::wire::{Wire, only, text};
+use crate::kafka::{Batch, Connection, Outcome, Record, code, decode};
 
 fn produce(connection: &mut Connection, value: &[u8]) -> i64 {
     connection.produce(TOPIC, &Batch::of(&[Record::of(value)]).encode()).expect("stored")
@@ -38,4 +42,68 @@ fn a_connection_sees_that_its_topic_was_deleted_or_created_again() {
     assert_eq!(offsets(consumer.fetch(TOPIC, 0)), [0]);
     admin.delete_topic(TOPIC).expect("deleted");
     assert_eq!(consumer.fetch(TOPIC, 1).err(), Some(code::UNKNOWN_TOPIC_OR_PARTITION));
+}
+
+/// Fetches partition 0 of each topic from its start, and returns how many records each has got.
+fn counts(
+    wire: &Wire,
+    names: &[&str],
+    max_bytes: i32,
+    partition_bytes: i32,
+) -> Vec<Outcome<usize>> {
+    let partition = FetchPartition::default().with_partition_max_bytes(partition_bytes);
+    let topics = names.iter().map(|name| {
+        FetchTopic::default().with_topic(text(name)).with_partitions(vec![partition.clone()])
+    });
+    let request = FetchRequest::default().with_max_bytes(max_bytes).with_topics(topics.collect());
+    let topics = wire.call(&request).responses;
+    assert_eq!(Vec::from_iter(topics.iter().map(|it| it.topic.as_str())), names);
+    let counts = topics.iter().map(|topic| only(&topic.partitions)).map(|it| match it.error_code {
+        0 => Ok(decode(it.records.as_deref().unwrap_or_default()).len()),
+        code => Err(code),
+    });
+    counts.collect()
+}
+
+#[test]
+fn each_partition_gets_its_turn_beside_a_backlog() {
+    let broker = Broker::start();
+    let mut admin = broker.connect();
+    // A few records of `small` fit behind those of `a` or `b`, and one of `huge` exceeds all limits.
+    let topics = [("a", 3000, 3), ("b", 3000, 3), ("small", 200, 30), ("huge", 20_000, 1)];
+    for (name, n_bytes, _) in topics {
+        admin.create_topic(name, 1, &[]).expect("created");
+        let records = vec![Record::of(&vec![0; n_bytes]); 40];
+        admin.produce(name, &Batch::of(&records).encode()).expect("stored");
+    }
+    for (max_bytes, rotation) in [(10_000, 0), (10_000, 1), (10_000, 3), (1 << 20, 0)] {
+        let wire = Wire::new(broker.connect(), 12);
+        let mut order = topics;
+        let mut starved = topics.to_vec();
+        for _ in topics {
+            let fetched = counts(&wire, &order.map(|(name, ..)| name), max_bytes, 10_000);
+            for (topic @ (.., n_fitting), n_records) in order.into_iter().zip(fetched) {
+                starved.retain(|it| *it != topic || n_records.expect("no error") < n_fitting);
+            }
+            order.rotate_left(rotation);
+            assert_eq!(counts(&wire, &[TOPIC], max_bytes, 10_000), [Ok(0)]);
+        }
+        assert!(starved.is_empty(), "{starved:?} starve at {max_bytes} bytes, rotation {rotation}");
+    }
+}
+
+#[test]
+fn the_id_of_a_topic_serves_as_its_name_unless_another_topic_has_that_name() {
+    let broker = Broker::start();
+    let mut admin = broker.connect();
+    produce(&mut admin, b"old");
+    let wire = Wire::new(broker.connect(), 12);
+    let metadata = wire.call(&MetadataRequest::default().with_topics(None));
+    let id = &*only(&metadata.topics).topic_id.to_string();
+    assert_eq!(counts(&wire, &[id], 1000, 1000), [Ok(1)]);
+    admin.create_topic(id, 1, &[]).expect("created");
+    assert_eq!(counts(&wire, &[id], 1000, 1000), [Ok(0)]);
+    admin.delete_topic(id).and_then(|()| admin.delete_topic(TOPIC)).expect("deleted");
+    admin.create_topic(TOPIC, 1, &[]).expect("created");
+    assert_eq!(counts(&wire, &[id], 1000, 1000), [Err(code::UNKNOWN_TOPIC_OR_PARTITION)]);
 }

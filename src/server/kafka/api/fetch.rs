@@ -3,6 +3,7 @@
 //! A fetch is served in these steps:
 //!
 //! 1. The logs of its partitions are looked up in [`Watched`], which remembers them from the connection's last fetch.
+//!    Those that earlier responses had no room for are put first.
 //! 2. All partitions are read, and memory for the response is reserved. This is called an attempt. If the node's state
 //!    changes meanwhile, as when it stops leading, the attempt begins again.
 //! 3. The attempt is compressed and sent if it has at least `min_bytes` of records, if the wait is over, or if waiting
@@ -22,7 +23,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::log::{BatchCodec, Offset};
+use super::topic_ids::with_names;
+use crate::log::{BatchCodec, LogId, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::broker::Broker;
 use crate::server::kafka::call::{Call, Resource};
@@ -56,6 +58,10 @@ const ACCUMULATION: Duration = Duration::from_millis(25);
 const PARTITION_BYTES: usize = 48;
 
 struct Partition {
+    /// The index of its topic in the request.
+    topic: usize,
+    /// Its index among all partitions of the request, and so of the response.
+    place: usize,
     request: FetchPartition,
     log: Result<WatchedLog, Failure>,
 }
@@ -63,6 +69,8 @@ struct Partition {
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
 struct Attempt<'a> {
     fetch: &'a Fetch,
+    /// The topics of the request, by their real names.
+    topics: &'a Topics<FetchPartition>,
     /// The limit on `n_bytes`.
     max_bytes: usize,
     /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
@@ -81,7 +89,10 @@ struct Attempt<'a> {
     awaited: Vec<(usize, Offset)>,
     /// The downloads of evicted records, for which the fetch can wait, too.
     downloads: Vec<Arrival>,
-    /// The result for each partition, in the order of the request.
+    /// The logs that have had their turn, and those whose records were left out for the sake of other partitions.
+    served: Vec<LogId>,
+    passed_over: Vec<LogId>,
+    /// The result for each partition, in the order in which they were read.
     found: Vec<Result<Found, Failure>>,
     compressions: Compressions,
 }
@@ -100,18 +111,13 @@ pub(super) async fn fetch(
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
     let mut node = call.set.backend.watch_state();
-    let mut logs = watched.resolve(call, &request.topics).await.into_iter();
-    let mut topics = Vec::with_capacity(request.topics.len());
-    for (name, requests) in &request.topics {
-        let found = requests.iter().zip(logs.by_ref());
-        let partitions = found.map(|(&request, log)| Partition { request, log });
-        topics.push((name.clone(), Vec::from_iter(partitions)));
-    }
+    let topics = &*with_names(call, &request.topics);
+    let partitions = partitions_in_turn(call, topics, watched).await;
     let mut may_wait = true;
     loop {
         let (attempt, memory) = tokio::select! {
             biased;
-            attempted = attempt(call, request, &topics, out.version) => attempted?,
+            attempted = attempt(call, request, topics, &partitions, out.version) => attempted?,
             // An attempt may be waiting for other nodes. The next one tells the client if this node no longer leads.
             _ = node.changed() => continue,
         };
@@ -121,13 +127,14 @@ pub(super) async fn fetch(
             compressions.finish(&mut found).await.ok()?;
             call.broker.fetched.in_stored_batches.inc_by(attempt.n_stored_records);
             call.broker.fetched.in_built_batches.inc_by(attempt.n_built_records);
-            write_response(out, request, &topics, found);
+            watched.order.note_response(partitions.len(), &attempt.served, &attempt.passed_over);
+            write_response(out, request, &partitions, found);
             return Some(memory);
         }
         // A response with records isn't kept during the wait, because other fetches may need its memory.
         let unchanged = Some(found).filter(|_| n_bytes == 0).map(|found| {
             let mut response = out.clone();
-            write_response(&mut response, request, &topics, found);
+            write_response(&mut response, request, &partitions, found);
             response
         });
         drop((compressions, memory));
@@ -147,20 +154,39 @@ pub(super) async fn fetch(
     }
 }
 
+/// Looks up the partitions of a request, and returns them in the order in which they are to be read.
+async fn partitions_in_turn(
+    call: &Call<'_>,
+    topics: &Topics<FetchPartition>,
+    watched: &mut Watched,
+) -> Vec<Partition> {
+    let mut logs = watched.resolve(call, topics).await.into_iter();
+    let mut partitions = Vec::with_capacity(logs.len());
+    for (topic, (_, requests)) in topics.iter().enumerate() {
+        for (&request, log) in requests.iter().zip(logs.by_ref()) {
+            partitions.push(Partition { topic, place: partitions.len(), request, log });
+        }
+    }
+    partitions
+        .sort_by_cached_key(|it| it.log.as_ref().ok().map(|(_, log)| watched.order.rank(log.id)));
+    partitions
+}
+
 /// Reads the records for a response of this version, and reserves their memory. Returns `None` if there is none.
 async fn attempt<'a>(
     call: &Call<'a>,
     fetch: &'a Fetch,
-    topics: &Topics<Partition>,
+    topics: &'a Topics<FetchPartition>,
+    partitions: &[Partition],
     version: i16,
 ) -> Option<(Attempt<'a>, ResponseReservation)> {
     let broker = call.broker;
     let read = || async {
-        let mut attempt = Attempt::new(broker, fetch);
-        attempt.read_all(call, topics, version).await;
+        let mut attempt = Attempt::new(broker, fetch, topics);
+        attempt.read_all(call, partitions, version).await;
         Ok(attempt)
     };
-    let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(topics);
+    let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(fetch);
     broker.response_budget.read(None, read, n_bytes).await.ok()
 }
 
@@ -184,10 +210,15 @@ async fn wait_for_any(
 }
 
 impl<'a> Attempt<'a> {
-    fn new(broker: &'a Broker, fetch: &'a Fetch) -> Attempt<'a> {
+    fn new(
+        broker: &'a Broker,
+        fetch: &'a Fetch,
+        topics: &'a Topics<FetchPartition>,
+    ) -> Attempt<'a> {
         let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
         Attempt {
             fetch,
+            topics,
             max_bytes: max_bytes.min(broker.response_budget.room()),
             n_bytes: 0,
             skipped_bytes: 0,
@@ -198,6 +229,8 @@ impl<'a> Attempt<'a> {
             is_full: false,
             awaited: Vec::new(),
             downloads: Vec::new(),
+            served: Vec::new(),
+            passed_over: Vec::new(),
             found: Vec::with_capacity(fetch.topics.iter().map(|(_, it)| it.len()).sum()),
             compressions: Compressions::new(&broker.compressions),
         }
@@ -208,32 +241,33 @@ impl<'a> Attempt<'a> {
         self.is_final || self.n_bytes >= self.fetch.min_bytes.max(0) as usize
     }
 
-    /// Reads all partitions, in the order of the request. Compression begins once it is clear that they will be sent.
-    async fn read_all(&mut self, call: &Call<'_>, topics: &Topics<Partition>, version: i16) {
+    /// Reads all partitions. Compression begins once it is clear that they will be sent.
+    async fn read_all(&mut self, call: &Call<'_>, partitions: &[Partition], version: i16) {
         // While the request waited, leadership may have moved, or the permission may have been revoked.
         let is_leader = call.set.backend.leading_term().is_some();
         let catalog = call.set.backend.cached_catalog();
-        for (name, partitions) in topics {
+        let topics = Vec::from_iter(self.topics.iter().map(|(name, _)| {
             let topic = call.topic_name(name).ok();
             let topic = topic.filter(|topic| call.caller.may(topic, Action::Consume));
             let codec = topic.as_ref().and_then(|topic| catalog.as_ref()?.codec(topic));
-            let codec = codec.filter(|codec| call.codecs.allows(*codec, version));
-            for Partition { request, log } in partitions {
-                let read = match log {
-                    Ok(_) if topic.is_none() => Err(code::TOPIC_AUTHORIZATION_FAILED
-                        .because("the permission `consume` was revoked while the fetch waited")),
-                    Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
-                    Ok(log) => self.read_if_changed(log, request, codec).await,
-                    Err(failure) => Err(failure.clone()),
-                };
-                self.is_final |= read.is_err();
-                if let Some(codec) = codec {
-                    self.compressions.plan(self.found.len(), codec);
-                }
-                self.found.push(read);
-                if self.is_enough() {
-                    self.compressions.start(&mut self.found);
-                }
+            (topic.is_some(), codec.filter(|codec| call.codecs.allows(*codec, version)))
+        }));
+        for Partition { topic, request, log, .. } in partitions {
+            let (may_consume, codec) = topics[*topic];
+            let read = match log {
+                Ok(_) if !may_consume => Err(code::TOPIC_AUTHORIZATION_FAILED
+                    .because("the permission `consume` was revoked while the fetch waited")),
+                Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
+                Ok(log) => self.read_if_changed(log, request, codec).await,
+                Err(failure) => Err(failure.clone()),
+            };
+            self.is_final |= read.is_err();
+            if let Some(codec) = codec {
+                self.compressions.plan(self.found.len(), codec);
+            }
+            self.found.push(read);
+            if self.is_enough() {
+                self.compressions.start(&mut self.found);
             }
         }
     }
@@ -252,7 +286,11 @@ impl<'a> Attempt<'a> {
         // left out by a limit.
         let (info, end) = log.info_and_end();
         let bounds = Bounds::of(&info, end);
-        if (bounds.stable..=bounds.end).contains(&from) || self.is_full {
+        let is_at_end = (bounds.stable..=bounds.end).contains(&from);
+        if is_at_end || self.is_full {
+            if !is_at_end {
+                self.passed_over.push(log.id);
+            }
             self.awaited.push((*number, bounds.stable));
             return Ok((bounds, Fetched::nothing(from)));
         }
@@ -262,7 +300,14 @@ impl<'a> Attempt<'a> {
             self.downloads.push(download);
             return Ok((bounds, fetched));
         }
+        let had_all_room = self.room() >= own_limit.min(self.max_bytes);
         let fetched = self.count(fetched, from, info.next);
+        // The few records that fit into the rest of a response don't count as a turn.
+        if fetched.next >= info.next || (had_all_room && fetched.next > from) {
+            self.served.push(log.id);
+        } else {
+            self.passed_over.push(log.id);
+        }
         // These bounds are taken after the records, so that no record is past the reported stable offset.
         let (info, end) = log.info_and_end();
         let bounds = Bounds::of(&info, end);
@@ -323,25 +368,27 @@ impl<'a> Attempt<'a> {
 }
 
 /// An upper bound on the length of a response without its batches.
-fn bytes_of_fields(topics: &Topics<Partition>) -> usize {
-    topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
+fn bytes_of_fields(fetch: &Fetch) -> usize {
+    fetch.topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
 }
 
 /// Writes the body of a response into a buffer that is allocated once.
 fn write_response(
     out: &mut Writer,
     fetch: &Fetch,
-    topics: &Topics<Partition>,
+    partitions: &[Partition],
     found: Vec<Result<Found, Failure>>,
 ) {
     let batch_bytes: usize =
         found.iter().flatten().map(|(_, fetched)| fetched.batches.bytes.len()).sum();
-    out.bytes.reserve(batch_bytes + bytes_of_fields(topics));
-    out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(topics.len());
+    out.bytes.reserve(batch_bytes + bytes_of_fields(fetch));
+    out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(fetch.topics.len());
+    let mut found = Vec::from_iter(partitions.iter().map(|it| it.place).zip(found));
+    found.sort_unstable_by_key(|(place, _)| *place);
     let mut found = found.into_iter();
-    for (name, partitions) in topics {
-        out.string(name).count(partitions.len());
-        for (Partition { request, .. }, read) in partitions.iter().zip(found.by_ref()) {
+    for (name, requests) in &fetch.topics {
+        out.string(name).count(requests.len());
+        for (request, (_, read)) in requests.iter().zip(found.by_ref()) {
             out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
             write_partition(out, read.ok(), fetch.is_read_committed);
         }
