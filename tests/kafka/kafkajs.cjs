@@ -56,7 +56,8 @@ async function afterRetention() {
   await send(["kept"]);
   assert.deepStrictEqual(await consume(1, impatient), ["kept"]);
   await admin.resetOffsets({ groupId: "mailer", topic, earliest: true });
-  assert.strictEqual(await committed(), -1);
+  await admin.fetchOffsets({ groupId: "mailer", topics: [topic], resolveOffsets: true });
+  assert.strictEqual(await committed(), 2);
 }
 
 // A repair has discarded the offsets 2 and 3, the last ones.

@@ -13,6 +13,10 @@ const MAX_EPOCH: u16 = i16::MAX as u16 - 1;
 /// The epoch of an id that comes from a backup. No producer ever gets it. `backup/kept_ids.rs` says why.
 const RETIRED_EPOCH: u16 = MAX_EPOCH + 1;
 
+/// In [`TransactionState::previous`], this epoch says that a timeout has raised the current one. No producer ever gets
+/// it, so a release that doesn't know the mark keeps the producer fenced.
+const TIMEOUT_MARK_EPOCH: u16 = MAX_EPOCH + 2;
+
 /// One instance of a transactional producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerEpoch {
@@ -25,7 +29,7 @@ pub(crate) struct ProducerEpoch {
 pub(crate) struct TransactionState {
     pub(crate) producer: ProducerEpoch,
     /// The instance that has asked for the current epoch. If it asks again, that is a retry. If none has asked, this
-    /// may be the retired instance from before a restore.
+    /// may be the retired instance from before a restore, or the mark of a timeout.
     pub(crate) previous: Option<ProducerEpoch>,
     pub(crate) timeout_ms: u32,
     /// How the last transaction of this epoch has ended.
@@ -83,7 +87,7 @@ pub(crate) enum TransactionChange {
         outcome: TransactionOutcome,
     },
     /// Aborts the open transaction and fences its producer. A timeout names the start of the transaction that it
-    /// means, and does nothing to a later one.
+    /// means, and does nothing to a later one. Its producer may go on once it has given that transaction up.
     Abort {
         started_us: Option<u64>,
         new_producer_id: i64,
@@ -121,7 +125,34 @@ impl ProducerEpoch {
 impl TransactionState {
     /// The instance that stands for the id's producers from before a restore.
     pub(super) fn retired_producer(&self) -> Option<ProducerEpoch> {
-        [self.producer].into_iter().chain(self.previous).find(|producer| producer.is_retired())
+        match self.previous {
+            Some(ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }) if id != self.producer.id => {
+                Some(ProducerEpoch::retired(id))
+            }
+            previous => [self.producer].into_iter().chain(previous).find(|it| it.is_retired()),
+        }
+    }
+
+    /// The value of `previous` after a timeout. It keeps the producer id that would otherwise be forgotten: the current
+    /// one if that has no epochs left, or else the retired one.
+    pub(super) fn timeout_mark(&self) -> ProducerEpoch {
+        let id = match self.retired_producer() {
+            Some(retired) if self.producer.epoch < MAX_EPOCH => retired.id,
+            _ => self.producer.id,
+        };
+        ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }
+    }
+
+    /// Whether a timeout has fenced this instance, and no other one has started since.
+    pub(crate) fn has_timed_out(&self, producer: ProducerEpoch) -> bool {
+        let Some(ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }) = self.previous else {
+            return false;
+        };
+        let fenced = match self.producer.epoch.checked_sub(1) {
+            Some(epoch) => ProducerEpoch { epoch, ..self.producer },
+            None => ProducerEpoch { id, epoch: MAX_EPOCH },
+        };
+        producer == fenced && self.open.is_none()
     }
 }
 

@@ -20,6 +20,8 @@ use crate::wire::kafka::error_code::{self as code, Failure};
 pub(super) enum Sender {
     /// A producer that has this epoch.
     Running(ProducerEpoch),
+    /// Like `Running`, but the producer's transaction may have timed out. The handler deals with that case.
+    MaybeTimedOut(ProducerEpoch),
     /// A producer that asks for a new epoch, with the one that it has had so far, if any.
     Starting(Option<ProducerEpoch>),
 }
@@ -61,7 +63,14 @@ pub(super) async fn lock(
 fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
     let catalog = lock.catalog();
     match (sender, catalog.transaction(id)) {
-        (Sender::Running(producer), _) => Ok(catalog.check_producer(id, producer).map(drop)?),
+        (Sender::MaybeTimedOut(producer) | Sender::Starting(Some(producer)), Some(state))
+            if state.has_timed_out(producer) =>
+        {
+            Ok(())
+        }
+        (Sender::Running(producer) | Sender::MaybeTimedOut(producer), _) => {
+            Ok(catalog.check_producer(id, producer).map(drop)?)
+        }
         (Sender::Starting(Some(named)), Some(state))
             if named != state.producer && Some(named) != state.previous =>
         {

@@ -180,7 +180,7 @@ pub(crate) struct Join {
     pub(crate) protocols: Vec<(String, Vec<u8>)>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Commit {
     pub(crate) index: i32,
     pub(crate) offset: i64,

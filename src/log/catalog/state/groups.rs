@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use super::{Catalog, MAX_BYTES, cursor_bytes, group_bytes};
 use crate::log::catalog::change::{Edit, GroupChange, OffsetUpdate};
@@ -104,9 +105,15 @@ impl Catalog {
         offsets.filter(|(_, cursor)| cursor.is_group && !cursor.hold).map(|(log, _)| log)
     }
 
-    /// Rejects moving, creating or deleting an offset of a group with members: their next commit would undo it.
+    /// Rejects moving, creating or deleting an offset that a member's or a transaction's commit would undo.
     pub(crate) fn check_movable(&self, log: &LogName, name: &str) -> Result<(), CatalogError> {
-        if self.is_group_offset(log, name) { self.check_inactive(name) } else { Ok(()) }
+        if self.is_group_offset(log, name) {
+            self.check_inactive(name)?;
+        }
+        if self.has_pending_cursor(name, log) {
+            return Err(CatalogError::GroupActive { name: name.to_owned(), n_members: 0 });
+        }
+        Ok(())
     }
 
     fn check_inactive(&self, group: &str) -> Result<(), CatalogError> {
@@ -127,6 +134,9 @@ impl Catalog {
         let updates = self.updates_of(group, change)?;
         let marks = may_mark && !matches!(change, GroupChange::Vacate);
         let mut edits = self.edits_of_updates(group, updates, marks)?;
+        if let GroupChange::Commit { updates, .. } = change {
+            edits.extend(self.supersede_pending(group, updates));
+        }
         let keeps_members = matches!(
             change,
             GroupChange::Commit { .. }
@@ -137,6 +147,25 @@ impl Catalog {
             edits.push(Edit::SetGroup(group.to_owned(), None));
         }
         Ok(edits)
+    }
+
+    /// The edits that take these offsets out of the open transactions, whose commits would undo the newer ones.
+    fn supersede_pending(&self, group: &str, updates: &[OffsetUpdate]) -> Vec<Edit> {
+        let logs = updates.iter().map(|(log, ..)| log);
+        let logs = BTreeSet::from_iter(logs.filter(|log| self.has_pending_cursor(group, log)));
+        if logs.is_empty() {
+            return Vec::new();
+        }
+        let is_superseded = |(name, log): &(String, LogName)| name == group && logs.contains(log);
+        let edits = self.open_transactions().filter_map(|(id, state)| {
+            if !state.open.as_ref()?.cursors.keys().any(is_superseded) {
+                return None;
+            }
+            let mut state = state.clone();
+            state.open.as_mut()?.cursors.retain(|key, _| !is_superseded(key));
+            Some(Edit::SetTransaction(id.to_owned(), Some(Arc::new(state))))
+        });
+        edits.collect()
     }
 
     /// Whether the change has to be rejected if the group has members.

@@ -110,7 +110,8 @@ impl Catalog {
         Ok(edits)
     }
 
-    /// Gives a known id its next epoch. A producer that names an older epoch is fenced, unless it only retries.
+    /// Gives a known id its next epoch. A producer that names an older epoch is fenced, unless it only retries, or
+    /// only a timeout has fenced it.
     fn restart(
         &self,
         id: &str,
@@ -119,7 +120,7 @@ impl Catalog {
         timeout_ms: u32,
         new_producer_id: i64,
     ) -> Edits {
-        if named.is_some_and(|named| named != old.producer) {
+        if named.is_some_and(|named| named != old.producer && !old.has_timed_out(named)) {
             let is_retry = named == old.previous;
             return if is_retry { Ok(Vec::new()) } else { Err(TransactionError::Fenced.into()) };
         }
@@ -191,6 +192,16 @@ impl Catalog {
     }
 
     fn end(&self, id: &str, producer: ProducerEpoch, outcome: TransactionOutcome) -> Edits {
+        // A timeout fences a producer only so that it can't commit the rest of its transaction. Once it aborts, it gets
+        // its epoch back, because the response has no field for a new one.
+        if outcome == TransactionOutcome::Abort
+            && let Some(old) = self.transaction(id)
+            && old.has_timed_out(producer)
+        {
+            let state =
+                TransactionState { producer, previous: old.retired_producer(), ..old.clone() };
+            return Ok(vec![store(id, state)]);
+        }
         let old = self.check_producer(id, producer)?;
         if old.open.is_none() {
             let is_retry = old.last_outcome == Some(outcome);
@@ -211,7 +222,8 @@ impl Catalog {
         found_us.ok_or_else(|| TransactionError::NothingOpen { id: id.to_owned() })?;
         let (mut edits, state) = self.close(old, TransactionOutcome::Abort)?;
         let producer = old.producer.successor(new_producer_id);
-        let previous = old.retired_producer();
+        let is_timeout = started_us.is_some();
+        let previous = if is_timeout { Some(old.timeout_mark()) } else { old.retired_producer() };
         edits.push(store(id, TransactionState { producer, previous, ..state }));
         Ok(edits)
     }

@@ -53,13 +53,18 @@ impl Catalog {
     ) -> Result<&TransactionState, CatalogError> {
         let knows = |state: &&TransactionState| {
             state.producer.id == producer.id
-                || state.previous == Some(ProducerEpoch::retired(producer.id))
+                || state.retired_producer() == Some(ProducerEpoch::retired(producer.id))
         };
         match self.transaction(id).filter(knows) {
             Some(state) if state.producer == producer => Ok(state),
             Some(_) => Err(TransactionError::Fenced.into()),
             None => Err(TransactionError::UnknownProducer.into()),
         }
+    }
+
+    /// Whether a timeout has fenced this producer, and no other one has started with its id since.
+    pub(crate) fn has_timed_out(&self, id: &str, producer: ProducerEpoch) -> bool {
+        self.transaction(id).is_some_and(|state| state.has_timed_out(producer))
     }
 
     /// The number that a producer's open transaction has in a log.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{Catalog, Cursor, CursorUpdate, LogName, Offset, OffsetUpdate};
+use crate::log::{Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
@@ -16,6 +16,9 @@ use crate::wire::kafka::writer::Writer;
 
 /// The protocol type of consumers. It is also reported for a group without members.
 pub(super) const CONSUMER: &str = "consumer";
+
+/// The offset that kafkajs commits to move a group to the start of a partition.
+const EARLIEST: i64 = -2;
 
 /// Returns the catalog, after checking that the caller may use the group and that this server is its coordinator.
 pub(super) async fn catalog_for(call: &Call<'_>, group: &str) -> Result<Arc<Catalog>, Failure> {
@@ -105,8 +108,11 @@ async fn change_for(
                     commit.index,
                 );
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
+                let commit = &resolve_earliest(call, log, commit).await?;
                 let update = update_for(group, commit)?;
-                if is_redundant(call, log.cursor(group), &update) {
+                if is_redundant(call, log.cursor(group), &update)
+                    && !catalog.has_pending_cursor(group, &log.name)
+                {
                     updates.remove(&log.id);
                     return Ok(());
                 }
@@ -124,6 +130,20 @@ async fn change_for(
         }
     }
     Ok(updates.into_values().collect())
+}
+
+/// Replaces [`EARLIEST`] in a commit by the offset at which the log starts, since a cursor can't be negative.
+pub(super) async fn resolve_earliest(
+    call: &Call<'_>,
+    log: &LogEntry,
+    commit: &Commit,
+) -> Result<Commit, Failure> {
+    let mut commit = commit.clone();
+    if commit.offset == EARLIEST {
+        let log = call.set.handle(&log.name, Some(log.id)).await.map_err(of_committed_log)?;
+        commit.offset = log.info().lowest.0.cast_signed();
+    }
+    Ok(commit)
 }
 
 /// True if a commit would change nothing, and so needs no write. Idle consumers keep committing the same offsets.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 
-use super::offsets::{update_for, write_commits};
+use super::offsets::{resolve_earliest, update_for, write_commits};
 use crate::log::{
     Catalog, LogEntry, LogName, PendingCursor, ProducerEpoch, TransactionError, TransactionOutcome,
 };
@@ -65,7 +65,10 @@ async fn lock(
 ) -> Result<(IdLock, ProducerEpoch), Failure> {
     call.check_transactional_id(&claim.id)?;
     let producer = producer_epoch(claim.producer_id, claim.epoch);
-    let sender = Sender::Running(producer);
+    let sender = match api {
+        ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => Sender::MaybeTimedOut(producer),
+        _ => Sender::Running(producer),
+    };
     Ok((fencing::lock(call, api, &claim.id, sender, of_transaction).await?, producer))
 }
 
@@ -97,6 +100,12 @@ pub(super) async fn add_partitions(
     let added = async {
         let (lock, producer) = lock(call, ApiKey::AddPartitionsToTxn, claim).await?;
         let catalog = lock.catalog();
+        // After this code, clients abort and ask for a new epoch. A commit or its offsets must not get it, because
+        // Kafka Streams would stop, whereas it replaces a producer that is fenced.
+        if catalog.has_timed_out(&claim.id, producer) {
+            return Err(code::UNKNOWN_PRODUCER_ID
+                .because("the transaction has timed out: abort it, and begin a new one"));
+        }
         let mut logs = BTreeSet::new();
         for (name, indexes) in topics {
             let topic = call.existing_topic(name, Action::Produce);
@@ -152,7 +161,7 @@ pub(super) async fn commit_offsets(
         call.check_group(group)?;
         let coordinator = &call.broker.groups;
         let _writing = coordinator.begin_transactional_commit(group, member, *generation).await?;
-        let cursors = pending_cursors(call, &lock.catalog(), group, topics, &mut checked);
+        let cursors = pending_cursors(call, &lock.catalog(), group, topics, &mut checked).await;
         let stored = lock.set_cursors(producer, group.clone(), cursors, *generation >= 0);
         stored.await.map_err(of_transaction)
     };
@@ -161,7 +170,7 @@ pub(super) async fn commit_offsets(
 }
 
 /// Returns the cursors that a request sets, and adds the result of each partition's checks to `checked`.
-fn pending_cursors(
+async fn pending_cursors(
     call: &Call<'_>,
     catalog: &Catalog,
     group: &str,
@@ -171,14 +180,17 @@ fn pending_cursors(
     let mut cursors = BTreeMap::new();
     for (name, commits) in topics {
         let topic = call.existing_topic(name, Action::Consume);
-        let prepare = |commit: &Commit| {
-            let log = log_of(catalog, &topic, commit.index)?;
-            let offset = update_for(group, commit)?.ok_or(code::OFFSET_OUT_OF_RANGE)?.offset;
-            let cursor = PendingCursor { id: log.id, offset, note: commit.note.clone() };
-            cursors.insert(log.name.clone(), cursor);
-            Ok(())
-        };
-        checked.extend(commits.iter().map(prepare));
+        for commit in commits {
+            let prepared = async {
+                let log = log_of(catalog, &topic, commit.index)?;
+                let commit = &resolve_earliest(call, log, commit).await?;
+                let offset = update_for(group, commit)?.ok_or(code::OFFSET_OUT_OF_RANGE)?.offset;
+                let cursor = PendingCursor { id: log.id, offset, note: commit.note.clone() };
+                cursors.insert(log.name.clone(), cursor);
+                Ok(())
+            };
+            checked.push(prepared.await);
+        }
     }
     Vec::from_iter(cursors)
 }

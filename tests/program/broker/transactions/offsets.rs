@@ -4,7 +4,7 @@ use super::{ID, visible};
 use crate::broker::conformance::delete_offsets;
 use crate::broker::support::{Broker, Consumer, GROUP, TOPIC};
 use crate::broker::wire::Wire;
-use crate::kafka::{Commit, Member, Transactional, code};
+use crate::kafka::{Commit, EARLIEST, Member, Transactional, code};
 
 fn at(offset: i64) -> Commit {
     Commit::new(TOPIC, 0, offset)
@@ -75,7 +75,7 @@ fn a_group_with_pending_offsets_exists_and_cannot_be_deleted() {
     producer.send_offset(&Member::outside(GROUP), &at(5)).expect("pending");
     assert_eq!(admin.groups(), Ok(vec![GROUP.to_owned()]));
     assert_eq!(admin.describe_group(GROUP).map(|group| group.state).as_deref(), Ok("Empty"));
-    admin.commit(&Member::outside(GROUP), at(9)).expect("committed");
+    admin.commit(&Member::outside(GROUP), Commit::new(TOPIC, 1, 9)).expect("committed");
     assert_eq!(admin.delete_group(GROUP), Err(code::NON_EMPTY_GROUP));
     let deleted = delete_offsets(&Wire::new(broker.connect(), 0), GROUP, &[(TOPIC, &[0])]);
     assert_eq!(deleted, Err(code::NON_EMPTY_GROUP));
@@ -99,4 +99,39 @@ fn an_open_transaction_and_its_offsets_survive_a_kill() {
     producer.send(TOPIC, 0, &["b"]).and_then(|_| producer.commit()).expect("committed");
     assert_eq!(client.stable_offset_of(GROUP, TOPIC, 0), Ok(5));
     assert_eq!(visible(broker.address()), "1:a 2:b");
+}
+
+#[test]
+fn a_later_offset_is_not_undone_by_the_commit_of_a_transaction() {
+    let mut broker = Broker::start();
+    let outside = Member::outside(GROUP);
+    // The second reset names the offset that the group has already, and the third one deletes it.
+    for (pending, reset) in [(7, 2), (8, 2), (9, -1)] {
+        let mut producer = Transactional::start(broker.address(), ID);
+        for partition in [0, 1] {
+            producer
+                .send_offset(&outside, &Commit::new(TOPIC, partition, pending))
+                .expect("pending");
+        }
+        broker.connect().commit(&outside, at(reset)).expect("reset");
+        broker.kill_and_restart();
+        producer.reconnected(broker.address()).commit().expect("committed");
+        let offsets = [0, 1].map(|it| broker.connect().stable_offset_of(GROUP, TOPIC, it));
+        assert_eq!(offsets, [Ok(reset), Ok(pending)], "the reset is undone");
+    }
+}
+
+#[test]
+fn the_earliest_offset_is_stored_as_the_start_with_and_without_a_transaction() {
+    let broker = Broker::start();
+    let mut admin = broker.connect();
+    let mut producer = Transactional::start(broker.address(), ID);
+    producer.send(TOPIC, 0, &["a", "b", "c"]).and_then(|_| producer.commit()).expect("committed");
+    assert_eq!(admin.delete_records(TOPIC, 2), Ok(2));
+    admin.commit(&Member::outside("plain"), at(EARLIEST)).expect("committed");
+    producer.send_offset(&Member::outside(GROUP), &at(EARLIEST)).expect("pending");
+    producer.commit().expect("committed");
+    for group in ["plain", GROUP] {
+        assert_eq!(admin.committed(group, TOPIC, 0), Ok(at(2)));
+    }
 }

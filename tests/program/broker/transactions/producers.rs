@@ -180,15 +180,55 @@ fn a_batch_is_a_duplicate_only_within_its_transaction() {
     assert_eq!(producer.send(TOPIC, 0, &["a"]), Err(code::OUT_OF_ORDER_SEQUENCE_NUMBER));
 }
 
-#[test]
-fn a_timeout_aborts_the_transaction_and_fences_its_producer() {
-    let broker = Broker::start();
+/// Returns a producer whose transaction has timed out. Partition 0 then has one record of another producer.
+fn timed_out(broker: &Broker) -> Transactional {
     let mut producer = Transactional::with_timeout(broker.address(), ID, 1);
     producer.add(TOPIC, 0).expect("added");
     broker.connect().produce(TOPIC, &batch().encode()).expect("stored");
     until("the timeout", || (visible(broker.address()) == "0:x").then_some(()));
-    assert_eq!(errors_of(&mut producer), FENCED);
-    assert_eq!(renew(broker.connect(), producer.producer), Err(code::PRODUCER_FENCED));
+    producer
+}
+
+#[test]
+fn after_a_timeout_a_producer_commits_only_with_a_new_epoch() {
+    let mut broker = Broker::start();
+    let old = timed_out(&broker);
+    broker.kill_and_restart();
+    let mut old = old.reconnected(broker.address());
+    let errors = errors_of(&mut old);
+    assert_eq!((errors[0], &errors[1..]), (code::UNKNOWN_PRODUCER_ID, &FENCED[1..]));
+    let producer = renew(broker.connect(), old.producer).expect("a new epoch");
+    assert_eq!(renew(broker.connect(), old.producer), Ok(producer));
+    let mut renewed = Transactional { producer, ..old.reconnected(broker.address()) };
+    renewed.send(TOPIC, 0, &["next"]).expect("stored");
+    assert_eq!((errors_of(&mut old), old.abort()), (FENCED, Err(code::PRODUCER_FENCED)));
+    assert_eq!(renewed.commit(), Ok(()));
+    assert_eq!(visible(broker.address()), "0:x 1:next");
+}
+
+#[test]
+fn after_a_timeout_a_producer_that_aborts_can_begin_again() {
+    let broker = Broker::start();
+    let mut producer = timed_out(&broker);
+    assert_eq!([producer.abort(), producer.abort()], [Ok(()); 2]);
+    assert_eq!(producer.commit(), Err(code::INVALID_TXN_STATE));
+    assert_eq!(producer.add(TOPIC, 0), Ok(()));
+}
+
+#[test]
+fn after_a_timeout_a_successor_fences_the_producer_for_good() {
+    let broker = Broker::start();
+    let mut zombie = timed_out(&broker);
+    let mut successor = Transactional::with_timeout(broker.address(), ID, 1);
+    for expected in ["0:x 1:x", "0:x 1:x 2:x"] {
+        assert_eq!(zombie.abort(), Err(code::PRODUCER_FENCED), "the zombie is back");
+        assert_eq!(renew(broker.connect(), zombie.producer), Err(code::PRODUCER_FENCED));
+        assert_eq!(errors_of(&mut zombie), FENCED);
+        // The successor's own timeout must not help the zombie either.
+        let _ = successor.add(TOPIC, 0);
+        broker.connect().produce(TOPIC, &batch().encode()).expect("stored");
+        until("the timeout", || (visible(broker.address()) == expected).then_some(()));
+    }
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn a_negative_commit_drops_the_cursor() {
     place.run("logs create u").success();
     let serving = serve(&place);
     let mut client = Client::of(&serving);
-    for negative in [-1, -2, i64::MIN] {
+    for negative in [-1, -3, i64::MIN] {
         assert_eq!(client.commit(&[("t", 2), ("u", 2)]), [0, 0]);
         // The second time, there is no cursor.
         for _ in 0..2 {

@@ -65,6 +65,23 @@ impl Fixture {
         self.change(TransactionChange::End { producer: self.producer(), outcome })
     }
 
+    /// Opens a transaction, and lets it time out.
+    fn time_out(&mut self) {
+        self.change(TransactionChange::Join { producer: self.producer(), logs: Vec::new() })
+            .unwrap();
+        let open = self.catalog.transaction(ID).unwrap().open.as_ref();
+        let started_us = open.map(|open| open.started_us);
+        self.change(TransactionChange::Abort { started_us, new_producer_id: 8 }).unwrap();
+    }
+
+    /// A catalog whose id has this producer.
+    fn with_producer(producer: ProducerEpoch) -> Fixture {
+        let mut catalog = Fixture::new().catalog;
+        let state = TransactionState { producer, ..catalog.transaction(ID).unwrap().clone() };
+        catalog.put_transaction(ID, Some(Arc::new(state)));
+        Fixture { file: codec::encode(&catalog).unwrap(), catalog }
+    }
+
     fn producer(&self) -> ProducerEpoch {
         self.catalog.transaction(ID).unwrap().producer
     }
@@ -99,7 +116,7 @@ fn only_a_commit_sets_the_cursors_and_only_the_same_outcome_may_be_repeated() {
 }
 
 #[test]
-fn a_new_instance_and_a_timeout_abort_the_transaction_and_fence_its_producer() {
+fn a_new_instance_and_an_operator_abort_the_transaction_and_fence_its_producer() {
     for change in [init(None), TransactionChange::Abort { started_us: None, new_producer_id: 8 }] {
         let mut fixture = Fixture::with_open_transaction();
         let zombie = fixture.producer();
@@ -112,6 +129,45 @@ fn a_new_instance_and_a_timeout_abort_the_transaction_and_fence_its_producer() {
         }
         assert_eq!(fixture.catalog, before);
     }
+}
+
+#[test]
+fn a_producer_goes_on_after_a_timeout_in_its_last_epoch() {
+    let producer = ProducerEpoch { id: 3, epoch: 32_766 };
+    let end = |outcome| TransactionChange::End { producer, outcome };
+    for recovery in [end(TransactionOutcome::Abort), init(Some(producer))] {
+        let mut fixture = Fixture::with_producer(producer);
+        fixture.time_out();
+        assert_eq!(
+            fixture.change(end(TransactionOutcome::Commit)),
+            Err(TransactionError::Fenced.into())
+        );
+        assert_eq!(fixture.change(recovery), Ok(()));
+    }
+}
+
+#[test]
+fn the_producer_from_before_a_restore_stays_fenced_through_timeouts() {
+    let mut fixture = Fixture::with_producer(ProducerEpoch::retired(3));
+    fixture.change(init(None)).unwrap();
+    let abort = |producer| TransactionChange::End { producer, outcome: TransactionOutcome::Abort };
+    let zombie = ProducerEpoch { id: 3, epoch: 0 };
+    for recovery in [abort(fixture.producer()), init(None)] {
+        fixture.time_out();
+        assert_eq!(fixture.change(abort(zombie)), Err(TransactionError::Fenced.into()));
+        assert_eq!(fixture.change(recovery), Ok(()));
+        assert_eq!(fixture.change(abort(zombie)), Err(TransactionError::Fenced.into()));
+    }
+}
+
+#[test]
+fn a_cursor_cannot_be_moved_while_a_commit_would_undo_that() {
+    let mut fixture = Fixture::with_open_transaction();
+    let set =
+        |(name, id)| Change::SetCursors(vec![(name, id, CursorUpdate::new(GROUP, Offset(2)))]);
+    let active = CatalogError::GroupActive { name: GROUP.to_owned(), n_members: 0 };
+    assert_eq!(fixture.apply(&set(log(1))), Err(active));
+    assert_eq!(fixture.apply(&set(log(2))), Ok(()));
 }
 
 #[test]
