@@ -9,6 +9,7 @@ use tokio::net::TcpListener;
 
 use super::addresses::{Addresses, GrpcEndpoint, public_address};
 use super::connection::accept_loop::AcceptLoop;
+use super::connection::extra_listeners::ExtraListeners;
 use super::kafka::{self, Broker, KafkaConfig};
 use super::limits::warnings::LimitWarnings;
 use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
@@ -71,6 +72,7 @@ struct Service {
     /// For external clients: the listener, and its advertised address.
     external_grpc: Option<(TcpListener, String)>,
     kafka: Option<KafkaConfig>,
+    extra: ExtraListeners,
     has_console: bool,
 }
 
@@ -103,6 +105,7 @@ impl<L: CommitLog> Server<L> {
                 advertised: Addresses::default(),
                 external_grpc: None,
                 kafka: None,
+                extra: ExtraListeners::default(),
                 has_console: true,
             },
             kind: PhantomData,
@@ -148,6 +151,11 @@ impl<L: CommitLog> Server<L> {
         self
     }
 
+    pub(crate) fn with_extra_listeners(mut self, extra: ExtraListeners) -> Server<L> {
+        self.service.extra = extra;
+        self
+    }
+
     /// Serves Kafka's protocol as well.
     pub(crate) fn with_kafka(mut self, kafka: Option<KafkaConfig>) -> Server<L> {
         self.service.kafka = kafka;
@@ -172,7 +180,8 @@ impl<L: CommitLog> Server<L> {
 
 impl Service {
     async fn run(self, listeners: Listeners, shutdown: Shutdown) {
-        let Service { logs, config, metrics, advertised, external_grpc, kafka, has_console } = self;
+        let Service { logs, config, metrics, advertised, external_grpc, kafka, extra, has_console } =
+            self;
         let addresses = Addresses {
             http: public_address(advertised.http.as_ref(), listeners.http.as_ref()),
             grpc: public_address(advertised.grpc.as_ref(), listeners.grpc.as_ref()),
@@ -203,7 +212,7 @@ impl Service {
                 serve_connection::serve_http(stream, Arc::clone(&router), slots, config, shutdown)
             };
             accept_loop(Protocol::Http.as_str())
-                .run(listener, LimitWarnings::default(), serve)
+                .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
         let grpc = async |endpoint: Option<(TcpListener, GrpcEndpoint)>| {
@@ -219,14 +228,14 @@ impl Service {
                 serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
             };
             accept_loop(Protocol::Grpc.as_str())
-                .run(listener, LimitWarnings::default(), serve)
+                .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
         };
         let address = addresses.grpc.clone().unwrap_or_default();
         let internal = listeners.grpc.map(|listener| (listener, GrpcEndpoint::Internal(address)));
         let external =
             external_grpc.map(|(listener, address)| (listener, GrpcEndpoint::External(address)));
-        let kafka = serve_kafka(kafka, &logs, &metrics, accept_loop);
+        let kafka = serve_kafka(kafka, &extra, &logs, &metrics, accept_loop);
         tokio::select! {
             biased;
             _ = join4(http, grpc(internal), grpc(external), kafka) => logs.summary.flush(),
@@ -267,13 +276,14 @@ impl Service {
                 end.clone(),
             )
         };
-        accept_loop.run(listener, LimitWarnings::for_probes(), serve).await;
+        accept_loop.run(vec![listener], LimitWarnings::for_probes(), serve).await;
     }
 }
 
 /// Serves Kafka's protocol on its listeners, if there are any.
 async fn serve_kafka(
     kafka: Option<KafkaConfig>,
+    extra: &ExtraListeners,
     logs: &Arc<LogRegistry>,
     metrics: &Metrics,
     accept_loop: impl FnOnce(&'static str) -> AcceptLoop,
@@ -294,7 +304,7 @@ async fn serve_kafka(
                 shutdown.clone(),
             )
         };
-        accept_loop.clone().run(listener, LimitWarnings::default(), serve)
+        accept_loop.clone().run(extra.take_with(listener), LimitWarnings::default(), serve)
     });
     tokio::select! {
         _ = join_all(accept_loops) => {}

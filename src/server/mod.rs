@@ -39,6 +39,7 @@ mod status_table;
 
 pub(crate) use addresses::reachable;
 pub use config::{MIN_HEADER_BYTES, Protection, ServerConfig};
+pub(crate) use connection::extra_listeners::ExtraListeners;
 pub use listen::{Listeners, Server, run, run_metered};
 pub(crate) use shutdown::watch_signals;
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown, trigger_on_signals};

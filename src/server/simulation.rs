@@ -21,6 +21,7 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
         compresses_fetches: true,
         settings: LogSettings::default(),
         syncs_appends: true,
+        ignores_durability: false,
         max_timestamp_ahead: None,
     };
     let config = Arc::new(ServerConfig::for_records_of(LogConfig::default().max_record_bytes));

@@ -3,22 +3,25 @@
 //! The server runs in this process, so nothing can leave it behind. `entry` parses the command line without the
 //! environment and without a configuration file.
 
+mod serve_flags;
 mod supervisor;
 mod topic_spec;
+mod wrapped_command;
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::PathBuf;
+use std::path::Path;
 use std::{env, process};
 
-use clap::{Args, Command, FromArgMatches};
+use clap::Args;
 
+use self::serve_flags::{KAFKA_ADDRESS, ServeFlags};
 use self::supervisor::Supervisor;
 use self::topic_spec::TopicSpec;
+use self::wrapped_command::WrappedCommand;
 use super::serve::{self, ServeArgs};
-use crate::cli::parsing::settings::without_environment;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -26,43 +29,45 @@ use crate::cli::reporting::streams::{flush_stderr, stderr};
 use crate::cli::system::log_dir;
 
 const DETAILS: &str = "\
-This is `proglog serve` with other defaults. It listens on 127.0.0.1: HTTP on port 8080, gRPC on 8400,
-and Kafka's protocol on 9092. It doesn't sync appends to disk, and reads no PROGLOG_* variable and no
-configuration file. Without --dir, its records are in a temporary directory that is removed at the end.
+This is `proglog serve` with other defaults, and without a cluster or a bucket. It listens on 127.0.0.1
+and ::1: Kafka's protocol on port 9092, HTTP on 8080 and gRPC on 8400. The last two get free ports if
+those are taken. It doesn't sync appends to disk, and reads no PROGLOG_* variable and no configuration
+file. Without --dir, its records are in a temporary directory that is removed at the end.
 
 A COMMAND is started when the server is ready, and finds the addresses in KAFKA_BOOTSTRAP_SERVERS and
-PROGLOG_SERVER. Signals are passed on to it. The server stops when the command has ended, and the exit
-code is that of the command.
+PROGLOG_SERVER. Its PROGLOG_DIR is an empty temporary directory, and it has no PROGLOG_CONFIG. Signals
+are passed on to it. The server stops when the command has ended, and the exit code is that of the command.
 
 Examples:
   proglog dev
-  proglog dev --topic orders:6 --topic mails
+  proglog dev --topic orders:6 --topic prices:cleanup.policy=compact
   proglog dev --free-ports --output json
-  proglog dev --topic orders:6 -- npm test";
+  proglog dev --no-kafka-auto-create --topic orders:6 -- npm test";
 
-/// The flags of `serve` that differ from its defaults. A laptop's disk may well be fuller than a server's should be.
-const SERVE_FLAGS: [&str; 3] = ["--fsync=never", "--disk-high=100", "--grace=1s"];
-
-const USUAL_PORTS: &[&str] = &["--kafka-addr=127.0.0.1:9092"];
-
-const FREE_PORTS: &[&str] =
-    &["--kafka-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--grpc-addr=127.0.0.1:0"];
+/// The folders of the temporary directory: for the server's records, and for the command's `PROGLOG_DIR`.
+const DATA_DIR: &str = "data";
+const COMMAND_DIR: &str = "command";
 
 /// Run a throwaway server for a trial or a test
 #[derive(Args, Clone, Debug)]
-#[command(after_long_help = DETAILS)]
+#[command(after_long_help = DETAILS, args_override_self = true)]
 pub(crate) struct DevArgs {
-    /// Create this topic first, with one partition unless a number is given; repeatable
+    /// Create this topic first, such as orders:6 with six partitions; repeatable
+    ///
+    /// Settings may follow, with Kafka's names: prices:6:cleanup.policy=compact:segment.ms=100
     #[arg(long, value_name = "NAME[:PARTITIONS]", value_parser = TopicSpec::parse)]
     topic: Vec<TopicSpec>,
 
-    /// Listen on any free ports, as is always done with a COMMAND
+    /// Use free ports for the addresses that aren't given, as is always done with a COMMAND
     #[arg(long)]
     free_ports: bool,
 
     /// Run this command against the server, and stop when it ends
     #[arg(last = true)]
     command: Vec<OsString>,
+
+    #[command(flatten)]
+    flags: ServeFlags,
 
     /// Whether the command line has `--dir`.
     #[arg(skip)]
@@ -71,15 +76,25 @@ pub(crate) struct DevArgs {
 
 /// Serves until a signal comes or the command ends, and then removes the temporary directory.
 pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let server = args.flags.to_serve(args.free_ports || !args.command.is_empty())?;
+    let temporary = env::temp_dir().join(format!("proglog-dev-{:016x}", fastrand::u64(..)));
+    let command = args.command.split_first().map(|(program, arguments)| WrappedCommand {
+        program: program.clone(),
+        arguments: arguments.to_vec(),
+        dir: temporary.join(COMMAND_DIR),
+    });
+    let needs_temporary = command.is_some() || !args.has_dir;
     // Signals are caught from here on, so that none of them leaves the directory behind.
-    let supervisor = Supervisor::start(args.command.clone())?;
-    let temporary = if args.has_dir { None } else { Some(temporary_directory()?) };
-    let dir = temporary.as_ref().unwrap_or(&context.root);
-    let context = Context { dir: dir.to_owned(), root: dir.to_owned(), ..context.clone() };
-    let served = serve(&args, &supervisor, &context, out);
+    let supervisor = Supervisor::start(command)?;
+    if needs_temporary {
+        create_temporary(&temporary)?;
+    }
+    let dir = if args.has_dir { context.root.clone() } else { temporary.join(DATA_DIR) };
+    let context = Context { dir: dir.clone(), root: dir, ..context.clone() };
+    let served = serve(&args, server, &supervisor, &context, out);
     let code = supervisor.finish();
     // A failed removal must not replace the command's exit code.
-    if let Some(temporary) = temporary
+    if needs_temporary
         && let Err(error) = fs::remove_dir_all(&temporary)
         && error.kind() != io::ErrorKind::NotFound
     {
@@ -96,18 +111,19 @@ pub(crate) fn run(args: DevArgs, context: &Context, out: &mut impl Write) -> any
     }
 }
 
-fn temporary_directory() -> Result<PathBuf, Failure> {
-    let path = env::temp_dir().join(format!("proglog-dev-{:016x}", fastrand::u64(..)));
-    // This fails if the path exists, so nobody else's files are ever used or removed.
-    DirBuilder::new().mode(0o700).create(&path).map_err(|error| {
-        Failure::io("create", &path, &error)
-            .hint("set TMPDIR to another place, or name a directory with --dir")
-    })?;
-    Ok(path)
+fn create_temporary(root: &Path) -> Result<(), Failure> {
+    for path in [root, &root.join(DATA_DIR), &root.join(COMMAND_DIR)] {
+        // This fails if the path exists, so nobody else's files are ever used or removed.
+        DirBuilder::new().mode(0o700).create(path).map_err(|error| {
+            Failure::io("create", path, &error).hint("set TMPDIR to another place")
+        })?;
+    }
+    Ok(())
 }
 
 fn serve(
     args: &DevArgs,
+    server: ServeArgs,
     supervisor: &Supervisor,
     context: &Context,
     out: &mut impl Write,
@@ -118,11 +134,11 @@ fn serve(
         return Err(Failure::usage(message).hint("use `proglog serve`, or leave out --dir").into());
     }
     let fate = if args.has_dir { "is kept" } else { "is removed" };
-    context.note(&format!(
-        "for trials and tests only: appends aren't synced to disk, and {dir} {fate} at the end"
-    ));
+    let syncs = server.topic_defaults().syncs_appends;
+    let risk = if syncs { "" } else { "appends aren't synced to disk, and " };
+    context.note(&format!("for trials and tests only: {risk}{dir} {fate} at the end"));
     log_dir::check_complete(&context.root)?;
-    args.topic.iter().try_for_each(|topic| topic.create(&context.root))?;
+    args.topic.iter().try_for_each(|topic| topic.create(&context.root, &server))?;
 
     // Standard output belongs to the command, unless a program has asked for the addresses as JSON.
     let mut addresses: Box<dyn Write> = if args.command.is_empty() || context.is_json() {
@@ -132,26 +148,15 @@ fn serve(
     } else {
         Box::new(stderr())
     };
-    let served =
-        serve::run_embedded(args.to_serve()?, &supervisor.embedding(), context, &mut addresses);
+    let served = serve::run_embedded(server, &supervisor.embedding(), context, &mut addresses);
     served.map_err(suggest_free_ports)
 }
 
-impl DevArgs {
-    fn to_serve(&self) -> Result<ServeArgs, clap::Error> {
-        let ports =
-            if self.free_ports || !self.command.is_empty() { FREE_PORTS } else { USUAL_PORTS };
-        let serve = without_environment(ServeArgs::augment_args(Command::new("serve")));
-        let words = SERVE_FLAGS.iter().chain(ports);
-        ServeArgs::from_arg_matches(&serve.no_binary_name(true).try_get_matches_from(words)?)
-    }
-}
-
-/// Replaces the hint for a port that is taken, which names a flag of `serve`.
+/// Adds the easiest way out to the hint for a default port that is taken.
 fn suggest_free_ports(error: anyhow::Error) -> anyhow::Error {
     match error.downcast::<Failure>() {
-        Ok(failure) if failure.message.starts_with(serve::CANNOT_LISTEN) => {
-            failure.hint("stop what listens there, or add --free-ports").into()
+        Ok(failure) if failure.message.starts_with(&format!("{} {KAFKA_ADDRESS}:", serve::CANNOT_LISTEN)) => {
+            failure.hint("stop what listens there, choose another port with --kafka-addr, or use --free-ports").into()
         }
         Ok(failure) => failure.into(),
         Err(error) => error,

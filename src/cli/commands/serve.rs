@@ -2,6 +2,7 @@
 
 mod address;
 mod advertised_address;
+mod binder;
 mod bound_addresses;
 mod bucket_args;
 mod check_config;
@@ -35,11 +36,12 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use tokio::net::TcpListener;
 
+use self::binder::Binder;
 use self::bound_addresses::BoundAddresses;
 use self::bucket_args::BucketArgs;
 use self::cluster_args::{ClusterArgs, ClusterNode};
 use self::disk_args::DiskArgs;
-pub(super) use self::embedding::{Embedding, ReadyAddresses};
+pub(super) use self::embedding::{DevMode, Embedding, ReadyAddresses};
 pub(super) use self::interface::CANNOT_LISTEN;
 use self::interface::Interface;
 use self::kafka_args::KafkaArgs;
@@ -66,11 +68,14 @@ use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
 use crate::log::{LogConfig, LogSettings, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
-use crate::server::{self, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger};
+use crate::server::{
+    self, ExtraListeners, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger,
+};
+use crate::service::kafka_settings::topic_settings::{TopicDefaults, TopicSettings};
 use crate::service::vitals::{ScrubState, Vitals};
 use crate::service::{
-    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, Logs, ProgressNote,
-    ScrubThread, ServedBucket, ServiceError,
+    self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, Logs, Packing,
+    ProgressNote, ScrubThread, ServedBucket, ServiceError,
 };
 use crate::telemetry::Metrics;
 use crate::text::time::parse_duration;
@@ -112,6 +117,10 @@ pub(crate) struct ServeArgs {
     /// The settings that `--check-config` prints. Empty without it.
     #[arg(skip)]
     pub(crate) settings: Settings,
+
+    /// `None` unless `dev` runs this server.
+    #[arg(skip)]
+    pub(super) dev: Option<DevMode>,
 
     /// How long requests in flight may still take after a signal to stop
     #[arg(long, env = "PROGLOG_GRACE", value_name = "DURATION", default_value = "10s")]
@@ -158,6 +167,31 @@ pub(crate) struct ServeArgs {
 
     #[command(flatten)]
     limits: LimitArgs,
+}
+
+impl ServeArgs {
+    pub(super) const fn max_logs(&self) -> u64 {
+        self.logs.max_logs
+    }
+
+    pub(super) fn topic_defaults(&self) -> TopicDefaults {
+        let syncs_appends = self.log.fsync == SyncPolicy::Always;
+        let max_ahead = self.limits.max_timestamp_ahead;
+        let defaults = self.kafka.topic_defaults(default_settings(self), syncs_appends, max_ahead);
+        TopicDefaults { ignores_durability: self.dev.is_some(), ..defaults }
+    }
+
+    /// The rules for the settings of topics, if the server has neither a cluster nor a bucket.
+    pub(super) fn standalone_topic_settings(&self) -> TopicSettings {
+        TopicSettings {
+            defaults: self.topic_defaults(),
+            max_record_bytes: self.log.max_record_bytes,
+            is_standalone: true,
+            n_voters: 1,
+            quorum: 1,
+            ..TopicSettings::of_any_server()
+        }
+    }
 }
 
 /// Serves until a signal comes, then shuts down gracefully.
@@ -217,11 +251,13 @@ fn start(
     let runtime = runtime::start(n_waiting).map_err(|error| failed("start the runtime", &error))?;
     let served = runtime.block_on(async {
         // Listen first, so that the log isn't touched if a port is taken.
-        let mut ports = interfaces.bind()?;
-        ports.kafka = kafka.bind()?;
+        let mut binder = Binder::new(args.dev.as_ref());
+        let mut ports = interfaces.bind(&mut binder)?;
+        ports.kafka = kafka.bind(&mut binder)?;
+        let extra = binder.finish();
         ports.peers = peers.as_ref().map(Interface::bind).transpose()?;
         let disk = DiskWatch::of_dir(context.dir.clone(), watermarks);
-        let startup = Startup { ports, config, disk, node, bucket, embedding };
+        let startup = Startup { ports, extra, config, disk, node, bucket, embedding };
         serve(startup, &args, context, &notifier, out).await
     });
     // Don't wait for reads that hang on a stalled disk.
@@ -232,6 +268,7 @@ fn start(
 /// The parts of a server that are ready before the log is opened.
 struct Startup<'a> {
     ports: Ports,
+    extra: ExtraListeners,
     config: ServerConfig,
     disk: DiskWatch,
     /// `None` for a standalone server.
@@ -242,14 +279,17 @@ struct Startup<'a> {
 
 /// Serves from the start. Until the log is open, only probes are served, and other clients are told to retry.
 async fn serve(
-    Startup { mut ports, config, disk, node, bucket, embedding }: Startup<'_>,
+    Startup { mut ports, extra, config, disk, node, bucket, embedding }: Startup<'_>,
     args: &ServeArgs,
     context: &Context,
     notifier: &Notifier,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let (trigger, mut shutdown) = match embedding {
-        Some(embedding) => (embedding.trigger.clone(), embedding.shutdown.clone()),
+        Some(embedding) => {
+            reload::start_without_signal(config.protection.clone());
+            (embedding.trigger.clone(), embedding.shutdown.clone())
+        }
         None => watch_signals(&config.protection, notifier)?,
     };
     let metrics = Arc::new(Metrics::new());
@@ -271,12 +311,10 @@ async fn serve(
         let config = ServerConfig { http_host: args.listen.health_host(), ..config.clone() };
         ProbePort::start(server(config), listener, shutdown.clone())
     });
-    let syncs_appends = args.log.fsync == SyncPolicy::Always;
-    let max_ahead = args.limits.max_timestamp_ahead;
-    let kafka = args.kafka.to_config(ports.kafka, default_settings(args), syncs_appends, max_ahead);
+    let kafka = args.kafka.to_config(ports.kafka, args.topic_defaults());
     let has_kafka = kafka.is_some();
     let server = args.listen.advertise(server(config).with_kafka(kafka), ports.external_grpc);
-    let serving = Serving::start(server, ports.clients, has_kafka);
+    let serving = Serving::start(server.with_extra_listeners(extra), ports.clients, has_kafka);
     tokio::spawn(notifier.clone().watchdog());
     tracing::info!(target: LIFECYCLE, "proglog {} is starting", env!("CARGO_PKG_VERSION"));
     tracing::info!("listening, {addresses}; opening the log");
@@ -384,7 +422,7 @@ impl Opening<'_> {
         let log_config = LogConfig { observer, ..args.log.to_config() };
         let dir = context.dir.clone();
         let retention = args.retention.to_retention();
-        let packing = args.packer.to_packing();
+        let packing = Packing { is_eager: args.dev.is_some(), ..args.packer.to_packing() };
         let limits =
             LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
         match node {

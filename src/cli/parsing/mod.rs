@@ -9,6 +9,7 @@
 
 pub(super) mod flag_requirements;
 pub(super) mod guesses;
+mod help_screens;
 pub(super) mod help_text;
 pub(super) mod local_time;
 pub(super) mod log_args;

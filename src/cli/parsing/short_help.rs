@@ -1,11 +1,11 @@
-//! The help that clap can't lay out: the subcommands in groups, and what `proglog -h` and `proglog serve -h` show on one
-//! screen of 24 lines.
+//! The help that clap can't lay out: the subcommands in groups, and what `-h` shows on one screen of 24 lines.
 
 use std::ffi::OsString;
 use std::fmt::Write;
 
-use clap::Command;
+use clap::{Arg, Command};
 
+use super::help_screens::{SCREENS, Screen};
 use super::help_text::{laid_out, width, wrapped};
 
 /// The groups of subcommands. The short help explains the first group, and lists the others by name only.
@@ -29,31 +29,6 @@ Examples:
 `--dir` names the log's directory; without it, it is ./proglog-data.
 `proglog COMMAND -h` shows its options, `proglog --help` all commands.";
 
-/// The flags of `serve` that most people need. Their own texts are too long for one line each.
-const COMMON_SERVE_FLAGS: [(&str, &str); 15] = [
-    ("dir", "The directory of the logs"),
-    ("config", "A TOML file with values for flags"),
-    ("kafka-addr", "Where Kafka's clients connect; off by default"),
-    ("http-addr", "Where HTTP listens"),
-    ("grpc-addr", "Where gRPC listens"),
-    ("fsync", "always, interval:DURATION or never"),
-    ("retain-age", "Remove records older than this, such as 30d"),
-    ("retain-bytes", "Limit the size of each log, such as 100GiB"),
-    ("bucket", "Keep a backup in s3://NAME/PREFIX"),
-    ("tls-cert", "The server's certificate; turns TLS on"),
-    ("tls-key", "The private key of that certificate"),
-    ("users-file", "The users who may log in with a password"),
-    ("acl-policy-file", "The rules for who may do what"),
-    ("insecure", "Allow other machines without TLS and logins"),
-    ("check-config", "Check and print the settings, instead of serving"),
-];
-
-const END_OF_SERVE: &str = "
-Example:
-  proglog serve --kafka-addr 127.0.0.1:9092 --retain-age 30d
-
-`proglog serve --help` shows all options, also those for a cluster.";
-
 /// Lays out the help for this terminal: the short one, unless the words ask for the long one.
 pub(crate) fn with_help(command: Command, words: &[OsString]) -> Command {
     let width = width();
@@ -64,10 +39,13 @@ pub(crate) fn with_help(command: Command, words: &[OsString]) -> Command {
         return command.help_template(template);
     }
     let text = short_text(&command, width);
-    let Some(serve_text) = short_text_of_serve(&command, width) else {
-        return command.override_help(text);
-    };
-    command.override_help(text).mut_subcommand("serve", |serve| serve.override_help(serve_text))
+    let mut command = command.override_help(text);
+    for help in &SCREENS {
+        if let Some(text) = short_text_of(help, &command, width) {
+            command = command.mut_subcommand(help.command, |it| it.override_help(text));
+        }
+    }
+    command
 }
 
 fn about(command: &Command) -> String {
@@ -113,24 +91,38 @@ fn short_text(root: &Command, width: usize) -> String {
     screen(&notes, END, width)
 }
 
-/// `None` in a build without the server.
-fn short_text_of_serve(root: &Command, width: usize) -> Option<String> {
-    let serve = root.find_subcommand("serve")?;
-    let mut notes = format!("{}\n\nUsage: proglog serve [OPTIONS]\n\n", about(serve));
-    for (long, summary) in COMMON_SERVE_FLAGS {
-        let mut flags = serve.get_arguments().chain(root.get_arguments());
-        let flag = flags.find(|flag| flag.get_long() == Some(long))?;
-        let mut term = format!("--{long}");
-        if flag.get_action().takes_values() {
-            let _ = write!(term, " {}", flag.get_value_names()?.first()?);
-        }
-        let _ = write!(notes, "  {term:24}{summary}");
-        if let Some(default) = flag.get_default_values().first() {
-            let _ = write!(notes, " [default: {}]", default.to_string_lossy());
-        }
-        notes.push('\n');
+/// Leaves out the flags that this build lacks. `None` if it lacks the subcommand.
+fn short_text_of(help: &Screen, root: &Command, width: usize) -> Option<String> {
+    let Screen { command: name, operands, flags, end } = help;
+    let command = root.find_subcommand(name)?;
+    let row = |(long, summary): &(&str, &str)| {
+        let mut all = command.get_arguments().chain(root.get_arguments());
+        all.find(|flag| flag.get_long() == Some(long) && !flag.is_hide_set())
+            .map(|flag| flag_row(flag, summary))
+    };
+    let rows = Vec::from_iter(flags.iter().filter_map(row));
+    let columns = rows.iter().map(|(term, _)| term.len()).max()?;
+    let mut notes = format!("{}\n\nUsage: proglog {name} [OPTIONS]{operands}\n\n", about(command));
+    for (term, summary) in rows {
+        let _ = writeln!(notes, "  {term:columns$}  {summary}");
     }
-    Some(screen(&notes, END_OF_SERVE, width))
+    Some(screen(&notes, end, width))
+}
+
+/// A flag with the name of its value, and the summary with the flag's default unless it names one itself.
+fn flag_row(flag: &Arg, summary: &str) -> (String, String) {
+    let mut term = format!("--{}", flag.get_long().unwrap_or_default());
+    if flag.get_action().takes_values()
+        && let Some([value, ..]) = flag.get_value_names()
+    {
+        let _ = write!(term, " {value}");
+    }
+    match flag.get_default_values() {
+        [default, ..] if !summary.contains("[default") => {
+            (term, format!("{summary} [default: {}]", default.to_string_lossy()))
+        }
+        _ => (term, summary.to_owned()),
+    }
 }
 
 fn screen(notes: &str, end: &str, width: usize) -> String {
@@ -168,8 +160,13 @@ mod tests {
 
     #[cfg(feature = "program")]
     #[test]
-    fn the_short_help_of_serve_fits_a_small_terminal() {
-        let text = short_text_of_serve(&command(), 80).expect("each of its flags exists");
-        assert_fits_a_small_terminal(&text);
+    fn the_short_help_of_a_subcommand_has_its_flags_and_fits_a_small_terminal() {
+        for help in &SCREENS {
+            let text = short_text_of(help, &command(), 80).expect("the subcommand exists");
+            assert_fits_a_small_terminal(&text);
+            for (long, _) in help.flags {
+                assert!(text.contains(&format!("\n  --{long} ")), "--{long} in {text}");
+            }
+        }
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    pub(super) fn new(root: &Path) -> Directory {
+    pub(crate) fn new(root: &Path) -> Directory {
         Directory {
             root: root.to_owned(),
             catalog: OnceLock::new(),

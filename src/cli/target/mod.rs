@@ -20,7 +20,7 @@ mod truncation;
 
 use std::path::Path;
 
-use self::directory::Directory;
+pub(crate) use self::directory::Directory;
 pub(super) use self::logs::entry_of;
 pub(super) use self::records::Bounds;
 pub(super) use self::scans::{Gap, ScanRequest};

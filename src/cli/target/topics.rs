@@ -153,7 +153,7 @@ async fn has_further_partitions(client: &Client, topic: &LogName) -> bool {
 }
 
 impl Directory {
-    fn logs_of_topic(&self, name: &LogName) -> Result<Vec<LogEntry>, LogError> {
+    pub(crate) fn logs_of_topic(&self, name: &LogName) -> Result<Vec<LogEntry>, LogError> {
         Ok(self.catalog()?.load()?.topic(name)?.into_iter().cloned().collect())
     }
 
@@ -174,7 +174,14 @@ impl Directory {
             // Locking would create a directory that doesn't exist.
             self.logs_of_topic(name)?;
         }
-        let change = TopicChange::new(name, action);
-        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(&change))
+        self.apply_to_topic(&TopicChange::new(name, action), max_logs)
+    }
+
+    pub(crate) fn apply_to_topic(
+        &self,
+        change: &TopicChange,
+        max_logs: u64,
+    ) -> Result<(), Failure> {
+        self.change(None, |logs| logs.with_max_logs(max_logs).change_topic(change))
     }
 }

@@ -9,6 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -55,7 +56,7 @@ impl AcceptLoop {
     /// Serves each connection with `serve`. Returns after a shutdown, when all connections have ended.
     pub(crate) async fn run<F, S>(
         mut self,
-        listener: TcpListener,
+        listeners: Vec<TcpListener>,
         mut warnings: LimitWarnings,
         serve: S,
     ) where
@@ -69,7 +70,7 @@ impl AcceptLoop {
             AddressSlots::new(config.max_connections_per_address, config.max_waiting());
         let mut connections = JoinSet::new();
         let mut arrivals =
-            Arrivals { listener, waits: Arc::clone(&self.waits), may_have_waited: false };
+            Arrivals { listeners, waits: Arc::clone(&self.waits), may_have_waited: false };
         while let Some((stream, address)) =
             self.until_shutdown(&mut connections, arrivals.next()).await
         {
@@ -163,7 +164,7 @@ impl AcceptLoop {
 
 /// New connections, in the order in which they came.
 struct Arrivals {
-    listener: TcpListener,
+    listeners: Vec<TcpListener>,
     waits: Arc<Waits>,
     /// Whether the next connection may have waited in the listen backlog while the one before it waited for a slot. Its
     /// client may have timed out since, as in [`AcceptLoop::slot_of_address`].
@@ -172,7 +173,9 @@ struct Arrivals {
 
 impl Arrivals {
     async fn next(&mut self) -> (TcpStream, SocketAddr) {
-        let mut next = pin!(accept(&self.listener, &self.waits));
+        // The listeners take turns, so that a busy one doesn't starve another.
+        self.listeners.rotate_left(1);
+        let mut next = pin!(accept(&self.listeners, &self.waits));
         if let Some(next) = next.as_mut().now_or_never() {
             return next;
         }
@@ -190,11 +193,12 @@ async fn hang_up(stream: &TcpStream) {
 }
 
 /// Accepts the next connection. Errors are logged, and don't end the loop.
-async fn accept(listener: &TcpListener, waits: &Arc<Waits>) -> (TcpStream, SocketAddr) {
+async fn accept(listeners: &[TcpListener], waits: &Arc<Waits>) -> (TcpStream, SocketAddr) {
     let mut failing = None;
     loop {
         let accepted = poll_fn(|context| {
-            let polled = listener.poll_accept(context);
+            let mut polls = listeners.iter().map(|listener| listener.poll_accept(context));
+            let polled = polls.find(Poll::is_ready).unwrap_or(Poll::Pending);
             if polled.is_pending() {
                 // No connection is waiting any more.
                 failing = None;

@@ -11,6 +11,7 @@
 pub(super) mod accept_loop;
 mod address_slots;
 pub(super) mod connection_slots;
+pub(super) mod extra_listeners;
 pub(super) mod head_deadline;
 pub(super) mod incomplete_response;
 pub(super) mod open_calls;

@@ -51,13 +51,14 @@ impl CopiedSettings {
 
 impl TopicSettings {
     /// The table for a server whose flags and nodes aren't known yet. It rejects only what every server would.
-    fn of_any_server() -> TopicSettings {
+    pub(crate) fn of_any_server() -> TopicSettings {
         let defaults = TopicDefaults {
             compresses_fetches: false,
             n_partitions: 1,
             auto_create: false,
             settings: LogSettings::default(),
             syncs_appends: true,
+            ignores_durability: false,
             max_timestamp_ahead: None,
         };
         TopicSettings {

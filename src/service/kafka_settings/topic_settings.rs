@@ -35,6 +35,8 @@ pub(crate) struct TopicDefaults {
     pub(crate) settings: LogSettings,
     /// Whether each append is synced before it is acknowledged.
     pub(crate) syncs_appends: bool,
+    /// Whether a topic may ask for more syncs and replicas than it gets, so that tests can use production's settings.
+    pub(crate) ignores_durability: bool,
     /// The value of `--max-timestamp-ahead`, if the flag was given.
     pub(crate) max_timestamp_ahead: Option<Duration>,
 }
@@ -165,6 +167,8 @@ impl TopicSettings {
         let is = |other: &str| value.eq_ignore_ascii_case(other);
         match rule {
             Only(only, reason) if !is(only) => Some(format!("{reason}; use {only}")),
+            IfSynced if self.defaults.ignores_durability => None,
+            UpToQuorum if self.defaults.ignores_durability && value.parse::<u32>().is_ok() => None,
             UpToQuorum if !value.parse().is_ok_and(|count: usize| count <= self.quorum) => {
                 Some(format!("an append always waits for a quorum, so use at most {}", self.quorum))
             }

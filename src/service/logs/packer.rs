@@ -82,6 +82,8 @@ pub struct Packing {
     pub delay: Duration,
     /// The memory for the keys of a pass. Default 100 MiB.
     pub memory_bytes: u64,
+    /// Whether a topic's own settings can shorten `delay`, as a test of compaction needs.
+    pub(crate) is_eager: bool,
 }
 
 impl Default for Packing {
@@ -91,6 +93,7 @@ impl Default for Packing {
             retain_deletes: None,
             delay: Duration::from_secs(600),
             memory_bytes: DEFAULT_COMPACT_MEMORY_BYTES,
+            is_eager: false,
         }
     }
 }
@@ -158,9 +161,11 @@ impl Packer {
         let settings = &entry.settings;
         let compress = catalog.is_compressed(entry, self.config.compress);
         let PackOptions { compact, retain_deletes, .. } = self.options(settings, compress);
-        let max_lag = settings.max_lag(retain_deletes);
+        let requested =
+            if self.config.is_eager { requested_lag(catalog, entry) } else { Duration::MAX };
+        let max_lag = settings.max_lag(retain_deletes).min(requested);
         let purges = retain_deletes.is_some();
-        let delay = self.config.delay;
+        let delay = self.config.delay.min(requested);
         let size_limit = settings.size_limit(None);
         (compress || compact).then_some(Policy {
             compress,
@@ -313,6 +318,15 @@ impl Packer {
         schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
         Ok(())
     }
+}
+
+/// The time after which Kafka would roll this log's active segment, and so could compact it.
+fn requested_lag(catalog: &Catalog, entry: &LogEntry) -> Duration {
+    // Partition 0 has the topic's definition.
+    let first = catalog.get(&entry.name.topic_name()).unwrap_or(entry);
+    let segment_ms = first.definition.text("segment.ms").and_then(|text| text.parse().ok());
+    let roll = segment_ms.map_or(Duration::MAX, Duration::from_millis);
+    roll.min(entry.settings.compact_max_lag.unwrap_or(Duration::MAX))
 }
 
 /// Updates the status in a log's schedule. Reading a status opens the log, so that is done only if the log has changed.

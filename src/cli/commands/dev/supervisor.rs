@@ -3,11 +3,9 @@
 //! One thread handles all events in turn. Only that thread waits for the command, so it never signals a process id that
 //! was given to another process.
 
-use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Child;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
 
@@ -16,6 +14,7 @@ use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
+use super::wrapped_command::WrappedCommand;
 use crate::cli::commands::serve::{Embedding, ReadyAddresses};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -48,14 +47,14 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts to catch signals. `command` is empty if there is none.
-    pub(super) fn start(command: Vec<OsString>) -> Result<Supervisor, Failure> {
+    /// Starts to catch signals.
+    pub(super) fn start(command: Option<WrappedCommand>) -> Result<Supervisor, Failure> {
         let (events, inbox) = mpsc::channel();
         let (trigger, shutdown) = server::shutdown();
         send_signals(events.clone()).map_err(|error| failed("watch for signals", &error))?;
         let stop_server = trigger.clone();
         let supervise = move || {
-            let code = supervise(&command, &inbox);
+            let code = supervise(command.as_ref(), &inbox);
             stop_server.request();
             code
         };
@@ -96,31 +95,21 @@ fn send_signals(events: Sender<Event>) -> io::Result<()> {
 }
 
 /// Returns the exit code when it is time for the server to stop.
-fn supervise(command: &[OsString], inbox: &Receiver<Event>) -> Result<i32, Failure> {
+fn supervise(command: Option<&WrappedCommand>, inbox: &Receiver<Event>) -> Result<i32, Failure> {
     for event in inbox {
         match event {
-            Event::Ready(addresses) if !command.is_empty() => {
-                return wait_for(start(command, &addresses)?, inbox);
+            Event::Ready(addresses) => {
+                if let Some(command) = command {
+                    return wait_for(command.start(&addresses)?, inbox);
+                }
             }
             // The command hasn't run, which must not pass for its success.
-            Event::Stop { signal, .. } if !command.is_empty() => return Ok(KILLED + signal),
+            Event::Stop { signal, .. } if command.is_some() => return Ok(KILLED + signal),
             Event::Stop { .. } | Event::ServerEnded => break,
-            Event::Ready(_) | Event::ChildChanged => {}
+            Event::ChildChanged => {}
         }
     }
     Ok(0)
-}
-
-fn start(command: &[OsString], addresses: &ReadyAddresses) -> Result<Child, Failure> {
-    let started = Command::new(&command[0])
-        .args(&command[1..])
-        .env("KAFKA_BOOTSTRAP_SERVERS", &addresses.kafka)
-        .env("PROGLOG_SERVER", &addresses.grpc)
-        .spawn();
-    started.map_err(|error| {
-        Failure::io("run", Path::new(&command[0]), &error)
-            .hint("name a program and its arguments; for a line of the shell, use -- sh -c 'LINE'")
-    })
 }
 
 /// Passes signals on until the command has ended, and returns its exit code. The server goes on meanwhile, because the

@@ -10,6 +10,14 @@ pub(crate) struct Embedding {
     pub(crate) on_ready: Box<dyn Fn(ReadyAddresses)>,
 }
 
+/// Marks the server of `dev`. It listens on both loopback addresses, accepts topics that ask for more durability than
+/// it has, and compacts as early as a topic asks for.
+#[derive(Clone, Debug)]
+pub(crate) struct DevMode {
+    /// The flags whose port is replaced by a free one if it is taken.
+    pub(crate) movable_ports: Vec<&'static str>,
+}
+
 /// Where clients connect, as `HOST:PORT`.
 pub(crate) struct ReadyAddresses {
     pub(crate) grpc: String,

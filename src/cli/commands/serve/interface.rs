@@ -33,8 +33,8 @@ pub(super) enum Exposure {
 
 /// Addresses that were looked up and may be listened on.
 pub(super) struct Interface<'a> {
-    flag: &'static str,
-    name: &'a ListenAddress,
+    pub(super) flag: &'static str,
+    pub(super) name: &'a ListenAddress,
     addresses: Vec<SocketAddr>,
 }
 
@@ -74,15 +74,24 @@ impl<'a> Interface<'a> {
     }
 
     pub(super) fn bind(&self) -> Result<TcpListener, Failure> {
-        let Interface { flag, name, addresses } = self;
-        listen(addresses).map_err(|error| {
-            let hint = if error.kind() == io::ErrorKind::AddrInUse {
-                format!("stop what listens there, or choose another port with {flag}; port 0 takes any free one")
-            } else {
-                format!("choose another address with {flag}")
-            };
-            Failure::new(Exit::Failed, "io", format!("{CANNOT_LISTEN} {name}: {error}")).hint(hint)
-        })
+        self.listen().map_err(|error| self.failure(&error))
+    }
+
+    pub(super) fn listen(&self) -> io::Result<TcpListener> {
+        listen(&self.addresses)
+    }
+
+    /// The failure if it can't listen.
+    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+        let Interface { flag, name, .. } = self;
+        let hint = if error.kind() == io::ErrorKind::AddrInUse {
+            format!(
+                "stop what listens there, or choose another port with {flag}; port 0 takes any free one"
+            )
+        } else {
+            format!("choose another address with {flag}")
+        };
+        Failure::new(Exit::Failed, "io", format!("{CANNOT_LISTEN} {name}: {error}")).hint(hint)
     }
 }
 
@@ -98,7 +107,7 @@ fn listen(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
     Err(failure)
 }
 
-fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
+pub(super) fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     // Without this, old connections of a server that has just stopped would block its port.
     socket.set_reuseaddr(true)?;

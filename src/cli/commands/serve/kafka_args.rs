@@ -7,6 +7,7 @@ use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
 use super::advertised_address::parse_advertised;
+use super::binder::Binder;
 use super::interface::Interface;
 use super::kafka_security::ListenerSecurity;
 use super::security_args::SecurityArgs;
@@ -173,24 +174,30 @@ impl KafkaArgs {
         Ok(KafkaInterfaces(interfaces))
     }
 
-    /// The Kafka configuration; `None` without a listener. `settings` come from the server's flags.
-    pub(super) fn to_config(
+    /// What the flags say about topics. The parameters come from the server's other flags.
+    pub(super) const fn topic_defaults(
         &self,
-        listeners: Vec<(TcpListener, Endpoint)>,
         settings: LogSettings,
         syncs_appends: bool,
         max_timestamp_ahead: Option<Duration>,
-    ) -> Option<KafkaConfig> {
-        let n_partitions = self.kafka_partitions;
-        let auto_create = !self.no_kafka_auto_create;
-        let topics = TopicDefaults {
-            n_partitions,
-            auto_create,
+    ) -> TopicDefaults {
+        TopicDefaults {
+            n_partitions: self.kafka_partitions,
+            auto_create: !self.no_kafka_auto_create,
             compresses_fetches: !self.no_kafka_fetch_compression,
             settings,
             syncs_appends,
+            ignores_durability: false,
             max_timestamp_ahead,
-        };
+        }
+    }
+
+    /// The Kafka configuration; `None` without a listener.
+    pub(super) fn to_config(
+        &self,
+        listeners: Vec<(TcpListener, Endpoint)>,
+        topics: TopicDefaults,
+    ) -> Option<KafkaConfig> {
         let group_retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
         (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, group_retention })
     }
@@ -202,10 +209,13 @@ impl KafkaInterfaces<'_> {
     }
 
     /// The internal listener comes first.
-    pub(super) fn bind(&self) -> Result<Vec<(TcpListener, Endpoint)>, Failure> {
+    pub(super) fn bind(
+        &self,
+        binder: &mut Binder<'_>,
+    ) -> Result<Vec<(TcpListener, Endpoint)>, Failure> {
         let mut listeners = Vec::new();
         for (interface, args) in &self.0 {
-            let listener = interface.bind()?;
+            let listener = binder.bind(interface)?;
             let bound =
                 || listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
             let address = args.advertised.cloned().unwrap_or_else(bound).into();

@@ -5,6 +5,7 @@ use tokio::net::TcpListener;
 
 use super::address::ListenAddress;
 use super::advertised_address::parse_advertised;
+use super::binder::Binder;
 use super::interface::{Exposure, Interface};
 use crate::cli::reporting::failure::Failure;
 use crate::server::kafka::Endpoint;
@@ -153,9 +154,12 @@ impl Interfaces<'_> {
         2 + usize::from(self.external_grpc.is_some())
     }
 
-    pub(super) fn bind(&self) -> Result<Ports, Failure> {
-        let clients = Listeners { http: Some(self.http.bind()?), grpc: Some(self.grpc.bind()?) };
-        let external_grpc = self.external_grpc.as_ref().map(Interface::bind).transpose()?;
+    pub(super) fn bind(&self, binder: &mut Binder<'_>) -> Result<Ports, Failure> {
+        let clients = Listeners {
+            http: Some(binder.bind(&self.http)?),
+            grpc: Some(binder.bind(&self.grpc)?),
+        };
+        let external_grpc = self.external_grpc.as_ref().map(|it| binder.bind(it)).transpose()?;
         let probes = self.health.as_ref().map(Interface::bind).transpose()?;
         Ok(Ports { clients, external_grpc, kafka: Vec::new(), probes, peers: None })
     }

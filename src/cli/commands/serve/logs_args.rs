@@ -14,7 +14,7 @@ use crate::text::values::{parse_bytes, parse_positive};
 pub(super) struct LogSetArgs {
     /// Create no more named logs than this
     #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
-    max_logs: u64,
+    pub(super) max_logs: u64,
 
     /// Keep the files of at most this many named logs open; the least recently used one is closed
     ///

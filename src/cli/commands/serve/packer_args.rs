@@ -29,6 +29,7 @@ impl PackerArgs {
             retain_deletes,
             delay: self.compact_delay,
             memory_bytes: compact_memory,
+            is_eager: false,
         }
     }
 }

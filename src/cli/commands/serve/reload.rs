@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::service_manager::Notifier;
@@ -20,7 +20,16 @@ const USERS_PERIOD: Duration = Duration::from_millis(250);
 /// Starts the checks. They end with the runtime.
 pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()> {
     // Catch the signal even if there are no such files, because by default it would end the process.
-    let mut asked = signal(SignalKind::hangup())?;
+    spawn(protection, notifier, Some(signal(SignalKind::hangup())?));
+    Ok(())
+}
+
+/// Starts only the regular checks, for a server whose caller handles the signals.
+pub(super) fn start_without_signal(protection: Protection) {
+    spawn(protection, Notifier::default(), None);
+}
+
+fn spawn(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>) {
     let has_users = |guard: &Arc<Guard>| guard.passwords().users.is_some();
     if let Some(guard) = protection.guard.clone().filter(has_users) {
         tokio::spawn(reload_every(USERS_PERIOD, move || guard.reload_users_if_changed()));
@@ -31,7 +40,7 @@ pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()
         loop {
             tokio::select! {
                 _ = ticks.tick() => reload(protection.clone()).await,
-                _ = asked.recv() => {
+                Some(()) = async { hangup.as_mut()?.recv().await } => {
                     tracing::info!("SIGHUP: checking the files");
                     notifier.reloading();
                     reload(protection.clone()).await;
@@ -40,7 +49,6 @@ pub(super) fn start(protection: Protection, notifier: Notifier) -> io::Result<()
             }
         }
     });
-    Ok(())
 }
 
 async fn reload(Protection { tls, guard }: Protection) {

@@ -181,6 +181,7 @@ async fn a_request_takes_one_read_index() {
         compresses_fetches: true,
         settings,
         syncs_appends: true,
+        ignores_durability: false,
         max_timestamp_ahead: None,
     };
     let config = Arc::new(ServerConfig::for_records_of(1000));

@@ -41,6 +41,7 @@ impl Server {
             compresses_fetches: true,
             settings: LogSettings::default(),
             syncs_appends: true,
+            ignores_durability: false,
         };
         let config = Arc::new(logs.config.clone());
         let broker =
