@@ -29,9 +29,42 @@ import pytest
 def test_fails(proglog_server):
     assert not proglog_server.kafka
 
-@pytest.mark.proglog_topics("orders:none")
+@pytest.mark.proglog_topics("orders:0")
 def test_has_a_wrong_topic(proglog_server):
     pass
+"""
+
+TESTS_WITH_FLAGS = """
+import socket, subprocess, pytest
+from confluent_kafka import Producer
+from proglog_server import program
+
+def proglog(server, words):
+    return subprocess.check_output([program(), *words.split(), "--server", server.grpc], input="tea", text=True)
+
+@pytest.mark.parametrize("n_records", [1, 2])
+def test_the_run_shares_a_server(proglog_session_server, n_records):
+    proglog(proglog_session_server, "append --topic orders")
+    assert proglog(proglog_session_server, "read --topic orders").split() == ["tea"] * n_records
+
+@pytest.mark.proglog_flags("--kafka-partitions", "3", "--topic", "mails")
+def test_flags_apply(proglog_server):
+    producer = Producer({"bootstrap.servers": proglog_server.kafka})
+    assert producer.list_topics("other", timeout=30).topics["other"].error
+    topics = producer.list_topics(timeout=30).topics
+    assert {name: len(topic.partitions) for name, topic in topics.items()} == {"orders": 6, "mails": 3}
+
+def test_an_outage_changes_nothing(proglog_server):
+    addresses = repr(proglog_server)
+    proglog(proglog_server, "append")
+    proglog(proglog_server, "topics delete orders --yes")
+    proglog_server.stop()
+    with pytest.raises(ConnectionError):
+        socket.create_connection(tuple(proglog_server.kafka.split(":")))
+    proglog_server.start()
+    assert repr(proglog_server) == addresses
+    assert proglog(proglog_server, "read").split() == ["tea"]
+    assert "orders" not in proglog(proglog_server, "topics list")
 """
 
 
@@ -85,7 +118,8 @@ def check_wheel() -> None:
     assert run(f"{activate} command -v proglog") == f"{os.getcwd()}/venv/bin/proglog\n"
     run(f"{activate} python -c 'from proglog import ProgressBarLogger'")
 
-    Path("test_orders.py").write_text(*blocks("python"))
+    for name, text in zip(["test_orders.py", "restart.py"], blocks("python"), strict=True):
+        Path(name).write_text(text)
     Path("orders.test.cjs").write_text(*blocks("js"))
     printed = "".join(run(f"{activate} {commands}") for commands in blocks("sh"))
     for expected in "orders~5", "1 passed", "pass 1":
@@ -97,6 +131,12 @@ def check_wheel() -> None:
     assert "1 failed, 1 error" in printed and "not a number of partitions" in printed, printed
     assert not directories()
 
+    # Nothing on the path is needed, such as `cat`.
+    Path("pytest.ini").write_text(*blocks("ini"))
+    Path("test_flags.py").write_text(TESTS_WITH_FLAGS)
+    assert "4 passed" in run("TMPDIR=$PWD/tmp PATH= venv/bin/pytest test_flags.py")
+    assert not directories()
+
     Path("test_endless.py").write_text(ENDLESS_TEST)
     with killed(f"{activate} exec pytest test_endless.py"):
         wait_until("the directory is removed", lambda: not directories())
@@ -104,6 +144,7 @@ def check_wheel() -> None:
     with killed(f"{activate} exec proglog -q dev -- sh -c '{command}'"):
         pass
 
+    run(f"{activate} pip uninstall --yes pytest && python restart.py")
     run(f"{activate} pip uninstall --yes proglog-server && python -c 'from proglog import ProgressBarLogger'")
     assert not Path("venv/bin/proglog").exists()
 
