@@ -31,6 +31,8 @@ use super::server_commands::{ServerCommand, WatchCommand};
 use super::target::Target;
 use crate::log::LogName;
 
+pub(crate) const DEFAULT_DIR: &str = "./proglog-data";
+
 const EXAMPLES: &str = "\
 Examples:
   echo hello | proglog append
@@ -57,7 +59,7 @@ pub(crate) struct Cli {
 #[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalArgs {
     /// The log's directory; `append` and `serve` create it
-    #[arg(short, long, global = true, env = "PROGLOG_DIR", default_value = "./proglog-data")]
+    #[arg(short, long, global = true, env = "PROGLOG_DIR", default_value = DEFAULT_DIR)]
     pub(crate) dir: PathBuf,
 
     /// A named log in the directory or on the server [default: the default log, @default]
@@ -270,11 +272,13 @@ mod tests {
                     && command.get_arguments().any(|arg| arg.get_long() == Some("users-file"));
                 // `--sort` has none, since topics and groups are sorted by different columns.
                 // Nor has `backup --kafka`, which mustn't give the other backups of a machine another source.
+                // A variable mustn't make `read` move a group.
                 // `dev` reads no variable at all.
                 // A variable mustn't make a restore go back to an earlier time unnoticed.
                 if has_none
                     || is_for_decoding
                     || command.get_name() == "dev"
+                    || long == "group"
                     || long == "at"
                     || long == "kafka"
                     || is_of_one_run

@@ -8,7 +8,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, FromArgMatches};
 
-use super::args::{Cli, Command, command};
+use super::args::{Cli, Command, DEFAULT_DIR, command};
 use super::commands::append::AppendArgs;
 use super::commands::{
     append, backup, bench, completions, cursors, dump_index, groups, info, logs, man, pack, read,
@@ -310,6 +310,9 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     #[cfg(feature = "program")]
     let appends_to_directory =
         matches!(cli.command, Command::Append(_)) && cli.command.uses_segments();
+    let may_create_default = matches!(cli.command, Command::Topics(_) | Command::Logs(_))
+        && context.root.as_os_str() == DEFAULT_DIR
+        && !context.root.exists();
     let exit = match located.and_then(|()| dispatch(cli.command, &context)) {
         Ok(exit) => exit,
         Err(error) => Failure::from_error(error).map_or(Exit::Done, |failure| {
@@ -320,6 +323,12 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
             report(failure.into(), context.output, words)
         }),
     };
+    // Whoever creates a topic may well have meant a server that runs in another terminal.
+    if may_create_default && exit == Exit::Done && context.root.exists() {
+        context.note(&format!(
+            "created the directory {DEFAULT_DIR}; to reach a running server instead, add --server localhost:8400"
+        ));
+    }
     if let Some(traces) = traces {
         traces.finish();
     }
