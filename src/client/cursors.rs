@@ -1,9 +1,13 @@
 //! The cursors of a client's log.
 
+use tonic::{Response, Status};
+
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
-use crate::log::{CursorStatus, CursorUpdate, Expected, Offset};
+use crate::log::{CursorStatus, CursorUpdate, Expected, LogEntry, Offset};
+use crate::wire::codec::MAX_CURSORS;
+use crate::wire::extended;
 use crate::wire::v1::{self, cursor_update};
 
 impl Client {
@@ -42,33 +46,33 @@ impl Client {
     /// [`ClientError::Refused`] with `cursor_mismatch`, `offset_out_of_range` or `bad_cursor`. After a timeout or a
     /// lost connection it may be set.
     pub async fn set_cursor(&self, update: CursorUpdate) -> Result<CursorStatus, ClientError> {
-        let expected = match update.expected {
-            Expected::Any => None,
-            Expected::Absent => Some(cursor_update::Expected::ExpectNone(true)),
-            Expected::At(offset) => Some(cursor_update::Expected::ExpectedOffset(offset.0)),
-        };
-        let call = |mut connection: Connection| {
+        let call = |connection: Connection| {
             let (log, log_id) = connection.log_and_id();
-            let CursorUpdate { name: cursor, offset: Offset(offset), note, hold, .. } =
-                update.clone();
-            let cursors =
-                vec![v1::CursorUpdate { log, log_id, cursor, offset, expected, note, hold }];
-            async move {
-                connection
-                    .logs
-                    .set_cursors(v1::SetCursorsRequest { cursors })
-                    .await
-                    .map_err(Connection::explain)
-            }
+            send_updates(connection, vec![message_of(log, log_id, &update)])
         };
-        let is_there = |refusal: &Refusal| {
-            refusal.code == "cursor_mismatch" && refusal.number("actual") == Some(update.offset.0)
-        };
-        let cursor = match self.change(call, is_there).await? {
+        let cursor = match self.change(call, |refusal| is_there(refusal, &update)).await? {
             Some(mut response) => response.cursors.pop().map(Into::into),
             None => self.cursor(&update.name).await?,
         };
         cursor.ok_or_else(|| self.error(AttemptFailure::Protocol("it has no cursor".to_owned())))
+    }
+
+    /// Sets cursors of any logs. Those that fit into one request are set all or none.
+    pub(crate) async fn set_cursors(
+        &self,
+        updates: &[(&LogEntry, CursorUpdate)],
+    ) -> Result<(), ClientError> {
+        for part in updates.chunks(MAX_CURSORS) {
+            let messages = part
+                .iter()
+                .map(|(log, update)| message_of(log.name.to_string(), log.id.to_string(), update));
+            let call = |connection| send_updates(connection, messages.clone().collect());
+            // A server names the first cursor that isn't where it is expected.
+            let first = part.iter().find(|(_, update)| update.expected != Expected::Any);
+            self.change(call, |refusal| first.is_some_and(|(_, update)| is_there(refusal, update)))
+                .await?;
+        }
+        Ok(())
     }
 
     /// Deletes a cursor, durably. With `expected`, only if it is at that offset.
@@ -90,4 +94,30 @@ impl Client {
         };
         self.change(call, |refusal| refusal.code == "no_such_cursor").await.map(drop)
     }
+}
+
+fn message_of(log: String, log_id: String, update: &CursorUpdate) -> v1::CursorUpdate {
+    let expected = match update.expected {
+        Expected::Any => None,
+        Expected::Absent => Some(cursor_update::Expected::ExpectNone(true)),
+        Expected::At(offset) => Some(cursor_update::Expected::ExpectedOffset(offset.0)),
+    };
+    let CursorUpdate { name: cursor, offset: Offset(offset), note, hold, .. } = update.clone();
+    v1::CursorUpdate { log, log_id, cursor, offset, expected, note, hold }
+}
+
+async fn send_updates(
+    mut connection: Connection,
+    cursors: Vec<v1::CursorUpdate>,
+) -> Result<Response<extended::SetCursorsResponse>, Status> {
+    connection
+        .logs
+        .set_cursors(v1::SetCursorsRequest { cursors })
+        .await
+        .map_err(Connection::explain)
+}
+
+/// Whether a rejection says that the cursor is already where the update would move it.
+fn is_there(refusal: &Refusal, update: &CursorUpdate) -> bool {
+    refusal.code == "cursor_mismatch" && refusal.number("actual") == Some(update.offset.0)
 }

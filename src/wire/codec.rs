@@ -22,7 +22,7 @@ pub(crate) const MAX_HEADERS: usize = 5 * MAX_RECORDS;
 const MIN_FIELD_BYTES: usize = 2;
 
 /// The most cursors that one request sets.
-const MAX_CURSORS: usize = 1000;
+pub(crate) const MAX_CURSORS: usize = 1000;
 
 /// The codec of all methods of `log.v1`.
 #[derive(Debug)]

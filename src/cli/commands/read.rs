@@ -9,6 +9,8 @@ mod cursor;
 mod decoding;
 mod filter_args;
 mod follow;
+mod group;
+mod group_offsets;
 mod latest;
 mod merge;
 #[cfg(not(feature = "program"))]
@@ -65,17 +67,25 @@ fn read(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Resu
     let format = args.format.clone().unwrap_or(by_output);
     check_delimiter(&args, &format)?;
     local_time::note(context, args.offset.time_points());
-    if args.latest && (args.cursor.is_some() || !matches!(args.offset, OffsetSpec::Start)) {
-        let hint = "leave out --offset and --cursor; `--offset -1` is the newest record";
+    if args.latest && (args.commits() || !matches!(args.offset, OffsetSpec::Start)) {
+        let hint = "leave out --offset, --cursor and --group; `--offset -1` is the newest record";
         return Err(Failure::usage("--latest reads the whole log").hint(hint).into());
     }
     if args.server.server.is_none() {
         note_evicted(&args, context);
     }
+    if let Some(name) = &args.group {
+        if args.cursor.is_some() {
+            let message = "--cursor and --group both say where to start";
+            return Err(Failure::usage(message).hint("leave one out").into());
+        }
+        return group::read(name, &args, &format, context, out);
+    }
     if let Some(name) = &args.cursor {
         if let Some(topic) = &args.topic {
-            let hint =
-                format!("read one partition, as with --log {topic}, or use a consumer group");
+            let hint = format!(
+                "read one partition, as with --log {topic}, or use --group instead of --cursor"
+            );
             return Err(Failure::usage("a cursor belongs to one log, not to a topic")
                 .hint(hint)
                 .into());
@@ -83,12 +93,14 @@ fn read(args: ReadArgs, context: &Context, out: &mut impl Write) -> anyhow::Resu
         return cursor::read(name, &args, format, context, out);
     }
     if !args.command.is_empty() {
-        let hint = "name one with --cursor, or use a pipe";
-        return Err(Failure::usage("a command after `--` needs a cursor").hint(hint).into());
+        let hint = "name one with --cursor or --group, or use a pipe";
+        return Err(Failure::usage("a command after `--` needs a cursor or a group")
+            .hint(hint)
+            .into());
     }
     if args.batch_records.is_some() {
-        let hint = "name one with --cursor, or use --count";
-        return Err(Failure::usage("--batch-records needs a cursor").hint(hint).into());
+        let hint = "name one with --cursor or --group, or use --count";
+        return Err(Failure::usage("--batch-records needs a cursor or a group").hint(hint).into());
     }
     if args.chomp {
         let delimiter = args.delimiter.unwrap_or(b'\n');
@@ -107,7 +119,7 @@ fn note_evicted(args: &ReadArgs, context: &Context) {
             | OffsetSpec::Times { from: Some(_), .. }
     );
     // Such a read fails if it needs an evicted record.
-    if has_start || args.cursor.is_some() {
+    if has_start || args.commits() {
         return;
     }
     // Reading the log reports whatever is wrong with the directory.

@@ -139,6 +139,8 @@ impl Guess {
         }
         // Our `-g` is a search, but after `consume` and a topic it may be Kafka's group.
         guess.is_safe &= !(typed == "consume" && names_log && guess.has("-g", "-g"));
+        // A read with a group commits.
+        guess.is_safe &= !guess.has("--group", "--group");
         for (long, short, value) in defaults {
             if !guess.has(long, short) {
                 guess.words.push(long.into());

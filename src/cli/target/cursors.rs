@@ -5,7 +5,7 @@ use super::directory::Directory;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::named_log;
 use crate::log::{
-    Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, LogName, Offset,
+    Change, Cursor, CursorStatus, CursorUpdate, Expected, LogEntry, LogError, LogName, Offset,
 };
 
 impl Target {
@@ -79,6 +79,29 @@ impl Target {
             #[cfg(feature = "program")]
             Target::Server(server) => server.call(server.of(log).set_cursor(update)),
         }
+    }
+
+    /// Sets cursors of many logs. A signal doesn't interrupt this, since it is the last step of a reader that stops.
+    pub(crate) fn set_cursors(&self, updates: &[(&LogEntry, CursorUpdate)]) -> Result<(), Failure> {
+        match self {
+            _ if updates.is_empty() => {}
+            Target::Directory(dir) => {
+                let catalog = dir.catalog()?;
+                catalog.check_standalone().map_err(Directory::rejected)?;
+                let mut cursors = Vec::new();
+                for (log, update) in updates {
+                    dir.refreshed(log)?.sync_before(update.offset)?;
+                    cursors.push((log.name.clone(), log.id, update.clone()));
+                }
+                catalog.file.change(Change::SetCursors(cursors))?;
+            }
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let set = server.block_on(server.of(updates[0].0).set_cursors(updates));
+                set.map_err(|error| Failure::from(&error))?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn delete_cursor(

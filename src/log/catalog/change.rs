@@ -149,6 +149,10 @@ impl Edit {
 }
 
 impl GroupChange {
+    pub(crate) fn parse_name(name: &str) -> Result<String, CatalogError> {
+        GroupChange::check_name(name).map(|()| name.to_owned())
+    }
+
     /// A group's name is that of its cursors.
     pub(crate) fn check_name(name: &str) -> Result<(), CatalogError> {
         let reserved = (name == GENERATION_FLOOR).then_some("its name is reserved for proglog");

@@ -8,7 +8,7 @@ use crate::cli::support::Place;
 use crate::cli::topics::{assert_notes, fill, first_column};
 
 /// The offsets of the group `g` in all partitions of its topics, as JSON.
-fn offsets(place: &Place, to: &str) -> String {
+pub(crate) fn offsets(place: &Place, to: &str) -> String {
     let group = place.run(&format!("groups describe g --output json{to}")).success();
     let group: Value = serde_json::from_str(&group).expect("JSON");
     let partitions = group["partitions"].as_array().expect("a list");

@@ -14,6 +14,7 @@
 //! - `topics`: all partitions of a topic, and the commands that mean one
 //! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
 //! - `groups`: resets, deletions and sorted lists
+//! - `group_reads`: `read --group` beside members, resets, retention, transactions and an ACL
 //! - `transactions` and `transaction_readers`: listing and aborting them, and all readers beside them
 //! - `transaction_upkeep`: compaction, truncation and repairs beside them
 //! - `topic_hints`: what users of Kafka's tools type first
@@ -48,6 +49,7 @@ mod dev;
 mod directories;
 mod exposure;
 mod filters;
+mod group_reads;
 mod groups;
 mod http;
 mod kafka;

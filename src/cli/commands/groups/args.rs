@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::name_pattern::NamePattern;
 use crate::cli::parsing::server_args::ServerArgs;
-use crate::log::{CatalogError, GroupChange, LogName, ResetTo};
+use crate::log::{GroupChange, LogName, ResetTo};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::reset_to::reset_to;
 
@@ -60,7 +60,7 @@ pub(super) enum GroupsCommand {
     /// Show a group's members, and its lag in each partition
     Describe {
         /// The name of the group
-        #[arg(value_parser = group_name)]
+        #[arg(value_parser = GroupChange::parse_name)]
         name: String,
 
         #[command(flatten)]
@@ -72,7 +72,7 @@ pub(super) enum GroupsCommand {
     /// Delete a group's offsets, in all topics or in one
     Delete {
         /// The name of the group
-        #[arg(value_parser = group_name)]
+        #[arg(value_parser = GroupChange::parse_name)]
         name: String,
 
         /// Delete only its offsets in this topic; its members may go on consuming others
@@ -102,7 +102,7 @@ pub(super) enum GroupOrder {
 #[derive(Args, Clone, Debug)]
 pub(super) struct ResetArgs {
     /// The name of the group; a new one is created
-    #[arg(value_parser = group_name)]
+    #[arg(value_parser = GroupChange::parse_name)]
     pub(super) name: String,
 
     /// The topic in which it moves
@@ -127,10 +127,6 @@ pub(super) struct ResetArgs {
 
     #[command(flatten)]
     server: ServerArgs,
-}
-
-fn group_name(name: &str) -> Result<String, CatalogError> {
-    GroupChange::check_name(name).map(|()| name.to_owned())
 }
 
 fn position(text: &str) -> Result<(ResetTo, Option<OffsetSpec>), String> {

@@ -9,7 +9,7 @@ use super::decoding::{DecodeArgs, Decoder};
 use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
-use crate::log::{Cursor, LogName};
+use crate::log::{Cursor, GroupChange, LogName};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::values::{parse_delimiter, parse_positive};
@@ -48,6 +48,7 @@ Examples:
   proglog read --follow --server localhost:8400
   proglog read --cursor backup >> lines     only what is new since the last time
   proglog read --cursor mailer -- ./send    the cursor moves only if ./send succeeds
+  proglog read --topic orders --group mailer
 
 `value` prints a line end after each record, even if the last line had none when it was appended;
 --chomp leaves out the last one. `raw` prints only the bytes. With --skip-corrupt the exit code is still
@@ -59,7 +60,7 @@ a cursor moves past the other records, too.
 With --topic the records of all partitions are merged by time, and JSON has their `partition`. Offsets in
 numbers and cursors belong to one partition: --log orders reads partition 0, --log orders~1 the next.
 
-With --cursor, the start of --offset counts only for a new cursor. After a crash records may come again,
+With --cursor or --group, the start of --offset counts only the first time. After a crash records may come again,
 but none is skipped. A pipe hides the failure of its reader, so let proglog run a COMMAND instead. It
 isn't run if nothing is new, and with --follow it is run each time that there are new records. A COMMAND
 that exits with 0 has consumed its input, even without reading it. If proglog dies, COMMAND is ended.";
@@ -114,14 +115,20 @@ pub(crate) struct ReadArgs {
     #[arg(long, env = "PROGLOG_CURSOR", value_name = "NAME", value_parser = Cursor::parse_name)]
     pub(super) cursor: Option<String>,
 
-    /// With --cursor: move it after at most N records, and run the command once for each such batch
+    /// With --topic: start at this consumer group's offsets, and commit the records once they are written
+    ///
+    /// Creates the group if need be, and fails while it has members.
+    #[arg(long, value_name = "NAME", value_parser = GroupChange::parse_name)]
+    pub(super) group: Option<String>,
+
+    /// With --cursor or --group: commit after at most N records, and run the command once for each such batch
     #[arg(long, value_name = "N", value_parser = parse_positive)]
     pub(super) batch_records: Option<u64>,
 
     #[command(flatten)]
     pub(crate) server: ServerArgs,
 
-    /// With --cursor: a command that gets the records as its input; the cursor moves only if it exits with 0
+    /// With --cursor or --group: a command that gets the records as its input; they are committed only if it exits with 0
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 
@@ -134,6 +141,11 @@ pub(crate) struct ReadArgs {
 }
 
 impl ReadArgs {
+    /// Whether the read begins at stored offsets, and moves them.
+    pub(super) const fn commits(&self) -> bool {
+        self.cursor.is_some() || self.group.is_some()
+    }
+
     /// Whether records are filtered after a scan has returned them, so that the scan can't count the matches.
     pub(super) fn filters_decoded(&self) -> bool {
         self.decoder.as_ref().is_some_and(|decoder| decoder.has_filter())

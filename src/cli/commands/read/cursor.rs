@@ -3,17 +3,15 @@
 //! Invariant: the cursor moves only past records that were written, and by compare-and-set, so that of two readers only
 //! one moves it.
 
-use std::fs::File;
 use std::io::{self, Write};
 use std::ops::Range;
-use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::args::ReadArgs;
 use super::chomp::ChompWriter;
 use super::command::{CommandFailure, CommandInput};
 use super::follow;
-use super::setup::{printer, start_time};
+use super::setup::{printer, start_time, sync_output, without_start};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -94,14 +92,6 @@ pub(super) fn read(
         consumer.step(&stopping, out)?;
     }
     Ok(if consumer.has_skipped { Exit::Damaged } else { Exit::Done })
-}
-
-const fn without_start(spec: OffsetSpec) -> OffsetSpec {
-    match spec {
-        OffsetSpec::Range { to, .. } => OffsetSpec::Range { from: None, to },
-        OffsetSpec::Times { to, .. } => OffsetSpec::Times { from: None, to },
-        _ => OffsetSpec::Start,
-    }
 }
 
 impl Consumer<'_> {
@@ -286,10 +276,4 @@ impl Consumer<'_> {
             }
         }
     }
-}
-
-/// Syncs standard output if it is a file, so that no power cut keeps the cursor and loses the records.
-fn sync_output() -> io::Result<()> {
-    let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    if output.metadata()?.is_file() { output.sync_data() } else { Ok(()) }
 }

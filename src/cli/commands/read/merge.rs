@@ -79,6 +79,15 @@ impl Partition {
         let buffer = Buffer::default();
         Partition { log, unread, last_tag: None, step: FIRST_STEP, reported_before, buffer }
     }
+
+    pub(super) fn number(&self) -> u32 {
+        self.log.name.partition_number()
+    }
+
+    /// The offset before which each record is emitted, filtered out, or reported as missing.
+    pub(super) fn position(&self) -> Offset {
+        self.buffer.records.front().map_or(self.unread.start, |record| record.offset)
+    }
 }
 
 impl Buffer {

@@ -1,6 +1,8 @@
 //! Setup that reads from a directory and from a server share.
 
-use std::io::{IsTerminal, Write, stdout};
+use std::fs::File;
+use std::io::{self, IsTerminal, Write, stdout};
+use std::os::fd::AsFd;
 
 use indicatif::ProgressBar;
 
@@ -19,6 +21,21 @@ use crate::text::read_range::ReadRange;
 pub(super) fn start_time(offset: OffsetSpec, now_us: u64) -> Option<u64> {
     let OffsetSpec::Times { from, .. } = offset else { return None };
     from.map(|time| time.to_micros(now_us))
+}
+
+/// What `--offset` means for a cursor or a group that exists.
+pub(super) const fn without_start(spec: OffsetSpec) -> OffsetSpec {
+    match spec {
+        OffsetSpec::Range { to, .. } => OffsetSpec::Range { from: None, to },
+        OffsetSpec::Times { to, .. } => OffsetSpec::Times { from: None, to },
+        _ => OffsetSpec::Start,
+    }
+}
+
+/// Syncs standard output if it is a file, so that no power cut keeps the cursor and loses the records.
+pub(super) fn sync_output() -> io::Result<()> {
+    let output = File::from(stdout().as_fd().try_clone_to_owned()?);
+    if output.metadata()?.is_file() { output.sync_data() } else { Ok(()) }
 }
 
 /// A printer for a range of a log that ends before offset `next`.

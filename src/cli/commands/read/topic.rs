@@ -32,6 +32,23 @@ pub(super) fn print(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
+    with_merge(name, args, format, context, |merge, now_us| {
+        let printed = print_merged(name, args, now_us, merge, out);
+        out.flush()?;
+        // A signal is the usual end of `--follow`, whatever it has broken off.
+        merge.stop.check()?;
+        printed
+    })
+}
+
+/// Calls `read` with a merge that follows the flags, and with the time from which `--offset` counts.
+pub(super) fn with_merge(
+    name: &LogName,
+    args: &ReadArgs,
+    format: &RecordFormat,
+    context: &Context,
+    read: impl FnOnce(&mut Merge<'_>, u64) -> anyhow::Result<()>,
+) -> anyhow::Result<Exit> {
     if matches!(args.offset, OffsetSpec::From(_) | OffsetSpec::Range { .. }) {
         let hint =
             format!("use start, end, -N or @TIME; or read one partition, as with --log {name}");
@@ -56,11 +73,10 @@ pub(super) fn print(
         skips_corrupt: args.skip_corrupt,
         has_skipped: false,
     };
-    let printed = print_merged(name, args, now_us, &mut merge, out);
-    out.flush()?;
-    // A signal is the usual end of `--follow`.
-    if stop.check().is_ok() {
-        printed?;
+    if let Err(error) = read(&mut merge, now_us)
+        && error.downcast_ref::<Failure>().is_none_or(|failure| failure.code != "interrupted")
+    {
+        return Err(error);
     }
     Ok(if merge.has_skipped { Exit::Damaged } else { Exit::Done })
 }
@@ -72,10 +88,7 @@ fn print_merged(
     merge: &mut Merge<'_>,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let mut topic = merge.target.topic(name)?;
-    if let Some(hole) = topic.hole() {
-        merge.context.note(&format!("{hole}; all logs are read"));
-    }
+    let mut topic = describe(name, merge)?;
     let mut partitions = select(&topic, args.offset, now_us, merge)?;
     let mut remaining = args.count.unwrap_or(u64::MAX);
     if args.latest {
@@ -87,12 +100,9 @@ fn print_merged(
         merge.has_skipped = latest.has_skipped;
         remaining -= latest.print(out)?;
     }
-    let has_end = matches!(args.offset, OffsetSpec::Times { to: Some(_), .. });
-    let follows = args.follow && !has_end;
+    let follows = !args.ends_at_stable_offset();
     if follows {
-        for partition in &mut partitions {
-            partition.last_tag = tag_before(&partition.log, partition.unread.end, merge.target)?;
-        }
+        prepare_to_follow(&mut partitions, merge.target)?;
     }
     while remaining > 0 {
         merge.run(&mut partitions, |_, _, text| {
@@ -101,21 +111,57 @@ fn print_merged(
             Ok(remaining > 0)
         })?;
         out.flush()?;
-        for log in topic.logs.iter().filter(|_| remaining > 0) {
-            note_stop(merge.context, &log.name, merge.target.stop(log));
+        if remaining > 0 {
+            note_stops(&topic, merge);
         }
         if !follows || remaining == 0 || is_reader_gone() {
             break;
         }
-        merge.stop.sleep(PAUSE)?;
-        topic = merge.target.topic(name)?;
-        partitions = extend(partitions, &topic, merge.target)?;
+        partitions = poll(&mut topic, partitions, merge)?;
     }
     Ok(())
 }
 
+/// Looks the topic up, and says if it has a hole.
+pub(super) fn describe(name: &LogName, merge: &Merge<'_>) -> Result<TopicSummary, Failure> {
+    let topic = merge.target.topic(name)?;
+    if let Some(hole) = topic.hole() {
+        merge.context.note(&format!("{hole}; all logs are read"));
+    }
+    Ok(topic)
+}
+
+/// Says in which logs reading stops before the end.
+pub(super) fn note_stops(topic: &TopicSummary, merge: &Merge<'_>) {
+    for log in &topic.logs {
+        note_stop(merge.context, &log.name, merge.target.stop(log));
+    }
+}
+
+/// Remembers the last record of each partition, so that [`poll`] notices a log that has lost it.
+pub(super) fn prepare_to_follow(
+    partitions: &mut [Partition],
+    target: &Target,
+) -> Result<(), Failure> {
+    for partition in partitions {
+        partition.last_tag = tag_before(&partition.log, partition.unread.end, target)?;
+    }
+    Ok(())
+}
+
+/// Pauses, looks the topic up again, and returns the partitions with what is new.
+pub(super) fn poll(
+    topic: &mut TopicSummary,
+    partitions: Vec<Partition>,
+    merge: &Merge<'_>,
+) -> Result<Vec<Partition>, Failure> {
+    merge.stop.sleep(PAUSE)?;
+    *topic = merge.target.topic(&topic.name)?;
+    extend(partitions, topic, merge.target)
+}
+
 /// Resolves `--offset` in each partition.
-fn select(
+pub(super) fn select(
     topic: &TopicSummary,
     spec: OffsetSpec,
     now_us: u64,

@@ -116,8 +116,8 @@ fn the_words_of_kafka_tools_are_translated() {
         ("-b h -Pt orders -K: -Z", "append --topic orders -K : -Z --server h:8400"),
         ("put orders", "append --topic orders"),
         ("consume orders --since 1h", "read --topic orders --offset @-1h"),
-        ("consume orders -g mailer", "read --topic orders"),
-        ("consume --topic orders -g mailer", "read --topic orders"),
+        ("consume orders -g mailer", "read --topic orders --group mailer"),
+        ("consume --topic orders -g mailer", "read --topic orders --group mailer"),
         ("read -t orders -g tea -f", "read --topic orders -g tea -f"),
         ("-t orders", "read --topic orders"),
         (
@@ -168,7 +168,6 @@ fn a_hint_says_what_its_command_does_differently() {
     for (typed, remark) in [
         ("consume --topic a --topic b", "leaves out --topic a"),
         ("consumer-groups --describe --group a --group b", "leaves out --group a"),
-        ("consume --topic orders -g mailer", "leaves out -g mailer"),
         ("-C -t orders -X sasl.password=hunter2 -X a=b", "leaves out -X, -X a=b"),
         ("consume --topic orders -o 5:7", "only partition 0"),
         ("console-consumer --topic t --property key.separator=:", "leaves out --property"),

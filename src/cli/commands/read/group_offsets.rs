@@ -1,0 +1,143 @@
+//! The offsets of a consumer group in one topic, for a reader that is no member of the group.
+//!
+//! They are cursors, and move by compare-and-set. So a commit never undoes a reset or another reader's commit, and the
+//! catalog rejects it once the group has members.
+
+use std::collections::BTreeMap;
+
+use super::merge::Partition;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::cli::target::{Target, entry_of};
+use crate::log::{
+    CatalogError, CursorUpdate, Expected, GroupReset, LogError, LogName, LogSummary, Offset,
+    ResetOptions, ResetTo,
+};
+use crate::text::offset_spec::OffsetSpec;
+
+pub(super) struct GroupOffsets<'a> {
+    group: &'a str,
+    topic: &'a LogName,
+    target: &'a Target,
+    context: &'a Context,
+    /// The committed offset of each partition that has one.
+    committed: BTreeMap<u32, Offset>,
+}
+
+impl<'a> GroupOffsets<'a> {
+    /// Fails if the group has members, or if the caller may not use it.
+    pub(super) fn load(
+        group: &'a str,
+        topic: &'a LogName,
+        target: &'a Target,
+        context: &'a Context,
+    ) -> Result<GroupOffsets<'a>, Failure> {
+        let mut offsets =
+            GroupOffsets { group, topic, target, context, committed: BTreeMap::new() };
+        let partitions = offsets.look_up(None)?.partitions.into_iter();
+        offsets.committed.extend(partitions.filter_map(|it| Some((it.partition, it.previous?))));
+        Ok(offsets)
+    }
+
+    /// Asks for the dry run of a reset, which needs the permissions of a commit, and works for a new group, too.
+    fn look_up(&self, partition: Option<u32>) -> Result<GroupReset, Failure> {
+        let options = ResetOptions { to: ResetTo::Start, partition, dry_run: true, force: false };
+        let found = self.target.reset_group(self.group, self.topic, options)?;
+        if found.n_members == 0 {
+            return Ok(found);
+        }
+        let active =
+            CatalogError::GroupActive { name: self.group.to_owned(), n_members: found.n_members };
+        Err(Failure::from(LogError::from(active))
+            .hint("stop its consumers first, or leave out --group to read without a commit"))
+    }
+
+    /// Fails if members have joined. The partition only keeps the request small.
+    pub(super) fn check_inactive(&self, any: &Partition) -> Result<(), Failure> {
+        self.look_up(Some(any.number())).map(drop)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.committed.is_empty()
+    }
+
+    /// Where the group goes on in a log. Fails if its offset isn't in the log: it is never moved silently.
+    pub(super) fn start_in(&self, log: &LogSummary) -> Result<Offset, Failure> {
+        let number = log.name.partition_number();
+        let Some(&offset) = self.committed.get(&number) else { return Ok(log.lowest) };
+        if (log.lowest..=log.append_offset).contains(&offset) {
+            return Ok(offset);
+        }
+        match self.target.resolve(&entry_of(log), OffsetSpec::From(offset.0)) {
+            Err(failure) if failure.exit == Exit::NotInLog => {
+                let message = format!("{}: {}", log.name, failure.message);
+                let hint = format!(
+                    "that is where the group is; to give up what is gone, move it to the nearest offset in each \
+                     partition: `{}`",
+                    self.reset_command("--to +0")
+                );
+                Err(Failure { message, ..failure }.field("log", log.name.as_str()).hint(hint))
+            }
+            resolved => resolved.map(|_| offset),
+        }
+    }
+
+    /// Makes the topic one of the group's. Only a reset does that; until then, its offsets would be plain cursors.
+    pub(super) fn claim_topic(&mut self, first: &Partition) -> Result<(), Failure> {
+        let topics = match self.target.group(self.group) {
+            Err(failure) if failure.code == "no_such_group" => Vec::new(),
+            group => group?.summary.topics,
+        };
+        if topics.iter().any(|it| it.topic == self.topic.as_str()) {
+            return Ok(());
+        }
+        let to = ResetTo::Offset(first.position());
+        let options =
+            ResetOptions { to, partition: Some(first.number()), dry_run: false, force: false };
+        let reset = self.target.reset_group(self.group, self.topic, options)?;
+        self.committed.extend(reset.partitions.iter().map(|it| (it.partition, it.offset)));
+        Ok(())
+    }
+
+    /// Commits the position of each partition that has moved, or that has no offset yet.
+    pub(super) fn commit(&mut self, partitions: &[Partition]) -> Result<(), Failure> {
+        let mut updates = Vec::new();
+        for partition in partitions {
+            let old = self.committed.get(&partition.number()).copied();
+            if old != Some(partition.position()) {
+                // Where the group has no offset, there may be a foreign cursor, which a commit replaces.
+                let expected = old.map_or(Expected::Any, Expected::At);
+                let update = CursorUpdate::new(self.group, partition.position());
+                updates.push((&partition.log, update.expecting(expected)));
+            }
+        }
+        self.target.set_cursors(&updates).map_err(not_committed)?;
+        self.committed.extend(
+            updates.iter().map(|(log, update)| (log.name.partition_number(), update.offset)),
+        );
+        Ok(())
+    }
+
+    /// The command that moves the group in this topic, for a hint.
+    pub(super) fn reset_command(&self, flags: &str) -> String {
+        let group = quoted(self.group.as_ref());
+        format!(
+            "proglog groups reset {group} --topic {} {flags} --yes{}",
+            self.topic, self.context.place_flags
+        )
+    }
+}
+
+fn not_committed(failure: Failure) -> Failure {
+    let message =
+        format!("the commit has failed, so the last records may come again: {}", failure.message);
+    let failure = Failure { message, ..failure };
+    if failure.code == "cursor_mismatch" {
+        return failure.hint(
+            "a reset or another reader has moved the group; the next run goes on from there",
+        );
+    }
+    failure
+}
