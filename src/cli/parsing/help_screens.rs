@@ -10,13 +10,66 @@ pub(super) struct Screen {
     pub(super) end: &'static str,
 }
 
-pub(super) const SCREENS: [Screen; 2] = [SERVE, DEV];
+pub(super) const SCREENS: [Screen; 4] = [APPEND, READ, SERVE, DEV];
+
+const DIR: (&str, &str) = ("dir", "The directory of the logs");
+const SERVER: (&str, &str) = ("server", "Use this server instead of a directory");
+
+const APPEND: Screen = Screen {
+    command: "append",
+    operands: " [FILE]...",
+    flags: &[
+        DIR,
+        SERVER,
+        ("topic", "Append to the partitions of this topic"),
+        ("log", "Append to this named log"),
+        ("format", "line, json, raw or base64"),
+        ("key", "The key of each record"),
+        ("key-separator", "Take each line's key from before this, such as :"),
+        ("header", "A header of each record; repeatable"),
+        ("expect-offset", "Append only if the first record gets this offset"),
+        ("fsync", "always, interval:1s or never"),
+        ("print-offsets", "Print each record's offset once it is stored"),
+    ],
+    end: "
+Examples:
+  echo hello | proglog append
+  echo ann:tea | proglog append --topic orders --key-separator :
+
+`proglog append --help` shows all options, also those for TLS and logins.",
+};
+
+const READ: Screen = Screen {
+    command: "read",
+    operands: " [-- COMMAND...]",
+    flags: &[
+        DIR,
+        SERVER,
+        ("topic", "Read all partitions of this topic, merged by time"),
+        ("log", "Read this named log"),
+        ("offset", "start, end, N, -N, A:B or @TIME"),
+        ("count", "Stop after this many records"),
+        ("follow", "Wait for more records at the end"),
+        ("format", "value, json, raw, or a template such as '%o %v'"),
+        ("key", "Only records with this key"),
+        ("grep", "Only records whose value matches"),
+        ("decode", "Print Avro and Protobuf as JSON"),
+        ("cursor", "Start at this cursor, and move it past what is printed"),
+        ("group", "The same for a topic, with a consumer group's offsets"),
+    ],
+    end: "
+Examples:
+  proglog read --offset -10 --follow
+  proglog read --topic orders --group mailer -- ./send
+
+`proglog read --help` shows all options, also those for TLS and logins.",
+};
 
 const SERVE: Screen = Screen {
     command: "serve",
     operands: "",
     flags: &[
-        ("dir", "The directory of the logs"),
+        DIR,
         ("config", "A TOML file with values for flags"),
         ("kafka-addr", "Where Kafka's clients connect; off by default"),
         ("http-addr", "Where HTTP listens"),
