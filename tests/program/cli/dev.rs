@@ -1,15 +1,18 @@
 //! `dev`: a server that nothing points at real data, and that leaves nothing behind.
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::broker::support::until;
+use crate::cli::http::call;
 use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, RunOutput, signal, wait};
+use crate::kafka::Connection;
 
 /// `proglog dev` with these flags, and with a script for the shell unless that is empty. The script has `proglog` in
 /// `$0`.
@@ -119,4 +122,146 @@ fn a_named_directory_is_kept_with_its_topics() {
     }
     assert_fails(run(dev(&place, "--dir log --topic t:3", "true")), 5, "has 2 partitions, not 3");
     assert_fails(run(dev(&place, "--topic t:0", "true")), 2, "not a number of partitions");
+}
+
+/// A `dev` that runs until this is dropped.
+struct Running {
+    child: Child,
+    ready: Value,
+}
+
+impl Running {
+    fn start(place: &Place, flags: &str) -> Running {
+        let (child, line) = start(dev(place, &format!("--output json {flags}"), "exec cat"));
+        Running { child, ready: serde_json::from_str(&line).expect("JSON") }
+    }
+
+    fn address(&self, interface: &str) -> &str {
+        self.ready[interface].as_str().expect("an address")
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // This closes the input of `cat` first.
+        let _ = self.child.wait();
+    }
+}
+
+#[test]
+fn it_takes_the_flags_of_serve_but_no_cluster_and_no_bucket() {
+    let place = Place::new();
+    let flags = "--kafka-partitions 2 --kafka-partitions 3 --no-kafka-auto-create --group-retention 1h --topic t";
+    let script = r#""$0" info --topic t --output json"#;
+    assert_eq!(run(dev(&place, flags, script)).success().lines().count(), 3);
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let taken = format!("--http-addr {}", taken.local_addr().expect("an address"));
+    for (flags, exit, message) in [
+        (&*taken, 1, "choose another port with --http-addr"),
+        ("--external-kafka-addr 127.0.0.1:0", 2, "--advertise-external-kafka"),
+        ("--tls-cert a", 2, "needs --tls-key"),
+        ("--bucket s3://b", 2, "unexpected argument"),
+        ("--node-name a", 2, "unexpected argument"),
+    ] {
+        assert_fails(run(dev(&place, flags, "true")), exit, message);
+    }
+    assert_eq!(n_left_behind(&place), 0);
+}
+
+#[test]
+fn it_checks_logins_and_follows_changes_of_the_acl() {
+    let place = Place::new();
+    place.write("key", "5d1c8e7a90b34f62c1d8e5a7b9f03c46e2a1d7b8c5f94e30", 0o600);
+    place.write("policy", "p, bob, t, consume\n", 0o600);
+    place.write("token", &place.run("token issue --sub ann --ttl 1h --key key").success(), 0o600);
+    let server = Running::start(&place, "--topic t --token-key key --acl-policy-file policy");
+    let read = format!("read --topic t --token-file token --server {}", server.address("grpc"));
+    assert_ne!(place.run(&read).exit, Some(0));
+    place.write("policy", "p, bob, t, consume\np, ann, t, consume\n", 0o600);
+    until("the new rule applies", || (place.run(&read).exit == Some(0)).then_some(()));
+}
+
+#[test]
+fn it_serves_both_loopback_addresses_if_the_machine_has_them() {
+    let place = Place::new();
+    let server = Running::start(&place, "");
+    let host = if TcpListener::bind("[::1]:0").is_ok() { "[::1]" } else { "127.0.0.1" };
+    let address = |interface| server.address(interface).replace("127.0.0.1", host);
+    assert_eq!(Connection::to(&address("kafka")).create_topic("t", 1, &[]), Ok(()));
+    place.run(&format!("topics describe t --server {}", address("grpc"))).success();
+    call(address("http").parse().expect("an address"), "GET /v1/topics/t", &[], "", 200);
+}
+
+#[test]
+fn a_topic_may_have_the_settings_of_production() {
+    let place = Place::new();
+    let server = Running::start(&place, "--topic t:min.insync.replicas=2");
+    let mut client = Connection::to(server.address("kafka"));
+    let settings = ["min.insync.replicas", "flush.messages"].map(|name| (name, "2".to_owned()));
+    assert_eq!(client.create_topic("u", 1, &settings), Ok(()));
+    assert_fails(run(dev(&place, "--topic t:cleanup=compact", "true")), 2, "no such setting");
+    assert_fails(run(dev(&place, "--topic t:2:compact", "true")), 2, "cleanup.policy=compact");
+}
+
+#[test]
+fn a_kept_topic_gets_new_settings_and_keeps_its_others() {
+    let place = Place::new();
+    run(dev(&place, "--dir log --topic t:2:cleanup.policy=compact", "true")).success();
+    run(dev(&place, "--dir log --topic t:max.message.bytes=1000", "true")).success();
+    let append =
+        |flags: &str, input: &[u8]| place.run_with(&format!("--log t~1 append{flags}"), input);
+    append(" --key k", b"short").success();
+    assert!(append("", b"short").stderr.contains("key"));
+    assert!(append(" --key k", &[b'x'; 2000]).stderr.contains("1000"));
+}
+
+#[test]
+fn only_a_topic_that_asks_for_it_is_compacted_at_once() {
+    let place = Place::new();
+    let topics = [("calm", ""), ("lag", ":max.compaction.lag.ms=100"), ("roll", ":segment.ms=100")];
+    let flags = topics.map(|(name, more)| format!("--topic {name}:2:cleanup.policy=compact{more}"));
+    let server = Running::start(&place, &flags.join(" "));
+    let to = server.address("grpc");
+    for (name, _) in topics {
+        place
+            .run_with(&format!("--log {name}~1 append --key k --server {to}"), b"old\nnew")
+            .success();
+    }
+    let read = |name: &str| place.run(&format!("read --topic {name} --server {to}")).success();
+    for name in ["lag", "roll"] {
+        until("the compaction", || (read(name) == "new\n").then_some(()));
+    }
+    assert_eq!(read("calm"), "old\nnew\n");
+}
+
+#[test]
+fn nothing_leads_its_command_to_real_records() {
+    let place = Place::new();
+    place.run_bare("topics create t").success();
+    let append = place.bare_command(["append", "--topic", "t", "settings.toml"]);
+    let settings = "dir = \"proglog-data\"\n";
+    place.write("settings.toml", settings, 0o644);
+    run(append).success();
+    let script = r#"set -e; echo test | "$0" append --topic t >&2; "$0" truncate --topic t --before end >&2
+        "$0" read --topic t; ls -A "$PROGLOG_DIR"; printf %s "$PROGLOG_CONFIG$PROGLOG_HTTP$PROGLOG_BUCKET""#;
+    for (name, value) in
+        [("DIR", "proglog-data"), ("CONFIG", "settings.toml"), ("HTTP", "?"), ("BUCKET", "?")]
+    {
+        let mut command = dev(&place, "--topic t", script);
+        command.env(format!("PROGLOG_{name}"), value);
+        let ran = run(command);
+        assert_eq!(place.run_bare("read --topic t").success(), settings, "the real records stay");
+        assert_eq!(ran.success(), "");
+    }
+}
+
+#[test]
+fn a_topic_that_starts_the_default_directory_is_not_mistaken_for_one_of_a_server() {
+    for create in ["topics create", "logs create"] {
+        let place = Place::new();
+        let note = place.run_bare(&format!("{create} t")).stderr;
+        assert!(note.contains("./proglog-data") && note.contains("--server"), "{note}");
+        assert_eq!(place.run_bare(&format!("{create} u")).stderr, "");
+        assert_eq!(place.run(&format!("{create} t")).stderr, "");
+    }
 }

@@ -69,3 +69,23 @@ impl<'a> Binder<'a> {
         self.extra
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::commands::serve::address::ListenAddress;
+
+    #[tokio::test]
+    async fn a_taken_port_is_replaced_only_if_it_is_movable() {
+        let other = listen_on((Ipv4Addr::LOCALHOST, 0).into()).expect("a port");
+        let taken = other.local_addr().expect("an address");
+        let name = ListenAddress::parse(&taken.to_string()).expect("an address");
+        let dev = DevMode { movable_ports: vec!["--http-addr"] };
+        let bind =
+            |dev, flag| Binder::new(dev).bind(&Interface::look_up(flag, &name).expect("found"));
+        let moved = bind(Some(&dev), "--http-addr").expect("a free port");
+        assert_ne!(moved.local_addr().expect("an address"), taken);
+        assert!(bind(Some(&dev), "--kafka-addr").is_err());
+        assert!(bind(None, "--http-addr").is_err());
+    }
+}
