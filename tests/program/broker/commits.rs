@@ -132,3 +132,15 @@ fn a_group_is_deleted_once_it_has_no_members() {
     assert_eq!(admin.groups(), Ok(vec!["kept".to_owned()]));
     assert_eq!(admin.all_committed("kept"), Ok(commits.to_vec()));
 }
+
+#[test]
+fn a_group_is_deleted_after_its_topic() {
+    let broker = Broker::start();
+    let mut admin = broker.connect();
+    assert_eq!(admin.commit(&Member::outside(GROUP), Commit::new(TOPIC, 0, 1)), Ok(()));
+    assert_eq!(admin.delete_topic(TOPIC), Ok(()));
+    assert_eq!(admin.groups(), Ok(vec![GROUP.to_owned()]));
+    assert_eq!(admin.describe_group(GROUP).map(|group| group.state).as_deref(), Ok("Empty"));
+    assert_eq!(admin.delete_group(GROUP), Ok(()));
+    assert_eq!(admin.delete_group(GROUP), Err(code::GROUP_ID_NOT_FOUND));
+}

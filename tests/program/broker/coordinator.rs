@@ -57,7 +57,7 @@ fn a_repeated_join_causes_a_rebalance_only_with_a_new_subscription() {
 }
 
 #[test]
-fn a_member_that_leaves_causes_a_rebalance_and_the_last_one_ends_the_group() {
+fn a_member_that_leaves_causes_a_rebalance_and_the_last_one_empties_the_group() {
     let broker = Broker::start();
     let (mut leader, mut other) = stable_pair(broker.address());
     assert_eq!(leader.connection.leave(&leader.member), Ok(()));
@@ -67,6 +67,8 @@ fn a_member_that_leaves_causes_a_rebalance_and_the_last_one_ends_the_group() {
     assert_eq!(state(&broker, GROUP), "PreparingRebalance");
     other.settle_alone();
     assert_eq!(other.connection.leave(&other.member), Ok(()));
+    assert_eq!(state(&broker, GROUP), "Empty");
+    assert_eq!(broker.connect().delete_group(GROUP), Ok(()));
     assert_eq!(state(&broker, GROUP), "Dead");
     assert_eq!(broker.connect().groups(), Ok(Vec::new()));
 }
@@ -183,7 +185,7 @@ fn heartbeats_renew_a_session() {
         consumer.settle_alone();
     }
     until("a later session without heartbeats ends", || {
-        let has_ended = state(&broker, "witness") == "Dead";
+        let has_ended = state(&broker, "witness") == "Empty";
         assert_eq!(member.heartbeat(), Ok(()));
         has_ended.then_some(())
     });

@@ -1,4 +1,5 @@
-//! DescribeGroups, ListGroups and DeleteGroups. A group exists while it has members, cursors or pending cursors.
+//! DescribeGroups, ListGroups and DeleteGroups. A group exists while it has members, cursors or pending cursors, and
+//! for some minutes after its last use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +15,7 @@ use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{GroupFilter, MemberId};
 use crate::wire::kafka::writer::Writer;
 
-/// The state of a group that only has offsets.
+/// The state of a group without members.
 const EMPTY: &str = "Empty";
 
 /// The type of every group here: it uses the classic rebalance protocol, and not the one of KIP-848.
@@ -25,12 +26,10 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
     for name in groups {
         let described = async {
             let catalog = catalog_for(call, &name).await?;
-            let has_cursors = catalog.logs_with_cursor(&name).next().is_some()
-                || catalog.has_pending_cursors(&name);
-            call.broker
-                .groups
-                .with(&name, |group| write_group(out, &name, group, has_cursors))
-                .await
+            let exists = catalog.logs_with_cursor(&name).next().is_some()
+                || catalog.has_pending_cursors(&name)
+                || call.broker.groups.is_recent(&name, &catalog);
+            call.broker.groups.with(&name, |group| write_group(out, &name, group, exists)).await
         };
         if let failed @ Err(_) = described.await {
             out.outcome(Resource::Group(&name), &failed)
@@ -44,9 +43,9 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
     }
 }
 
-fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, has_cursors: bool) {
+fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, exists: bool) {
     let (state, protocol_type, protocol) = match group.phase {
-        _ if group.members.is_empty() && has_cursors => (EMPTY, CONSUMER, None),
+        _ if group.members.is_empty() && exists => (EMPTY, CONSUMER, None),
         _ if group.members.is_empty() => ("Dead", "", None),
         Phase::Stable => (group.phase.name(), &*group.protocol_type, Some(&*group.protocol)),
         rebalancing => (rebalancing.name(), &*group.protocol_type, None),
@@ -80,7 +79,8 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         let catalog = call.catalog().await.map_err(of_coordinator)?;
         let open = catalog.open_transactions().filter_map(|(_, state)| state.open.as_ref());
         let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
-        for name in catalog.cursor_names().chain(pending) {
+        let recent = call.broker.groups.recent(&catalog);
+        for name in catalog.cursor_names().chain(pending).chain(recent.iter().map(String::as_str)) {
             groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
         }
         // A filter may be long, so it is evaluated once for each state, and not for each group.
@@ -104,6 +104,7 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
     for name in groups {
         let deleted = delete_cursors(call, &name).await;
         if deleted.is_ok() {
+            call.broker.groups.note_deletion(&name);
             call.actor().log(&Event::group_deleted(&name));
         }
         out.string(&name).outcome(Resource::Group(&name), &deleted).end();
@@ -142,7 +143,7 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
         return Err(code::GROUP_AUTHORIZATION_FAILED
             .because("deleting a group needs the permission `consume` on all its topics"));
     }
-    if allowed.is_empty() {
+    if allowed.is_empty() && !call.broker.groups.is_recent(group, &catalog) {
         return Err(code::GROUP_ID_NOT_FOUND.into());
     }
     Ok(allowed.iter().map(|log| (log.name.clone(), log.id, None)).collect())

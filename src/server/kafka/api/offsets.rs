@@ -291,8 +291,9 @@ async fn deletions(
     let catalog = call.catalog().await.map_err(of_coordinator)?;
     check_none_pending(&catalog, group)?;
     let stored = catalog.members(group);
+    let is_recent = call.broker.groups.is_recent(group, &catalog);
     match stored.members.is_empty() {
-        true if catalog.logs_with_cursor(group).next().is_none() => {
+        true if catalog.logs_with_cursor(group).next().is_none() && !is_recent => {
             return Err(code::GROUP_ID_NOT_FOUND.into());
         }
         // Only the subscriptions of consumers can be decoded. Other members might be using any topic.

@@ -163,7 +163,11 @@ pub(super) async fn commit_offsets(
         let _writing = coordinator.begin_transactional_commit(group, member, *generation).await?;
         let cursors = pending_cursors(call, &lock.catalog(), group, topics, &mut checked).await;
         let stored = lock.set_cursors(producer, group.clone(), cursors, *generation >= 0);
-        stored.await.map_err(of_transaction)
+        stored.await.map_err(of_transaction)?;
+        if checked.iter().any(Result::is_ok) {
+            coordinator.note_use(group);
+        }
+        Ok(())
     };
     let committed = in_version(committed.await, false);
     write_commits(out.throttle(0), group, topics, checked, &committed);

@@ -16,6 +16,7 @@
 //!   generation.
 
 mod expiry;
+mod recent;
 mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,9 +27,10 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::time::{Instant, timeout};
 
+use self::recent::RecentGroups;
 use super::state::{Group, Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
-use crate::log::{Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
+use crate::log::{Catalog, Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
 use crate::service::LogRegistry;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
@@ -68,6 +70,7 @@ struct State {
     groups: BTreeMap<String, Entry>,
     /// The groups whose last members couldn't be removed from the catalog.
     unvacated: BTreeSet<String>,
+    recent: RecentGroups,
     /// The generation floor. No forgotten group has had a higher generation, and new groups count from here.
     floor: i32,
     size: Size,
@@ -123,6 +126,10 @@ impl Coordinator {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    fn cached_catalog(&self) -> Option<Arc<Catalog>> {
+        self.logs.set().ok()?.backend.cached_catalog()
     }
 
     /// Runs the coordinator's background work. This future has to be polled for as long as the server runs.
@@ -218,8 +225,7 @@ impl Coordinator {
 
     /// True if a forced reset or deletion has removed the members that the coordinator had stored in the catalog.
     fn was_forced_out(&self, name: &str, entry: &Entry) -> bool {
-        let catalog = || self.logs.set().ok()?.backend.cached_catalog();
-        entry.is_stored && catalog().is_some_and(|catalog| !catalog.has_members(name))
+        entry.is_stored && self.cached_catalog().is_some_and(|catalog| !catalog.has_members(name))
     }
 
     /// Calls `look` with a group, to read it or to renew a session. The group's task isn't woken. A group that doesn't
@@ -247,7 +253,7 @@ impl Coordinator {
         // A group that no longer fits into the catalog can't store its next generation, so one newcomer too many would
         // stop all its members. Newcomers may fill four fifths of the room, and the rest is for assignments.
         let has_members = entry.is_some_and(|entry| !entry.group.members.is_empty());
-        let catalog = self.logs.set().ok().and_then(|set| set.backend.cached_catalog());
+        let catalog = self.cached_catalog();
         let in_catalog = catalog.filter(|_| has_members).map_or(usize::MAX, |catalog| {
             let of_others = state.size.unstored_bytes - own.unstored_bytes;
             let room = (catalog.room_for_members(name) as usize).saturating_sub(of_others);
@@ -310,7 +316,9 @@ impl Coordinator {
         }
         let needs_members = claim.is_some_and(|(_, generation)| generation >= 0);
         let change = GroupChange::Commit { updates, needs_members };
-        self.store(term, Change::Group(group.to_owned(), change)).await
+        self.store(term, Change::Group(group.to_owned(), change)).await?;
+        self.note_use(group);
+        Ok(())
     }
 
     /// Checks the member that a transaction names for its offsets. A group that has members hands out no new generation

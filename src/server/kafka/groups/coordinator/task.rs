@@ -21,6 +21,7 @@ impl Coordinator {
         if !bytes.is_empty() {
             return self.store(term, Change::SetGroup(name.to_owned(), Some(bytes.into()))).await;
         }
+        self.note_use(name);
         self.raise_floor(term, generation).await?;
         self.store(term, Change::Group(name.to_owned(), GroupChange::Vacate)).await
     }
