@@ -4,7 +4,7 @@
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::catalog::codec::encode;
-use crate::log::catalog::members::StoredGroup;
+use crate::log::catalog::members::{ClassicSubscription, StoredGroup};
 use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
 use crate::log::producers::file::SavedTable;
@@ -61,7 +61,13 @@ fn check_names(catalog: &Catalog) {
 
 /// No count makes the decoder return more than the bytes hold.
 fn check_members(bytes: &[u8]) {
+    if let Some(subscription) = ClassicSubscription::decode(bytes) {
+        assert!(subscription.topics.len() + subscription.owned.len() < bytes.len());
+    }
+    let is_converted = StoredGroup::is_converted(bytes);
     let Some(group) = StoredGroup::decode(bytes) else { return };
+    assert!(!is_converted || !group.members.is_empty());
+    assert!(group.consumers().is_none_or(|all| all.len() == group.members.len()));
     let assigned = group.members.iter().flat_map(|member| group.assignment(member));
     let n_partitions: usize = assigned.map(|(_, partitions)| partitions.len()).sum();
     assert!(group.members.len() + group.topics().len() + n_partitions < bytes.len());

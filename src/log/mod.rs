@@ -83,7 +83,10 @@ pub(crate) mod fuzzing_pack;
 #[path = "../../fuzz/properties/stored_batch.rs"]
 pub(crate) mod fuzzing_stored_batch;
 
-pub(crate) use catalog::members::{GENERATION_FLOOR, StoredGroup};
+pub(crate) use catalog::members::{
+    CONSUMER, ClassicSubscription, GENERATION_FLOOR, NumbersByTopic, StoredConsumer, StoredGroup,
+    StoredMember, decode_assignment,
+};
 pub(crate) use catalog::{
     Baseline, Baselines, BucketState, CatalogFile, Change, Changed, DEFAULT_HOLD_BYTES,
     DEFAULT_MAX_LOGS, Definition, DefinitionChange, Destination, Edit, Eviction, GroupChange,
@@ -110,9 +113,9 @@ pub(crate) use writing::writer::WriteBuffer;
 #[cfg(feature = "directory")]
 pub use catalog::TopicSummary;
 pub use catalog::{
-    Catalog, Cursor, CursorStatus, CursorUpdate, Expected, GroupMember, GroupPartition, GroupReset,
-    GroupStatus, GroupSummary, LogEntry, LogSettings, LogSummary, PartitionReset, ResetOptions,
-    ResetTo, TopicLag,
+    Catalog, Cursor, CursorStatus, CursorUpdate, Expected, GroupMember, GroupPartition,
+    GroupProtocol, GroupReset, GroupStatus, GroupSummary, LogEntry, LogSettings, LogSummary,
+    PartitionReset, ResetOptions, ResetTo, TopicLag,
 };
 pub use catalog_reader::CatalogReader;
 pub use checking::dump::{DumpedEntry, EntryState, dump_index};

@@ -288,10 +288,10 @@ async fn serve_kafka(
     metrics: &Metrics,
     accept_loop: impl FnOnce(&'static str) -> AcceptLoop,
 ) {
-    let Some(KafkaConfig { listeners, topics, group_retention }) = kafka else { return };
+    let Some(KafkaConfig { listeners, topics, groups }) = kafka else { return };
     let accept_loop = accept_loop(kafka::PROTOCOL);
     let config = Arc::clone(&accept_loop.config);
-    let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, group_retention, metrics));
+    let broker = Arc::new(Broker::new(Arc::clone(logs), config, topics, groups, metrics));
     let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
         let broker = Arc::clone(&broker);
         let shutdown = accept_loop.shutdown.clone();

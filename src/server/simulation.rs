@@ -25,7 +25,8 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
         max_timestamp_ahead: None,
     };
     let config = Arc::new(ServerConfig::for_records_of(LogConfig::default().max_record_bytes));
-    let broker = Arc::new(Broker::new(Arc::new(logs), config, topics, None, &Metrics::default()));
+    let broker =
+        Arc::new(Broker::new(Arc::new(logs), config, topics, <_>::default(), &Metrics::default()));
     let coordinator = Arc::clone(&broker);
     tokio::spawn(async move { coordinator.coordinate().await });
     let endpoint = Endpoint {

@@ -55,6 +55,8 @@ pub(crate) struct MemberDocument {
     instance: Option<String>,
     client_id: String,
     host: String,
+    /// The client's `group.protocol`: `classic` or `consumer`.
+    protocol: &'static str,
     /// Empty during a rebalance.
     topics: Vec<AssignedTopic>,
 }
@@ -145,10 +147,10 @@ impl From<GroupStatus> for GroupDocument {
 
 impl From<GroupMember> for MemberDocument {
     fn from(member: GroupMember) -> MemberDocument {
-        let GroupMember { id, instance, client_id, host, assignment } = member;
+        let GroupMember { id, instance, client_id, host, assignment, protocol } = member;
         let topics = assignment.into_iter();
         let topics = topics.map(|(name, partitions)| AssignedTopic { name, partitions }).collect();
-        MemberDocument { member: id, instance, client_id, host, topics }
+        MemberDocument { member: id, instance, client_id, host, protocol: protocol.name(), topics }
     }
 }
 

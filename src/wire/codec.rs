@@ -243,7 +243,7 @@ impl MessageLimits for extended::ListCursorsResponse {}
 impl MessageLimits for v1::ListGroupsRequest {}
 impl MessageLimits for v1::ListGroupsResponse {}
 impl MessageLimits for v1::GetGroupRequest {}
-impl MessageLimits for v1::Group {}
+impl MessageLimits for extended::Group {}
 impl MessageLimits for v1::ResetGroupRequest {}
 impl MessageLimits for v1::ResetGroupResponse {}
 impl MessageLimits for v1::DeleteGroupRequest {}

@@ -28,11 +28,7 @@ pub(crate) const BUCKET_PROTOCOL: u32 = 7;
 
 /// The highest version of a release. `StoredFeature` lists what the releases after 0.1.3 have added.
 pub(crate) const fn protocol_of(release: Release) -> u32 {
-    match release {
-        Release::V0_1_3 => BUCKET_PROTOCOL,
-        Release::V0_1_4 => 8,
-        Release::V0_1_5 => 9,
-    }
+    release.protocol()
 }
 
 /// The highest version that a node reports. A node that has to stay compatible with an older release reports that

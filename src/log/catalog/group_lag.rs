@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::entry::LogEntry;
-use super::group_status::{GroupMember, GroupPartition, GroupStatus, GroupSummary, TopicLag};
+use super::group_status::{
+    GroupMember, GroupPartition, GroupProtocol, GroupStatus, GroupSummary, TopicLag,
+};
 use super::state::Catalog;
 use super::topic::count_partitions;
 use crate::log::types::{CatalogError, LogError, LogName, Offset};
@@ -98,7 +100,9 @@ impl<'a> GroupReader<'a> {
     fn members(&self, summary: &GroupSummary) -> Vec<GroupMember> {
         let is_shown = |name: &str| summary.topics.binary_search_by(|it| (*it.topic).cmp(name));
         let stored = self.catalog.members(&summary.name);
-        let members = stored.members.iter().map(|member| {
+        let consumers = stored.consumers().unwrap_or_default();
+        let members = stored.members.iter().enumerate().map(|(index, member)| {
+            let is_classic = consumers.get(index).is_none_or(|it| it.is_classic);
             let assigned = stored.assignment(member).into_iter();
             let assigned = assigned.filter(|(topic, _)| is_shown(topic).is_ok());
             let assigned = assigned.map(|(topic, mut numbers)| {
@@ -112,6 +116,7 @@ impl<'a> GroupReader<'a> {
                 // Kafka writes an address as Java does, with a slash.
                 host: member.host.trim_start_matches('/').to_owned(),
                 assignment: assigned.collect(),
+                protocol: if is_classic { GroupProtocol::Classic } else { GroupProtocol::Consumer },
             }
         });
         members.collect()

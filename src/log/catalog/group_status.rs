@@ -48,7 +48,7 @@ pub struct GroupStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GroupMember {
-    /// The id that the coordinator gave it.
+    /// The member's id.
     pub id: String,
     /// The `group.instance.id` of a static member.
     pub instance: Option<String>,
@@ -58,6 +58,28 @@ pub struct GroupMember {
     pub host: String,
     /// The member's partitions by topic. Empty during a rebalance.
     pub assignment: BTreeMap<String, Vec<u32>>,
+    /// The client's `group.protocol`.
+    pub protocol: GroupProtocol,
+}
+
+/// The protocol with which a member takes part in its group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GroupProtocol {
+    /// Kafka's original protocol, in which one of the members computes the assignments.
+    #[default]
+    Classic,
+    /// The protocol of KIP-848, in which the server computes them.
+    Consumer,
+}
+
+impl GroupProtocol {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            GroupProtocol::Classic => "classic",
+            GroupProtocol::Consumer => "consumer",
+        }
+    }
 }
 
 /// A group's position in one partition.

@@ -60,8 +60,8 @@ pub(in crate::log) use folder::LogsFolder;
 pub(crate) use group_lag::GroupReader;
 pub(crate) use group_reset::{Destination, ResetPlan};
 pub use group_status::{
-    GroupMember, GroupPartition, GroupReset, GroupStatus, GroupSummary, PartitionReset,
-    ResetOptions, ResetTo, TopicLag,
+    GroupMember, GroupPartition, GroupProtocol, GroupReset, GroupStatus, GroupSummary,
+    PartitionReset, ResetOptions, ResetTo, TopicLag,
 };
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
 pub(in crate::log) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};

@@ -2,6 +2,7 @@
 //!
 //! Invariant: each use of such a feature shows in the catalog, so no other file has to be read to decide this.
 
+use super::members::StoredGroup;
 use super::state::Catalog;
 
 /// A release with which a server can stay compatible, or this one.
@@ -20,6 +21,15 @@ impl Release {
 
     /// The releases that `--compatible-with` accepts.
     pub(crate) const OLDER: [Release; 2] = [Release::V0_1_3, Release::V0_1_4];
+
+    /// The highest version of the peer protocol, which also says which versions of Kafka's APIs the release has.
+    pub(crate) const fn protocol(self) -> u32 {
+        match self {
+            Release::V0_1_3 => 7,
+            Release::V0_1_4 => 8,
+            Release::V0_1_5 => 9,
+        }
+    }
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -60,12 +70,18 @@ impl StoredFeature {
         is_used: |catalog| catalog.baselines.is_some(),
         obstacle: "the catalog and new packs store what records count towards size limits",
     };
+    const CONSUMER_PROTOCOL: StoredFeature = StoredFeature {
+        since: Release::V0_1_5,
+        is_used: |catalog| catalog.groups().any(|(_, state)| StoredGroup::is_converted(state)),
+        obstacle: "a group has members with group.protocol=consumer, which have to stop first",
+    };
 
     const ALL: &[StoredFeature] = &[
         StoredFeature::EXACT_LOG_START,
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
         StoredFeature::COUNTS,
+        StoredFeature::CONSUMER_PROTOCOL,
     ];
 }
 

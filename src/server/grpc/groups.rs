@@ -8,6 +8,7 @@ use crate::log::{LogName, Offset, ResetOptions, ResetTo};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::audit::Event;
 use crate::service::{LogRegistry, Logs};
+use crate::wire::extended;
 use crate::wire::v1::{self, reset_group_offsets_request::To, reset_group_request};
 
 pub(super) async fn list(
@@ -27,7 +28,7 @@ pub(super) async fn list(
 pub(super) async fn get(
     logs: &LogRegistry,
     request: Request<v1::GetGroupRequest>,
-) -> Result<v1::Group, Status> {
+) -> Result<extended::Group, Status> {
     let caller = target::caller(&request);
     let group = request.into_inner().group;
     require(&caller, &group)?;

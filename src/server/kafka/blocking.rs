@@ -1,4 +1,4 @@
-//! Runs compression and decompression away from the threads that serve connections.
+//! Runs long computations, such as compression, away from the threads that serve connections.
 
 use tokio::task::{self, JoinHandle};
 

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::groups::coordinator::Coordinator;
 use super::producer_codecs::ProducerCodecs;
 use super::security::SecurityProtocol;
+use crate::log::Release;
 use crate::server::ServerConfig;
 use crate::server::admission::Admission;
 use crate::server::limits::byte_budget::ByteBudget;
@@ -38,9 +39,18 @@ pub(super) fn method_name(api: Option<ApiKey>) -> &'static str {
 pub(crate) struct KafkaConfig {
     pub(crate) listeners: Vec<(TcpListener, Endpoint)>,
     pub(crate) topics: TopicDefaults,
-    /// How long the offsets of a group without members are kept; `None` for ever.
-    pub(crate) group_retention: Option<Duration>,
+    pub(crate) groups: GroupSettings,
 }
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct GroupSettings {
+    /// How long the offsets of a group without members are kept; `None` for ever.
+    pub(crate) retention: Option<Duration>,
+    /// The session timeout of members with the consumer protocol; `None` for Kafka's default.
+    pub(crate) session_timeout: Option<Duration>,
+}
+
+const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// How clients reach a listener.
 #[derive(Clone, Debug)]
@@ -71,6 +81,7 @@ pub(in crate::server) struct Broker {
     pub(super) admission: Admission,
     pub(super) topics: TopicDefaults,
     pub(super) groups: Arc<Coordinator>,
+    pub(super) group_session_timeout: Duration,
     pub(super) producer_codecs: Arc<ProducerCodecs>,
     /// This budget and the next two limit the memory for the bytes of requests, for the decoded elements of their
     /// arrays, and for decoding their record batches. A request keeps its share of one budget while it waits for the
@@ -102,14 +113,15 @@ impl Broker {
         logs: Arc<LogRegistry>,
         config: Arc<ServerConfig>,
         topics: TopicDefaults,
-        group_retention: Option<Duration>,
+        groups: GroupSettings,
         metrics: &Metrics,
     ) -> Broker {
         let apis = ApiKey::ALL.iter().copied().map(Some).chain([None]);
         let of_api = |api| metrics.requests.of_named(PROTOCOL, method_name(api), NONE.name);
         let n_cores = available_parallelism().map_or(2, usize::from);
         Broker {
-            groups: Coordinator::new(Arc::clone(&logs), group_retention),
+            groups: Coordinator::new(Arc::clone(&logs), groups.retention),
+            group_session_timeout: groups.session_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT),
             producer_codecs: ProducerCodecs::new(Arc::clone(&logs)),
             admission: Admission::by(config.protection.guard.clone()),
             request_budget: ByteBudget::new(config.max_bodies_bytes),
@@ -140,10 +152,11 @@ impl Broker {
 
     /// Returns the cluster protocol of the oldest node, which decides the versions of Kafka's APIs that are offered. If
     /// a newer node offered more, a client that moves to an older node would fail the requests that it has already
-    /// encoded.
+    /// encoded. A server with `--compatible-with` counts as one of that release.
     pub(super) fn offered_protocol(&self) -> u32 {
-        let state = self.logs.set().map(|set| set.backend.watch_state().current());
-        state.unwrap_or_default().older_protocol.unwrap_or(u32::MAX)
+        let Ok(set) = self.logs.set() else { return u32::MAX };
+        let own = set.backend.table().compatible_with().map_or(u32::MAX, Release::protocol);
+        own.min(set.backend.watch_state().current().older_protocol.unwrap_or(u32::MAX))
     }
 
     /// Whether all nodes of the cluster have transactions.

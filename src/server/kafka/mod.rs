@@ -6,7 +6,7 @@
 //! ```text
 //! security        says whether a listener has TLS and logins
 //! failure         maps the errors of a log to Kafka's error codes
-//! groups          the state machine of a consumer group, and the coordinator that runs it
+//! groups          the state machines of consumer groups, and the coordinator that runs them
 //! producer_codecs learns which codec the producers of each topic use
 //! client_codecs   decides which consumers get compressed batches
 //! partition_read  reads one partition for a fetch
@@ -56,7 +56,7 @@ mod unacknowledged;
 mod watched;
 
 pub(super) use broker::{Broker, PROTOCOL};
-pub(crate) use broker::{Endpoint, KafkaConfig, TopicDefaults};
+pub(crate) use broker::{Endpoint, GroupSettings, KafkaConfig, TopicDefaults};
 pub(super) use call::Client;
 pub(super) use connection::serve;
 pub(crate) use security::SecurityProtocol;

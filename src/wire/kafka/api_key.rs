@@ -120,6 +120,9 @@ apis! {
     DescribeProducers = 61, 0, [6: 0..=0];
     DescribeTransactions = 65, 0, [6: 0..=0];
     ListTransactions = 66, 0, [6: 0..=1];
+    // Version 1 of these two is from Kafka 4.0.
+    ConsumerGroupHeartbeat = 68, 0, [9: 0..=1];
+    ConsumerGroupDescribe = 69, 0, [9: 0..=1];
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::api_key::ApiKey;
 use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
-    Commit, ConfigChange, ConfigResource, Fetch, FetchPartition, GroupFilter, Header, Join,
-    ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce, Request, Software,
-    TopicRef,
+    Commit, ConfigChange, ConfigResource, ConsumerHeartbeat, Fetch, FetchPartition, GroupFilter,
+    Header, Join, ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce,
+    Request, Software, TopicRef,
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
@@ -74,6 +74,8 @@ impl Request {
             ApiKey::SyncGroup => sync(r)?,
             ApiKey::Heartbeat => Other::Heartbeat(membership(r, 3)?),
             ApiKey::LeaveGroup => Other::LeaveGroup(r.string()?, leaving_members(r)?),
+            ApiKey::ConsumerGroupHeartbeat => consumer_heartbeat(r)?,
+            ApiKey::ConsumerGroupDescribe => Other::ConsumerGroupDescribe(names(r)?),
             ApiKey::OffsetCommit => offset_commit(r)?,
             ApiKey::OffsetFetch => offset_fetch(r)?,
             ApiKey::OffsetDelete => Other::OffsetDelete(r.string()?, r.topics(Reader::i32)?),
@@ -218,6 +220,24 @@ fn sync(r: &mut Reader) -> Decoded<Other> {
     let _protocol_type = r.since(5, Reader::string)?;
     let _protocol = r.since(5, Reader::string)?;
     Ok(Other::SyncGroup(membership, r.array(named_bytes)?))
+}
+
+fn consumer_heartbeat(r: &mut Reader) -> Decoded<Other> {
+    let group = r.string()?;
+    let id = r.string()?;
+    let epoch = r.i32()?;
+    let member = MemberId { id, instance: r.nullable_string()? };
+    let _rack = r.string()?;
+    let request = ConsumerHeartbeat {
+        member,
+        epoch,
+        rebalance_timeout_ms: r.i32()?,
+        topics: r.nullable_values(Reader::string)?,
+        pattern: r.since(1, Reader::nullable_string)?,
+        assignor: r.nullable_string()?,
+        partitions: r.nullable_array(|r| Ok((r.uuid()?, r.values(Reader::i32)?)))?,
+    };
+    Ok(Other::ConsumerGroupHeartbeat(group, Box::new(request)))
 }
 
 fn leaving_members(r: &mut Reader) -> Decoded<Vec<MemberId>> {

@@ -85,6 +85,7 @@ codes! {
     OFFSET_METADATA_TOO_LARGE = 12,
     // A response with this code isn't sent. The connection is closed instead, which clients report with this code.
     NETWORK_EXCEPTION = 13,
+    COORDINATOR_LOAD_IN_PROGRESS = 14,
     COORDINATOR_NOT_AVAILABLE = 15,
     NOT_COORDINATOR = 16,
     INVALID_TOPIC_EXCEPTION = 17,
@@ -129,7 +130,8 @@ codes! {
     FETCH_SESSION_ID_NOT_FOUND = 70,
     UNSUPPORTED_COMPRESSION_TYPE = 76,
     MEMBER_ID_REQUIRED = 79,
-    GROUP_MAX_SIZE_REACHED = 81: "the memory for this group, or for all groups, is used up",
+    GROUP_MAX_SIZE_REACHED = 81: "the group can't grow: its members, or those of all groups together, \
+        have reached their memory limit, or the catalog is full: use fewer members, or subscribe to fewer topics",
     FENCED_INSTANCE_ID = 82: "another member has joined with the same group.instance.id",
     NO_REASSIGNMENT_IN_PROGRESS = 85: "there is nothing to cancel, because a reassignment is complete at once",
     GROUP_SUBSCRIBED_TO_TOPIC = 86: "members of the group still subscribe to the topic: stop them first",
@@ -138,8 +140,13 @@ codes! {
     PRODUCER_FENCED = 90,
     UNKNOWN_TOPIC_ID = 100: "no topic has this id",
     TRANSACTIONAL_ID_NOT_FOUND = 105: "no producer has used this transactional id, or it has expired",
+    FENCED_MEMBER_EPOCH = 110: "the member's epoch isn't one that the group has given it, so it has to join again",
+    UNRELEASED_INSTANCE_ID = 111: "another member has this group.instance.id: stop it, or wait until its session ends",
+    UNSUPPORTED_ASSIGNOR = 112: "set group.remote.assignor to `uniform` or `range`",
+    STALE_MEMBER_EPOCH = 113,
     MISMATCHED_ENDPOINT_TYPE = 114: "proglog has no separate controllers: ask for the brokers instead",
     TRANSACTION_ABORTABLE = 120,
+    INVALID_REGULAR_EXPRESSION = 128,
 }
 
 #[cfg(test)]

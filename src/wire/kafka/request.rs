@@ -70,6 +70,8 @@ pub(crate) enum Other {
     SyncGroup(Membership, Vec<(String, Vec<u8>)>),
     Heartbeat(Membership),
     LeaveGroup(String, Vec<MemberId>),
+    ConsumerGroupHeartbeat(String, Box<ConsumerHeartbeat>),
+    ConsumerGroupDescribe(BTreeSet<String>),
     OffsetCommit(Membership, Topics<Commit>),
     OffsetFetch(OffsetFetch),
     OffsetDelete(String, Topics<i32>),
@@ -178,6 +180,27 @@ pub(crate) struct Join {
     pub(crate) protocol_type: String,
     /// The assignors that the member supports, the preferred one first, each with its subscription.
     pub(crate) protocols: Vec<(String, Vec<u8>)>,
+}
+
+/// A ConsumerGroupHeartbeat request. A client leaves out the fields that haven't changed since its last one.
+#[derive(Debug)]
+pub(crate) struct ConsumerHeartbeat {
+    pub(crate) member: MemberId,
+    pub(crate) epoch: i32,
+    /// -1 if it is left out.
+    pub(crate) rebalance_timeout_ms: i32,
+    pub(crate) topics: Option<Vec<String>>,
+    pub(crate) pattern: Option<String>,
+    pub(crate) assignor: Option<String>,
+    /// The partitions that the member reads, by the ids of their topics.
+    pub(crate) partitions: Option<Vec<(u128, Vec<i32>)>>,
+}
+
+impl ConsumerHeartbeat {
+    /// The epoch with which a member joins.
+    pub(crate) const JOIN: i32 = 0;
+    /// The epoch with which a static member leaves for a restart. With -1, a member leaves for good.
+    pub(crate) const RESTART: i32 = -2;
 }
 
 #[derive(Clone, Debug)]

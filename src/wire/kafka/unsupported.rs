@@ -8,9 +8,6 @@ use super::reader::{Decoded, Malformed, Reader, Topics};
 use super::request::Header;
 use super::writer::Writer;
 
-/// The key of the API with which a member of the newer group protocol (KIP-848) joins.
-pub(crate) const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
-
 /// A function that reads as much of a request as it needs, and writes the response.
 type Respond = fn(&mut Reader, &mut Rejection) -> Decoded<()>;
 
@@ -32,8 +29,6 @@ const APIS: &[(i16, &str, i16, i16, Respond)] = &[
     (55, "DescribeQuorum", 2, 0, describe_quorum),
     (57, "UpdateFeatures", 2, 0, update_features),
     (64, "UnregisterBroker", 0, 0, |_, to| done(to.explained())),
-    (CONSUMER_GROUP_HEARTBEAT, "ConsumerGroupHeartbeat", 1, 0, consumer_group_heartbeat),
-    (69, "ConsumerGroupDescribe", 1, 0, describe_groups),
     (71, "GetTelemetrySubscriptions", 0, 0, get_telemetry_subscriptions),
     (72, "PushTelemetry", 0, 0, |_, to| done(to.after_throttle())),
     (74, "ListConfigResources", 1, 0, |_, to| done(to.after_throttle().count(0))),
@@ -240,13 +235,6 @@ fn describe_quorum(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
 fn update_features(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
     let out = to.explained();
     done(if r.version < 2 { out.count(0) } else { out })
-}
-
-fn consumer_group_heartbeat(r: &mut Reader, to: &mut Rejection) -> Decoded<()> {
-    let reason =
-        "proglog doesn't offer group.protocol=consumer: set group.protocol=classic in the client";
-    to.result = Err(UNSUPPORTED_VERSION.because(reason));
-    group_heartbeat(r, to)
 }
 
 /// The final -1 encodes the assignment as a null structure.

@@ -44,7 +44,7 @@ pub(super) fn describe(
     list(vec![group.summary], context, out)?;
     if !group.members.is_empty() {
         writeln!(out)?;
-        let headings = ["MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT"];
+        let headings = ["MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNMENT", "PROTOCOL"];
         print_table(out, headings, group.members.into_iter().map(member_row))?;
     }
     writeln!(out)?;
@@ -61,13 +61,20 @@ pub(super) fn reset(reset: &GroupReset, out: &mut impl Write) -> io::Result<()> 
     print_table(out, [" PARTITION", " FROM", " TO", " LAG"], rows)
 }
 
-fn member_row(member: GroupMember) -> [String; 5] {
+fn member_row(member: GroupMember) -> [String; 6] {
     let assigned = member.assignment.iter().map(|(topic, numbers)| {
         format!("{topic}:{}", Vec::from_iter(numbers.iter().map(u32::to_string)).join(","))
     });
     let assignment = Vec::from_iter(assigned).join(" ");
     let instance = member.instance.unwrap_or_else(|| NONE.to_owned());
-    [member.id, instance, member.client_id, member.host, assignment]
+    [
+        member.id,
+        instance,
+        member.client_id,
+        member.host,
+        assignment,
+        member.protocol.name().to_owned(),
+    ]
 }
 
 fn partition_row(partition: &GroupPartition) -> [String; 8] {

@@ -14,7 +14,7 @@ use super::security_args::SecurityArgs;
 use crate::cli::parsing::flag_requirements;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{LogSettings, MAX_PARTITIONS};
-use crate::server::kafka::{Endpoint, KafkaConfig, SecurityProtocol, TopicDefaults};
+use crate::server::kafka::{Endpoint, GroupSettings, KafkaConfig, SecurityProtocol, TopicDefaults};
 use crate::service::KafkaAddresses;
 use crate::text::settings::parse_retain_age;
 use crate::text::time::parse_duration;
@@ -78,6 +78,21 @@ pub(super) struct KafkaArgs {
     #[arg(long, env = "PROGLOG_GROUP_RETENTION", value_name = "DURATION")]
     #[arg(allow_negative_numbers = true, value_parser = parse_group_retention, requires = "kafka_addr")]
     group_retention: Option<Duration>,
+
+    /// Remove a member with group.protocol=consumer that has sent no heartbeat for this long; by default 45s
+    ///
+    /// Classic members choose their own session timeout.
+    #[arg(long, env = "PROGLOG_GROUP_SESSION_TIMEOUT", value_name = "DURATION")]
+    #[arg(allow_negative_numbers = true, value_parser = parse_session_timeout, requires = "kafka_addr")]
+    group_session_timeout: Option<Duration>,
+}
+
+fn parse_session_timeout(text: &str) -> Result<Duration, String> {
+    let timeout = parse_duration(text)?;
+    if !(Duration::from_secs(1)..=Duration::from_secs(1800)).contains(&timeout) {
+        return Err("use a session timeout from 1s to 30m".to_owned());
+    }
+    Ok(timeout)
 }
 
 /// Parses an age as `--retain-age` does, whose error for zero speaks of records.
@@ -198,8 +213,9 @@ impl KafkaArgs {
         listeners: Vec<(TcpListener, Endpoint)>,
         topics: TopicDefaults,
     ) -> Option<KafkaConfig> {
-        let group_retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
-        (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, group_retention })
+        let retention = self.group_retention.filter(|retention| *retention != Duration::MAX);
+        let groups = GroupSettings { retention, session_timeout: self.group_session_timeout };
+        (!listeners.is_empty()).then_some(KafkaConfig { listeners, topics, groups })
     }
 }
 

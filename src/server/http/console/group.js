@@ -25,7 +25,7 @@ import { link, polled, trail } from "./parts.js";
 import { max } from "./scan.js";
 
 /**
- * @typedef {{member: string, instance: string | null, client_id: string, host: string,
+ * @typedef {{member: string, instance: string | null, client_id: string, host: string, protocol: string,
  *   topics: {name: string, partitions: number[]}[]}} Member
  */
 /**
@@ -84,17 +84,18 @@ function detailsOf(group) {
 
 /** @param {Member[]} members */
 function membersTable(members) {
-  const rows = members.map(({ member, instance, client_id, host, topics }) => [
+  const rows = members.map(({ member, instance, client_id, host, protocol, topics }) => [
     visible(instance ?? client_id),
     muted(visible(member)),
     visible(host),
+    protocol,
     element(
       "div",
       {},
       ...topics.map(({ name, partitions }) => element("p", {}, `${name}: ${numberRanges(partitions)}`)),
     ),
   ]);
-  return table([["Client"], ["Member id", "wide"], ["Host", "wide"], ["Partitions"]], rows);
+  return table([["Client"], ["Member id", "wide"], ["Host", "wide"], ["Protocol", "wide"], ["Partitions"]], rows);
 }
 
 /**

@@ -1,8 +1,8 @@
 //! Passes each request to its handler.
 
 use super::{
-    acls, cluster, configs, delete_records, fetch, group_admin, list_offsets, membership, metadata,
-    offsets, reassignments, topics, transaction_admin, transactions,
+    acls, cluster, configs, consumer_groups, delete_records, fetch, group_admin, list_offsets,
+    membership, metadata, offsets, reassignments, topics, transaction_admin, transactions,
 };
 use crate::server::kafka::call::Call;
 use crate::server::kafka::watched::Watched;
@@ -12,6 +12,7 @@ use crate::wire::kafka::writer::Writer;
 
 /// Writes the response, and returns the memory that is reserved for it. Returns `None` if this node can't serve the
 /// request, in which case the connection is closed so that the client asks another node.
+#[allow(clippy::too_many_lines, reason = "one arm for each API")]
 pub(in crate::server::kafka) async fn respond(
     call: &Call<'_>,
     request: Other,
@@ -52,6 +53,10 @@ pub(in crate::server::kafka) async fn respond(
         }
         Other::Heartbeat(claim) => membership::heartbeat(call, &claim, out).await,
         Other::LeaveGroup(group, members) => membership::leave(call, &group, &members, out).await,
+        Other::ConsumerGroupHeartbeat(group, request) => {
+            consumer_groups::heartbeat(call, &group, *request, out).await
+        }
+        Other::ConsumerGroupDescribe(groups) => consumer_groups::describe(call, groups, out).await,
         Other::OffsetCommit(claim, topics) => offsets::commit(call, &claim, topics, out).await,
         Other::OffsetFetch(request) => offsets::fetch(call, request, out).await,
         Other::OffsetDelete(group, topics) => offsets::delete(call, &group, &topics, out).await,

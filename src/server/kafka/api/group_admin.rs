@@ -3,23 +3,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::consumer_groups::visible_part;
 use super::metadata::NO_OPERATIONS;
-use super::offsets::{CONSUMER, catalog_for, check_none_pending};
-use crate::log::OffsetUpdate;
+use super::offsets::{catalog_for, check_none_pending};
+use crate::log::{CONSUMER, GroupProtocol, OffsetUpdate};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::failure::of_coordinator;
+use crate::server::kafka::groups::any::{AnyGroup, Listing};
+use crate::server::kafka::groups::consumer::Description;
+use crate::server::kafka::groups::partitions::{encode_assignment, encode_subscription};
 use crate::server::kafka::groups::state::{Group, Phase};
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::{GroupFilter, MemberId};
+use crate::wire::kafka::request::{GroupFilter, Membership};
 use crate::wire::kafka::writer::Writer;
 
 /// The state of a group without members.
 const EMPTY: &str = "Empty";
-
-/// The type of every group here: it uses the classic rebalance protocol, and not the one of KIP-848.
-const CLASSIC: &str = "classic";
 
 pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
     out.throttle(1).count(groups.len());
@@ -29,7 +30,17 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
             let exists = catalog.logs_with_cursor(&name).next().is_some()
                 || catalog.has_pending_cursors(&name)
                 || call.broker.groups.is_recent(&name, &catalog);
-            call.broker.groups.with(&name, |group| write_group(out, &name, group, exists)).await
+            let converted = call.broker.groups.with(&name, |group| match group {
+                AnyGroup::Classic(group) => {
+                    write_group(out, &name, group, exists);
+                    None
+                }
+                AnyGroup::Consumer(group) => Some(group.describe()),
+            });
+            if let Some(group) = converted.await? {
+                write_converted(out, &name, &visible_part(call, group));
+            }
+            Ok::<_, Failure>(())
         };
         if let failed @ Err(_) = described.await {
             out.outcome(Resource::Group(&name), &failed)
@@ -66,6 +77,18 @@ fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, exists: bool) 
     });
 }
 
+/// Describes a group with the consumer protocol as a classic one, for the tools that know no other.
+fn write_converted(out: &mut Writer, name: &str, group: &Description) {
+    let state =
+        if group.state == Phase::Stable.name() { group.state } else { "PreparingRebalance" };
+    out.error(code::NONE).string(name).string(state).string(CONSUMER).string(group.assignor);
+    out.array(&group.members, |out, member| {
+        out.string(&member.id).since(4, |out| out.nullable_string(member.instance.as_deref()));
+        out.string(&member.client_id).string(&member.host);
+        out.bytes(&encode_subscription(&member.named)).bytes(&encode_assignment(&member.assignment))
+    });
+}
+
 pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer) {
     let admits = |wanted: &[String], value: &str| {
         wanted.is_empty() || wanted.iter().any(|it| it.trim().eq_ignore_ascii_case(value))
@@ -81,22 +104,29 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
         let recent = call.broker.groups.recent(&catalog);
         for name in catalog.cursor_names().chain(pending).chain(recent.iter().map(String::as_str)) {
-            groups.entry(name.to_owned()).or_insert_with(|| (CONSUMER.to_owned(), EMPTY));
+            groups.entry(name.to_owned()).or_insert_with(|| Listing {
+                protocol_type: CONSUMER.to_owned(),
+                state: EMPTY,
+                group_type: GroupProtocol::Classic.name(),
+            });
         }
-        // A filter may be long, so it is evaluated once for each state, and not for each group.
-        let states = BTreeSet::from_iter(groups.values().map(|(_, state)| *state));
-        let is_listed =
-            |state: &&str| admits(&filter.states, state) && admits(&filter.types, CLASSIC);
-        let states = Vec::from_iter(states.into_iter().filter(is_listed));
-        groups.retain(|name, (_, state)| states.contains(state) && call.caller.may_see_group(name));
+        // A filter may be long, so it is evaluated once for each state and type, and not for each group.
+        let mut kinds = BTreeSet::from_iter(groups.values().map(|it| (it.state, it.group_type)));
+        kinds.retain(|(state, kind)| admits(&filter.states, state) && admits(&filter.types, kind));
+        groups.retain(|name, it| {
+            kinds.contains(&(it.state, it.group_type)) && call.caller.may_see_group(name)
+        });
         Ok::<_, Failure>(groups)
     };
     let listed = listed.await;
     out.throttle(1).outcome("all groups", &listed);
-    out.array(listed.unwrap_or_default(), |out, (name, (protocol_type, state))| {
-        out.string(&name).string(&protocol_type);
-        out.since(4, |out| out.string(state)).since(5, |out| out.string(CLASSIC))
-    });
+    out.array(
+        listed.unwrap_or_default(),
+        |out, (name, Listing { protocol_type, state, group_type })| {
+            out.string(&name).string(&protocol_type);
+            out.since(4, |out| out.string(state)).since(5, |out| out.string(group_type))
+        },
+    );
 }
 
 pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
@@ -115,8 +145,8 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
 /// no members.
 async fn delete_cursors(call: &Call<'_>, group: &str) -> Result<(), Failure> {
     call.check_group(group)?;
-    let claim = (&MemberId::default(), -1);
-    match call.broker.groups.commit(group, Some(claim), deletion(call, group)).await {
+    let claim = (&Membership { generation: -1, ..Membership::default() }, &Vec::new());
+    match call.broker.groups.commit(group, Some(claim), |_| deletion(call, group)).await {
         Err(failure) if failure.code == code::UNKNOWN_MEMBER_ID => {
             Err(code::NON_EMPTY_GROUP.into())
         }

@@ -8,10 +8,11 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::coordinator::Waiter;
 use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::groups::state::{Group, Joined, Joiner, Reply, Room};
-use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
+use crate::server::kafka::groups::state::{Joined, Joiner, Reply, Room};
+use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{Join, MemberId, Membership};
 use crate::wire::kafka::writer::Writer;
 
@@ -22,21 +23,15 @@ const SESSION_TIMEOUTS_MS: RangeInclusive<i32> = 1000..=1_800_000;
 const MAX_PROTOCOLS: usize = 32;
 const MAX_PREFIX_BYTES: usize = 128;
 
-/// Passes a request to its group, and waits for the reply. `send` fails if the group has no room for it.
-async fn ask(
+/// Passes a request to its group, and waits for the reply. There is none if `send` fails.
+pub(super) async fn ask(
     call: &Call<'_>,
     group: &str,
-    send: impl FnOnce(&mut Group<Waiter>, Room, Waiter) -> Result<(), ErrorCode>,
+    send: impl FnOnce(&mut AnyGroup<Waiter>, Room, Waiter) -> Result<(), Failure>,
 ) -> Result<Reply, Failure> {
     let (waiter, reply) = oneshot::channel();
     call.check_group(group)?;
-    let sent = call.broker.groups.change(group, |group, room| send(group, room, waiter)).await?;
-    sent.map_err(|error| {
-        error.because(
-            "the group can't grow: its members, or those of all groups together, \
-             have reached their memory limit, or the catalog is full",
-        )
-    })?;
+    call.broker.groups.change(group, |group, room| send(group, room, waiter)).await??;
     // If this node stops being the leader, it drops its groups, and with them the sender of this reply.
     match reply.await.map_err(|_| code::NOT_COORDINATOR)? {
         Reply::Rejected(error) => Err(error.into()),
@@ -58,9 +53,8 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
                 protocol_type: request.protocol_type,
                 metadata,
             };
-            let send = |group: &mut Group<_>, room, waiter| {
-                let now = Instant::now();
-                group.admit(&joiner, room, now).map(|()| group.join(joiner, waiter, now))
+            let send = |group: &mut AnyGroup<_>, room, waiter| {
+                group.join(joiner, call.connection.number, room, waiter, Instant::now())
             };
             ask(call, group, send).await
         }
@@ -86,7 +80,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
     });
 }
 
-fn new_member_id(client_id: &str) -> String {
+pub(super) fn new_member_id(client_id: &str) -> String {
     // The hashes are random, because `RandomState` is seeded by the operating system.
     let [high, low] = [0, 1].map(|half| RandomState::new().hash_one(half));
     format!(
@@ -103,15 +97,33 @@ fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, Failu
         return Err(code::INCONSISTENT_GROUP_PROTOCOL
             .because(format!("a member may have at most {MAX_PROTOCOLS} assignors")));
     }
-    let duration = |ms: i32| Duration::from_millis(ms.max(*SESSION_TIMEOUTS_MS.start()) as u64);
+    let session_timeout = at_least_a_second(request.session_timeout_ms);
+    let instance = request.member.instance.clone();
     Ok(MemberMetadata {
-        instance: request.member.instance.clone(),
+        protocols: std::mem::take(&mut request.protocols),
+        ..member_metadata(call, instance, session_timeout, request.rebalance_timeout_ms)
+    })
+}
+
+/// The metadata that members of both protocols have.
+pub(super) fn member_metadata(
+    call: &Call<'_>,
+    instance: Option<String>,
+    session_timeout: Duration,
+    rebalance_timeout_ms: i32,
+) -> MemberMetadata {
+    MemberMetadata {
+        instance,
         client_id: call.client_id.to_owned(),
         host: format!("/{}", call.client.address.ip().to_canonical()),
-        session_timeout: duration(request.session_timeout_ms),
-        rebalance_timeout: duration(request.rebalance_timeout_ms),
-        protocols: std::mem::take(&mut request.protocols),
-    })
+        session_timeout,
+        rebalance_timeout: at_least_a_second(rebalance_timeout_ms),
+        protocols: Vec::new(),
+    }
+}
+
+fn at_least_a_second(ms: i32) -> Duration {
+    Duration::from_millis(ms.max(1000) as u64)
 }
 
 pub(super) async fn sync(
@@ -120,12 +132,11 @@ pub(super) async fn sync(
     assignments: Vec<(String, Vec<u8>)>,
     out: &mut Writer,
 ) {
-    let member = (&claim.member, claim.generation);
     let mut protocol = None;
-    let send = |group: &mut Group<_>, room, waiter| {
-        group.check_assignments(&claim.member, &assignments, room)?;
-        protocol = Some((group.protocol_type.clone(), group.protocol.clone()));
-        group.sync(member, assignments, waiter, Instant::now());
+    let send = |group: &mut AnyGroup<_>, room, waiter| {
+        let now = Instant::now();
+        protocol =
+            Some(group.sync(&claim.member, claim.generation, assignments, room, waiter, now)?);
         Ok(())
     };
     let reply = ask(call, &claim.group, send).await;
@@ -157,7 +168,7 @@ pub(super) async fn heartbeat(
 
 pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
     let (waiter, stored) = oneshot::channel();
-    let leave_all = |group: &mut Group<_>, _| {
+    let leave_all = |group: &mut AnyGroup<_>, _| {
         group.flush(waiter);
         Vec::from_iter(
             members.iter().map(|it| group.leave(it, Instant::now()).map_err(Failure::from)),

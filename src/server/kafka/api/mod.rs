@@ -3,6 +3,7 @@
 mod acls;
 mod cluster;
 mod configs;
+mod consumer_groups;
 mod delete_records;
 mod dispatch;
 pub(super) mod fetch;
@@ -12,6 +13,7 @@ mod membership;
 mod metadata;
 mod nodes;
 mod offsets;
+mod patterns;
 pub(super) mod produce;
 mod reassignments;
 mod replicas;

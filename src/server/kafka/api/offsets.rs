@@ -4,18 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::log::{Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate};
+use crate::log::{
+    CONSUMER, Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate,
+};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
+use crate::server::kafka::groups::consumer::HeldTopics;
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::{Topics, merged};
 use crate::wire::kafka::request::{Commit, Membership, OffsetFetch};
 use crate::wire::kafka::writer::Writer;
-
-/// The protocol type of consumers. It is also reported for a group without members.
-pub(super) const CONSUMER: &str = "consumer";
 
 /// The offset that kafkajs commits to move a group to the start of a partition.
 const EARLIEST: i64 = -2;
@@ -40,10 +40,12 @@ pub(super) async fn commit(
     let mut checked = Vec::new();
     let committed = async {
         call.check_group(&claim.group)?;
-        let change = change_for(call, &claim.group, &topics, &mut checked);
+        let group = &claim.group;
         call.broker
             .groups
-            .commit(&claim.group, Some((&claim.member, claim.generation)), change)
+            .commit(group, Some((claim, &topics)), |held| {
+                change_for(call, group, &topics, held, &mut checked)
+            })
             .await
     };
     let committed = committed.await;
@@ -94,12 +96,14 @@ async fn change_for(
     call: &Call<'_>,
     group: &str,
     topics: &Topics<Commit>,
+    held: HeldTopics,
     checked: &mut Vec<Result<(), Failure>>,
 ) -> Result<Vec<OffsetUpdate>, Failure> {
     let catalog = call.catalog().await.map_err(of_coordinator)?;
     let mut updates = BTreeMap::new();
     for (name, commits) in topics {
         let topic = call.existing_topic(name, Action::Consume);
+        let topic = topic.and_then(|topic| held.check(name, &*catalog).map(|()| topic));
         for commit in commits {
             let prepared = async {
                 let log = partition_entry(
@@ -262,7 +266,10 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
     let mut checked = Vec::new();
     let deleted = async {
         call.check_group(group)?;
-        call.broker.groups.commit(group, None, deletions(call, group, topics, &mut checked)).await
+        call.broker
+            .groups
+            .commit(group, None, |_| deletions(call, group, topics, &mut checked))
+            .await
     };
     let deleted = deleted.await.map(|()| checked);
     for ((topic, _), results) in topics.iter().zip(deleted.iter().flatten()) {

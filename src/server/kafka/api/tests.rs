@@ -185,7 +185,7 @@ async fn a_request_takes_one_read_index() {
         max_timestamp_ahead: None,
     };
     let config = Arc::new(ServerConfig::for_records_of(1000));
-    let broker = &Broker::new(registry, config, topics, None, &Metrics::default());
+    let broker = &Broker::new(registry, config, topics, <_>::default(), &Metrics::default());
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false, security: None };
     let client = &Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
     let caller = &Caller::default();

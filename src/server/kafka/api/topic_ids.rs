@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use crate::log::{Catalog, LogEntry};
+use crate::log::{Catalog, LogEntry, LogId};
 use crate::server::kafka::call::Call;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -15,7 +15,16 @@ use crate::wire::kafka::request::{FetchPartition, TopicRef};
 const PREFIX: u64 = u64::from_be_bytes(*b"proglog:");
 
 pub(super) fn topic_id(first_partition: &LogEntry) -> u128 {
-    u128::from(PREFIX) << 64 | u128::from(first_partition.id.0)
+    id_of_log(first_partition.id)
+}
+
+pub(super) fn id_of_log(first_partition: LogId) -> u128 {
+    u128::from(PREFIX) << 64 | u128::from(first_partition.0)
+}
+
+/// The inverse of [`id_of_log`].
+pub(super) const fn first_log_of(topic_id: u128) -> LogId {
+    LogId(topic_id as u64)
 }
 
 /// Finds topics by id. The index is built on first use, so a request that names no id doesn't pay for it.

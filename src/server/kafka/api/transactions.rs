@@ -12,6 +12,7 @@ use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partition_entry};
 use crate::server::kafka::failure::{of_transaction, without_producer_fenced};
 use crate::server::kafka::fencing::{self, Sender, producer_epoch};
+use crate::server::kafka::groups::consumer::HeldTopics;
 use crate::service::{IdLock, ServiceError};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -154,14 +155,15 @@ pub(super) async fn commit_offsets(
     topics: &Topics<Commit>,
     out: &mut Writer,
 ) {
-    let Membership { group, generation, member } = membership;
+    let Membership { group, generation, .. } = membership;
     let mut checked = Vec::new();
     let committed = async {
         let (lock, producer) = lock(call, ApiKey::TxnOffsetCommit, claim).await?;
         call.check_group(group)?;
         let coordinator = &call.broker.groups;
-        let _writing = coordinator.begin_transactional_commit(group, member, *generation).await?;
-        let cursors = pending_cursors(call, &lock.catalog(), group, topics, &mut checked).await;
+        let (held, _writing) = coordinator.begin_transactional_commit(membership, topics).await?;
+        let cursors =
+            pending_cursors(call, &lock.catalog(), group, topics, &held, &mut checked).await;
         let stored = lock.set_cursors(producer, group.clone(), cursors, *generation >= 0);
         stored.await.map_err(of_transaction)?;
         if checked.iter().any(Result::is_ok) {
@@ -179,11 +181,13 @@ async fn pending_cursors(
     catalog: &Catalog,
     group: &str,
     topics: &Topics<Commit>,
+    held: &HeldTopics,
     checked: &mut Vec<Result<(), Failure>>,
 ) -> Vec<(LogName, PendingCursor)> {
     let mut cursors = BTreeMap::new();
     for (name, commits) in topics {
         let topic = call.existing_topic(name, Action::Consume);
+        let topic = topic.and_then(|topic| held.check(name, catalog).map(|()| topic));
         for commit in commits {
             let prepared = async {
                 let log = log_of(catalog, &topic, commit.index)?;

@@ -4,7 +4,6 @@ use super::acls;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{NONE, UNSUPPORTED_VERSION};
 use crate::wire::kafka::request::Software;
-use crate::wire::kafka::unsupported::CONSUMER_GROUP_HEARTBEAT;
 use crate::wire::kafka::writer::Writer;
 
 /// Responds to an ApiVersions request of this `version`. The response lists the API versions that nodes with the
@@ -21,9 +20,10 @@ pub(in crate::server::kafka) fn versions(
     let mut offered =
         Vec::from_iter(apis.filter_map(|api| Some((api.number(), api.versions_in(protocol)?))));
     // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its
-    // request is rejected. No other client may see the API: franz-go can choose its group protocol by this list.
-    if is_librdkafka(software) {
-        offered.push((CONSUMER_GROUP_HEARTBEAT, 0..=1));
+    // request is rejected. No other client may see the API before it works: franz-go can choose its protocol by it.
+    let heartbeat = ApiKey::ConsumerGroupHeartbeat;
+    if heartbeat.versions_in(protocol).is_none() && is_librdkafka(software) {
+        offered.push((heartbeat.number(), heartbeat.versions()));
     }
     out.array(offered, |out, (key, versions)| {
         out.i16(key).i16(*versions.start()).i16(*versions.end())

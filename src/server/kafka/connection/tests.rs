@@ -44,8 +44,13 @@ impl Server {
             ignores_durability: false,
         };
         let config = Arc::new(logs.config.clone());
-        let broker =
-            Broker::new(Arc::clone(&logs.registry), config, topics, None, &Metrics::default());
+        let broker = Broker::new(
+            Arc::clone(&logs.registry),
+            config,
+            topics,
+            <_>::default(),
+            &Metrics::default(),
+        );
         let broker = Arc::new(broker);
         let leading = Arc::clone(&broker);
         tokio::spawn(async move { leading.coordinate().await });
@@ -140,6 +145,8 @@ fn largest(api: ApiKey) -> (Writer, Size) {
         | ApiKey::LeaveGroup
         | ApiKey::SyncGroup
         | ApiKey::ListGroups
+        | ApiKey::ConsumerGroupHeartbeat
+        | ApiKey::ConsumerGroupDescribe
         | ApiKey::ListPartitionReassignments
         | ApiKey::OffsetDelete
         | ApiKey::DescribeCluster

@@ -1,7 +1,9 @@
 //! The group coordinator, which runs on the cluster's leader and keeps all groups in memory.
 //!
 //! A request changes its group through [`Coordinator::change`], which wakes that group's task. The task removes expired
-//! members, stores the group in the catalog if necessary, and only then sends the replies.
+//! members, runs the assignor and stores the group in the catalog if necessary, and only then sends the replies.
+//!
+//! What this file says of generations also holds for the epochs of the consumer protocol.
 //!
 //! Invariants
 //! - The groups in memory belong to one Raft term. They are loaded from the catalog when the server begins to lead, and
@@ -28,13 +30,16 @@ use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::time::{Instant, timeout};
 
 use self::recent::RecentGroups;
-use super::state::{Group, Reply, Room};
+use super::any::{AnyGroup, Listing};
+use super::consumer::{CommitKind, HeldTopics};
+use super::state::{Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::{Catalog, Change, GENERATION_FLOOR, GroupChange, OffsetUpdate};
 use crate::server::kafka::failure::of_coordinator;
 use crate::service::LogRegistry;
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
-use crate::wire::kafka::request::MemberId;
+use crate::wire::kafka::reader::Topics;
+use crate::wire::kafka::request::{Commit, Membership};
 
 /// The memory limits for one group and for all groups together. Beyond them, new members are rejected.
 const MAX_GROUP_BYTES: usize = 8 << 20;
@@ -86,7 +91,7 @@ struct Size {
 
 #[derive(Debug)]
 struct Entry {
-    group: Group<Waiter>,
+    group: AnyGroup<Waiter>,
     /// The group's share of [`State::size`].
     size: Size,
     /// The memory of the members as they were last stored.
@@ -182,8 +187,8 @@ impl Coordinator {
             *state =
                 State { term: Some(term), loaded_at: Some(Instant::now()), ..State::default() };
             for (name, bytes) in catalog.groups() {
-                match Group::decode(bytes, Instant::now()) {
-                    Some(group) if name == GENERATION_FLOOR => state.floor = group.generation,
+                match AnyGroup::decode(bytes, Instant::now()) {
+                    Some(group) if name == GENERATION_FLOOR => state.floor = group.generation(),
                     Some(group) => {
                         drop(state.groups.insert(name.to_owned(), self.start(name, group, term)))
                     }
@@ -197,12 +202,12 @@ impl Coordinator {
         Ok(term)
     }
 
-    fn start(self: &Arc<Self>, name: &str, group: Group<Waiter>, term: u64) -> Entry {
+    fn start(self: &Arc<Self>, name: &str, group: AnyGroup<Waiter>, term: u64) -> Entry {
         let signals = Arc::<Signals>::default();
         tokio::spawn(Arc::clone(self).run_group(name.to_owned(), Arc::clone(&signals), term));
         let size = Size::default();
         let stored_bytes = group.memory_bytes();
-        Entry { is_stored: !group.members.is_empty(), group, size, stored_bytes, signals }
+        Entry { is_stored: group.has_members(), group, size, stored_bytes, signals }
     }
 
     fn state_in(&self, term: u64) -> Result<MutexGuard<'_, State>, Failure> {
@@ -218,7 +223,7 @@ impl Coordinator {
             && let Some(entry) = state.groups.remove(name)
         {
             state.size.replace(entry.size, Size::default());
-            state.floor = state.floor.max(entry.group.generation);
+            state.floor = state.floor.max(entry.group.generation());
         }
         Ok(state)
     }
@@ -233,12 +238,12 @@ impl Coordinator {
     pub(in crate::server::kafka) async fn with<T>(
         self: &Arc<Self>,
         name: &str,
-        look: impl FnOnce(&mut Group<Waiter>) -> T,
+        look: impl FnOnce(&mut AnyGroup<Waiter>) -> T,
     ) -> Result<T, Failure> {
         let term = self.term().await?;
         Ok(match self.state_for(term, name)?.groups.get_mut(name) {
             Some(entry) => look(&mut entry.group),
-            None => look(&mut Group::default()),
+            None => look(&mut AnyGroup::after(0)),
         })
     }
 
@@ -252,7 +257,7 @@ impl Coordinator {
         };
         // A group that no longer fits into the catalog can't store its next generation, so one newcomer too many would
         // stop all its members. Newcomers may fill four fifths of the room, and the rest is for assignments.
-        let has_members = entry.is_some_and(|entry| !entry.group.members.is_empty());
+        let has_members = entry.is_some_and(|entry| entry.group.has_members());
         let catalog = self.cached_catalog();
         let in_catalog = catalog.filter(|_| has_members).map_or(usize::MAX, |catalog| {
             let of_others = state.size.unstored_bytes - own.unstored_bytes;
@@ -267,7 +272,7 @@ impl Coordinator {
     pub(in crate::server::kafka) async fn change<T>(
         self: &Arc<Self>,
         name: &str,
-        change: impl FnOnce(&mut Group<Waiter>, Room) -> T,
+        change: impl FnOnce(&mut AnyGroup<Waiter>, Room) -> T,
     ) -> Result<T, Failure> {
         let term = self.term().await?;
         let state = &mut *self.state_for(term, name)?;
@@ -275,46 +280,49 @@ impl Coordinator {
         let entry = state
             .groups
             .entry(name.to_owned())
-            .or_insert_with(|| self.start(name, Group::after(state.floor), term));
+            .or_insert_with(|| self.start(name, AnyGroup::after(state.floor), term));
         let result = change(&mut entry.group, room);
         entry.measure(&mut state.size);
         entry.signals.changed.notify_one();
         Ok(result)
     }
 
-    /// The groups that have members, with their protocol types and states.
+    /// The groups that have members.
     pub(in crate::server::kafka) async fn list(
         self: &Arc<Self>,
-    ) -> Result<BTreeMap<String, (String, &'static str)>, Failure> {
+    ) -> Result<BTreeMap<String, Listing>, Failure> {
         let term = self.term().await?;
         let state = self.state_in(term)?;
-        let groups = state.groups.iter().filter(|(_, entry)| !entry.group.members.is_empty());
+        let groups = state.groups.iter().filter(|(_, entry)| entry.group.has_members());
         let groups = groups.filter(|(name, entry)| !self.was_forced_out(name, entry));
-        let described = |group: &Group<_>| (group.protocol_type.clone(), group.phase.name());
-        Ok(groups.map(|(name, entry)| (name.clone(), described(&entry.group))).collect())
+        Ok(groups.map(|(name, entry)| (name.clone(), entry.group.listing())).collect())
     }
 
-    /// Changes a group's cursors. `claim` is the member that commits and its generation, which are checked first.
+    /// Changes a group's cursors. `claim` is the member that commits and its offsets, which are checked first.
     /// Without a `claim`, the change is allowed whether or not the group has members.
     ///
-    /// `updates` is awaited only after that check. A group that has members hands out no new generation until the
+    /// `updates` is called only after that check. A group that has members hands out no new generation until the
     /// commit is complete.
-    pub(in crate::server::kafka) async fn commit(
+    pub(in crate::server::kafka) async fn commit<
+        F: Future<Output = Result<Vec<OffsetUpdate>, Failure>>,
+    >(
         self: &Arc<Self>,
         group: &str,
-        claim: Option<(&MemberId, i32)>,
-        updates: impl Future<Output = Result<Vec<OffsetUpdate>, Failure>>,
+        claim: Option<(&Membership, &Topics<Commit>)>,
+        updates: impl FnOnce(HeldTopics) -> F,
     ) -> Result<(), Failure> {
-        let check = |group: &mut Group<_>| match claim {
-            Some((member, generation)) => group.check_commit(member, generation, Instant::now()),
-            None => Ok(()),
+        let check = |group: &mut AnyGroup<_>| match claim {
+            Some((Membership { member, generation, .. }, offsets)) => {
+                group.check_commit(member, *generation, offsets, CommitKind::Plain, Instant::now())
+            }
+            None => Ok(HeldTopics::default()),
         };
-        let (term, _writing) = self.begin_commit(group, check).await?;
-        let updates = updates.await?;
+        let (term, held, _writing) = self.begin_commit(group, check).await?;
+        let updates = updates(held).await?;
         if updates.is_empty() {
             return Ok(());
         }
-        let needs_members = claim.is_some_and(|(_, generation)| generation >= 0);
+        let needs_members = claim.is_some_and(|(member, _)| member.generation >= 0);
         let change = GroupChange::Commit { updates, needs_members };
         self.store(term, Change::Group(group.to_owned(), change)).await?;
         self.note_use(group);
@@ -325,31 +333,39 @@ impl Coordinator {
     /// until the returned guard is dropped.
     pub(in crate::server::kafka) async fn begin_transactional_commit(
         self: &Arc<Self>,
-        group: &str,
-        member: &MemberId,
-        generation: i32,
-    ) -> Result<OwnedRwLockReadGuard<()>, Failure> {
-        let check = |group: &mut Group<_>| group.check_transactional_commit(member, generation);
-        Ok(self.begin_commit(group, check).await?.1)
+        Membership { group, member, generation }: &Membership,
+        offsets: &Topics<Commit>,
+    ) -> Result<(HeldTopics, OwnedRwLockReadGuard<()>), Failure> {
+        let check = |group: &mut AnyGroup<_>| {
+            group.check_commit(
+                member,
+                *generation,
+                offsets,
+                CommitKind::Transactional,
+                Instant::now(),
+            )
+        };
+        let (_, held, writing) = self.begin_commit(group, check).await?;
+        Ok((held, writing))
     }
 
-    /// Locks a group for a commit, and then checks it. Returns the coordinator's term and the lock's guard.
+    /// Locks a group for a commit, and then checks it. Returns the term, the check's result and the lock's guard.
     async fn begin_commit(
         self: &Arc<Self>,
         group: &str,
-        check: impl FnOnce(&mut Group<Waiter>) -> Result<(), ErrorCode>,
-    ) -> Result<(u64, OwnedRwLockReadGuard<()>), Failure> {
+        check: impl FnOnce(&mut AnyGroup<Waiter>) -> Result<HeldTopics, ErrorCode>,
+    ) -> Result<(u64, HeldTopics, OwnedRwLockReadGuard<()>), Failure> {
         let term = self.term().await?;
         let writing =
             self.state_in(term)?.groups.get(group).map(|entry| Arc::clone(&entry.signals.writing));
         let writing = writing.unwrap_or_default().read_owned().await;
-        self.with(group, check).await?.map_err(|error| match error {
+        let held = self.with(group, check).await?.map_err(|error| match error {
             code::REBALANCE_IN_PROGRESS => error.because(
                 "the group is rebalancing: commit again once the member has its new assignment",
             ),
             _ => error.into(),
         })?;
-        Ok((term, writing))
+        Ok((term, held, writing))
     }
 
     async fn store(&self, term: u64, change: Change) -> Result<(), Failure> {

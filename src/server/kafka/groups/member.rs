@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::log::StoredMember;
+use crate::wire::kafka::writer::Writer;
+
 /// An estimate of the memory that a member, or one of its protocols, takes in addition to its strings and bytes.
 pub(super) const OVERHEAD_BYTES: usize = 256;
 
@@ -32,6 +35,27 @@ pub(in crate::server::kafka) struct Member<T> {
 }
 
 impl MemberMetadata {
+    pub(super) fn of(member: &StoredMember<'_>) -> MemberMetadata {
+        let duration = |ms: i32| Duration::from_millis(ms.unsigned_abs().into());
+        let protocols = member.protocols.iter();
+        MemberMetadata {
+            instance: member.instance.map(str::to_owned),
+            client_id: member.client_id.to_owned(),
+            host: member.host.to_owned(),
+            session_timeout: duration(member.session_timeout_ms),
+            rebalance_timeout: duration(member.rebalance_timeout_ms),
+            protocols: protocols.map(|&(name, bytes)| (name.into(), bytes.into())).collect(),
+        }
+    }
+
+    /// Writes the fields of a stored member that stand between its id and its assignment.
+    pub(super) fn encode<'a>(&self, out: &'a mut Writer) -> &'a mut Writer {
+        out.nullable_string(self.instance.as_deref()).string(&self.client_id).string(&self.host);
+        out.i32(self.session_timeout.as_millis() as i32)
+            .i32(self.rebalance_timeout.as_millis() as i32);
+        out.array(&self.protocols, |out, (name, bytes)| out.string(name).bytes(bytes))
+    }
+
     pub(in crate::server::kafka) fn subscription(&self, protocol: &str) -> Option<&[u8]> {
         self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, bytes)| &**bytes)
     }

@@ -1,4 +1,4 @@
-//! The state machine of one consumer group.
+//! The state machine of a group with the classic protocol.
 //!
 //! A rebalance divides the partitions among the members. In this module, "leader" means the member that computes the
 //! assignments, and not the leader of the cluster. A rebalance has these steps:
@@ -38,6 +38,7 @@ use tokio::time::Instant;
 
 pub(in crate::server::kafka) use self::room::Room;
 use super::member::{Member, MemberMetadata, OVERHEAD_BYTES};
+use super::partitions::Partitions;
 use crate::wire::kafka::error_code::{self as code, ErrorCode};
 use crate::wire::kafka::request::MemberId;
 
@@ -66,6 +67,7 @@ impl Phase {
 pub(in crate::server::kafka) enum Reply {
     Joined(Joined),
     Assigned(Vec<u8>),
+    Progress(Progress),
     /// All earlier changes of the group are stored.
     Stored,
     Rejected(ErrorCode),
@@ -81,6 +83,16 @@ pub(in crate::server::kafka) struct Joined {
     /// True if the leader is a static member that was restarted. It then computes no assignments, because the current
     /// ones stay.
     pub(in crate::server::kafka) skips_assignment: bool,
+}
+
+/// The response to a heartbeat of the consumer protocol.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::server::kafka) struct Progress {
+    pub(in crate::server::kafka) epoch: i32,
+    /// `None` if the member knows its assignment.
+    pub(in crate::server::kafka) assignment: Option<Partitions>,
+    /// False if the assignment is about to change, so that the next heartbeat should come soon.
+    pub(in crate::server::kafka) has_target: bool,
 }
 
 /// A JoinGroup request.
@@ -108,10 +120,10 @@ pub(in crate::server::kafka) struct Group<T> {
     pub(in crate::server::kafka) phase: Phase,
     pub(in crate::server::kafka) members: BTreeMap<String, Member<T>>,
     /// The ids that were given to new members which haven't joined with them yet, and when each id expires.
-    pending_members: BTreeMap<String, Instant>,
+    pub(super) pending_members: BTreeMap<String, Instant>,
     /// The encoded state that has to be stored next. It is empty if the group has no members any more.
     unstored: Option<Vec<u8>>,
-    replies: Vec<(T, Reply)>,
+    pub(super) replies: Vec<(T, Reply)>,
 }
 
 impl<T> Default for Group<T> {
@@ -291,9 +303,14 @@ impl<T> Group<T> {
         Ok(())
     }
 
-    /// Queues a reply to `request`, which is sent once the group's current state is stored.
-    pub(in crate::server::kafka) fn flush(&mut self, request: T) {
-        self.replies.push((request, Reply::Stored));
+    /// Goes on with the members that a group of the consumer protocol has left behind. They need a leader again.
+    pub(super) fn resume(&mut self, now: Instant) {
+        if self.members.is_empty() {
+            return self.store_if_empty();
+        }
+        self.protocol = self.elect_protocol();
+        self.rebalance(now);
+        self.unstored = Some(self.encode());
     }
 
     /// Removes the members whose session has ended, and the dynamic ones that hold up a rebalance for too long.

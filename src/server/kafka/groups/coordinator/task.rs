@@ -1,4 +1,4 @@
-//! The task of one group: it expires members, stores the group, and only then sends the replies.
+//! The task of one group: it expires members, runs the assignor, stores the group, and only then sends the replies.
 
 use std::sync::Arc;
 
@@ -6,7 +6,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{Coordinator, Entry, Signals, Size, State, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
-use crate::server::kafka::groups::state::Group;
+use crate::server::kafka::blocking::spawn_blocking;
+use crate::server::kafka::groups::state::{Group, Reply};
 use crate::wire::kafka::error_code::{self as code, Failure};
 
 impl Coordinator {
@@ -39,11 +40,11 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Logs that a group couldn't be stored. A group with members is stored again when they rejoin. An empty group has
+    /// Logs that a group couldn't be stored. A group with members is stored again at their next try. An empty group has
     /// nobody to trigger that, so it is added to `unvacated` for a retry.
     fn note_failure(&self, term: u64, name: &str, has_members: bool, failure: &Failure) {
         let sequel = if has_members {
-            "its members have to join again"
+            "its members have to try again"
         } else if self.state_in(term).is_ok_and(|mut state| state.unvacated.insert(name.to_owned()))
         {
             "the catalog still lists members that have left; the server tries again each second"
@@ -64,62 +65,111 @@ impl Coordinator {
     /// The task of one group. It ends when the group is empty and has nothing left to do, or when the coordinator drops
     /// the group, as it does at the end of its term.
     pub(super) async fn run_group(self: Arc<Self>, name: String, signals: Arc<Signals>, term: u64) {
-        let with_own = |work: &mut dyn FnMut(&mut Entry) -> bool| {
-            let State { groups, size, .. } = &mut *self.state();
-            let entry =
-                groups.get_mut(&name).filter(|entry| Arc::ptr_eq(&entry.signals, &signals))?;
-            let is_kept = work(entry);
-            entry.measure(size);
-            if !is_kept {
-                size.replace(groups.remove(&name)?.size, Size::default());
-            }
-            is_kept.then_some(())
-        };
-        loop {
-            let mut unstored = None;
-            let mut replies = Vec::new();
-            let mut deadline = None;
-            let mut generation = 0;
-            let mut n_bytes = 0;
-            let stepped = with_own(&mut |Entry { group, is_stored, .. }| {
-                group.expire(Instant::now());
-                generation = group.generation;
-                (unstored, replies) = group.take_output();
-                *is_stored &= !unstored.as_ref().is_some_and(Vec::is_empty);
-                n_bytes = unstored.as_ref().map_or(0, |_| group.memory_bytes());
-                deadline = group.next_deadline();
-                unstored.is_some() || !replies.is_empty() || deadline.is_some()
-            });
-            let Some(()) = stepped else { return };
-            if let Some(bytes) = unstored {
-                let _writing = signals.writing.write().await;
-                let has_members = !bytes.is_empty();
-                if let Err(failure) = self.store_group(term, &name, bytes, generation).await {
-                    self.note_failure(term, &name, has_members, &failure);
-                    with_own(&mut |Entry { group, .. }| {
-                        group.fail_to_store(
-                            std::mem::take(&mut replies),
-                            code::COORDINATOR_NOT_AVAILABLE,
-                            Instant::now(),
-                        );
-                        true
-                    });
-                    continue;
-                }
-                if let Ok(mut state) = self.state_in(term) {
-                    state.unvacated.remove(&name);
-                }
-                with_own(&mut |entry| {
-                    entry.is_stored = has_members;
-                    entry.stored_bytes = n_bytes;
-                    true
-                });
-            }
-            // Sending fails if the client has disconnected, which is harmless.
-            replies.into_iter().for_each(|(waiter, reply): (Waiter, _)| drop(waiter.send(reply)));
-            if let Some(deadline) = deadline {
-                let _ = timeout_at(deadline, signals.changed.notified()).await;
-            }
+        let task = Task { coordinator: self, name, signals, term };
+        while task.step().await.is_some() {}
+    }
+}
+
+/// Each method returns `None` once the coordinator no longer has this task's group.
+struct Task {
+    coordinator: Arc<Coordinator>,
+    name: String,
+    signals: Arc<Signals>,
+    term: u64,
+}
+
+/// What a group asks of its task.
+struct Output {
+    unstored: Option<Vec<u8>>,
+    replies: Vec<(Waiter, Reply)>,
+    deadline: Option<Instant>,
+    generation: i32,
+    memory_bytes: usize,
+}
+
+impl Task {
+    /// Calls `work` with the group, and forgets the group if that returns `None`.
+    fn with_own<T>(&self, work: impl FnOnce(&mut Entry) -> Option<T>) -> Option<T> {
+        let State { groups, size, .. } =
+            &mut *self.coordinator.state_for(self.term, &self.name).ok()?;
+        let entry =
+            groups.get_mut(&self.name).filter(|it| Arc::ptr_eq(&it.signals, &self.signals))?;
+        let result = work(entry);
+        entry.measure(size);
+        if result.is_none() {
+            size.replace(groups.remove(&self.name)?.size, Size::default());
         }
+        result
+    }
+
+    async fn step(&self) -> Option<()> {
+        self.expire_and_assign().await?;
+        let Output { unstored, replies, deadline, generation, memory_bytes } =
+            self.take_output()?;
+        if let Some(bytes) = unstored
+            && !self.store(bytes, generation, memory_bytes).await?
+        {
+            return self.with_own(|entry| {
+                entry.group.fail_to_store(replies, Instant::now());
+                Some(())
+            });
+        }
+        // Sending fails if the client has disconnected, which is harmless.
+        replies.into_iter().for_each(|(waiter, reply)| drop(waiter.send(reply)));
+        if let Some(deadline) = deadline {
+            let _ = timeout_at(deadline, self.signals.changed.notified()).await;
+        }
+        Some(())
+    }
+
+    /// The assignor runs without the coordinator's lock, so that a large group doesn't delay the others.
+    async fn expire_and_assign(&self) -> Option<()> {
+        let planned = self.with_own(|Entry { group, .. }| {
+            group.expire(Instant::now());
+            Some(group.as_consumer().and_then(|group| {
+                Some((self.coordinator.cached_catalog()?, group.plan(Instant::now())?))
+            }))
+        })?;
+        let Some((catalog, plan)) = planned else { return Some(()) };
+        let Ok(Some(targets)) = spawn_blocking(move || plan.run(&*catalog)).await else {
+            return Some(());
+        };
+        self.with_own(|entry| {
+            if let Some(group) = entry.group.as_consumer() {
+                group.set_targets(targets);
+            }
+            Some(())
+        })
+    }
+
+    fn take_output(&self) -> Option<Output> {
+        self.with_own(|Entry { group, is_stored, .. }| {
+            let (unstored, replies) = group.take_output(Instant::now());
+            *is_stored &= !unstored.as_ref().is_some_and(Vec::is_empty);
+            let memory_bytes = unstored.as_ref().map_or(0, |_| group.memory_bytes());
+            let deadline = group.next_deadline();
+            let generation = group.generation();
+            let has_work = unstored.is_some() || !replies.is_empty() || deadline.is_some();
+            has_work.then_some(Output { unstored, replies, deadline, generation, memory_bytes })
+        })
+    }
+
+    /// Stores the group once its commits in flight are complete, and returns whether that has succeeded.
+    async fn store(&self, bytes: Vec<u8>, generation: i32, memory_bytes: usize) -> Option<bool> {
+        let Task { coordinator, name, signals, term } = self;
+        let _writing = signals.writing.write().await;
+        // A forced reset may have removed the members during the wait, and this write would bring them back.
+        self.with_own(|_| Some(()))?;
+        let has_members = !bytes.is_empty();
+        if let Err(failure) = coordinator.store_group(*term, name, bytes, generation).await {
+            coordinator.note_failure(*term, name, has_members, &failure);
+            return Some(false);
+        }
+        coordinator.state_in(*term).ok()?.unvacated.remove(name);
+        self.with_own(|entry| {
+            entry.is_stored = has_members;
+            entry.stored_bytes = memory_bytes;
+            Some(true)
+        })
     }
 }

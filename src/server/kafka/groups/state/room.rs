@@ -17,6 +17,28 @@ pub(in crate::server::kafka) struct Room {
     pub(in crate::server::kafka::groups) for_members: usize,
 }
 
+impl Room {
+    /// Checks that a member may take `new_bytes`. A newcomer has no `old_bytes`.
+    pub(in crate::server::kafka::groups) fn check(
+        self,
+        old_bytes: Option<usize>,
+        new_bytes: usize,
+    ) -> Result<(), ErrorCode> {
+        let max_bytes = old_bytes.map_or(self.for_newcomers, |old| old + self.for_members);
+        if new_bytes <= max_bytes { Ok(()) } else { Err(code::GROUP_MAX_SIZE_REACHED) }
+    }
+
+    /// Uses up room for the sake of a newcomer.
+    pub(in crate::server::kafka::groups) fn take(
+        &mut self,
+        n_bytes: usize,
+    ) -> Result<(), ErrorCode> {
+        self.check(None, n_bytes)?;
+        self.for_newcomers -= n_bytes;
+        Ok(())
+    }
+}
+
 impl<T> Group<T> {
     /// Checks that the group has room for a join. A static member that was restarted counts as an existing member.
     pub(in crate::server::kafka) fn admit(

@@ -1,7 +1,5 @@
 //! Encodes and decodes a group as the catalog stores it, with Kafka's field encoding. `docs/format.md` specifies it.
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 
 use super::{Group, Phase};
@@ -17,12 +15,7 @@ impl<T> Group<T> {
         out.i32(self.generation);
         out.string(&self.protocol_type).string(&self.protocol).string(&self.leader);
         out.array(&self.members, |out, (id, Member { metadata, assignment, .. })| {
-            out.string(id).nullable_string(metadata.instance.as_deref());
-            out.string(&metadata.client_id).string(&metadata.host);
-            out.i32(metadata.session_timeout.as_millis() as i32)
-                .i32(metadata.rebalance_timeout.as_millis() as i32);
-            out.array(&metadata.protocols, |out, (name, bytes)| out.string(name).bytes(bytes))
-                .bytes(assignment)
+            metadata.encode(out.string(id)).bytes(assignment)
         });
         out.bytes
     }
@@ -30,17 +23,8 @@ impl<T> Group<T> {
     /// Restores a stored group. All its members begin a new session, and an unfinished rebalance starts again.
     pub(in crate::server::kafka::groups) fn decode(bytes: &[u8], now: Instant) -> Option<Group<T>> {
         let stored = StoredGroup::decode(bytes)?;
-        let duration = |ms: i32| Duration::from_millis(ms.unsigned_abs().into());
         let members = stored.members.iter().map(|member| {
-            let protocols = member.protocols.iter();
-            let metadata = MemberMetadata {
-                instance: member.instance.map(str::to_owned),
-                client_id: member.client_id.to_owned(),
-                host: member.host.to_owned(),
-                session_timeout: duration(member.session_timeout_ms),
-                rebalance_timeout: duration(member.rebalance_timeout_ms),
-                protocols: protocols.map(|&(name, bytes)| (name.into(), bytes.into())).collect(),
-            };
+            let metadata = MemberMetadata::of(member);
             let assignment = member.assignment.to_vec();
             (member.id.to_owned(), Member { assignment, ..Member::new(metadata, now) })
         });

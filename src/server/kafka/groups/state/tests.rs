@@ -175,7 +175,7 @@ impl World {
             Reply::Rejected(code::MEMBER_ID_REQUIRED) => client.member.id = id,
             Reply::Rejected(code::UNKNOWN_MEMBER_ID | code::FENCED_INSTANCE_ID) => client.restart(),
             Reply::Rejected(_) => client.joined = None,
-            Reply::Stored => {}
+            Reply::Stored | Reply::Progress(_) => {}
         }
     }
 

@@ -1,0 +1,177 @@
+//! ConsumerGroupHeartbeat and ConsumerGroupDescribe, the requests of the consumer protocol (KIP-848).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::membership::{ask, member_metadata, new_member_id};
+use super::metadata::NO_OPERATIONS;
+use super::offsets::catalog_for;
+use super::patterns::matching_topics;
+use super::topic_ids::{first_log_of, id_of_log};
+use crate::server::admission::Action;
+use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::groups::any::AnyGroup;
+use crate::server::kafka::groups::assignors::{RANGE, UNIFORM};
+use crate::server::kafka::groups::consumer::{DescribedMember, Description, Heartbeat};
+use crate::server::kafka::groups::partitions::{TopicNames, by_topic};
+use crate::server::kafka::groups::state::{Progress, Reply};
+use crate::wire::kafka::api_key::ApiKey;
+use crate::wire::kafka::error_code::{self as code, Failure};
+use crate::wire::kafka::request::ConsumerHeartbeat;
+use crate::wire::kafka::writer::Writer;
+
+/// The time between the heartbeats of a member that has its target, and of one that doesn't.
+const IDLE_INTERVAL: Duration = Duration::from_secs(3);
+const BUSY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The byte before a structure that may be null.
+const NULL: i8 = -1;
+const PRESENT: i8 = 1;
+
+pub(super) async fn heartbeat(
+    call: &Call<'_>,
+    group: &str,
+    mut request: ConsumerHeartbeat,
+    out: &mut Writer,
+) {
+    if out.version == 0 && request.member.id.is_empty() {
+        request.member.id = new_member_id(call.client_id);
+    }
+    let id = request.member.id.clone();
+    let reply = send(call, group, request).await;
+    out.throttle(0).outcome(Resource::Group(group), &reply).message(&reply);
+    let Ok(Reply::Progress(Progress { epoch, assignment, has_target })) = reply else {
+        out.nullable_string(None).i32(0).i32(0).i8(NULL);
+        return;
+    };
+    let interval = if has_target { IDLE_INTERVAL } else { BUSY_INTERVAL };
+    let interval = interval.min(call.broker.group_session_timeout / 3);
+    out.string(&id).i32(epoch).i32(interval.as_millis() as i32);
+    let Some(assignment) = assignment else {
+        out.i8(NULL);
+        return;
+    };
+    out.i8(PRESENT).array(by_topic(&assignment), |out, (topic, numbers)| {
+        out.uuid(id_of_log(topic.id)).values(numbers, Writer::i32)
+    });
+    out.end();
+}
+
+async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Result<Reply, Failure> {
+    check(call, &request)?;
+    call.check_group(group)?;
+    let ConsumerHeartbeat { member, epoch, rebalance_timeout_ms, .. } = request;
+    let due =
+        |group: &mut AnyGroup<_>| group.as_consumer()?.due_pattern(&member.id, Instant::now());
+    let due = call.broker.groups.with(group, due).await?;
+    // A member that joins again has only the subscription that it sends.
+    let pattern = if epoch > 0 { request.pattern.or(due) } else { request.pattern };
+    let session_timeout = call.broker.group_session_timeout;
+    let mut heartbeat = Heartbeat {
+        id: member.id,
+        epoch,
+        connection: call.connection.number,
+        metadata: member_metadata(call, member.instance, session_timeout, rebalance_timeout_ms),
+        is_full: rebalance_timeout_ms >= 0,
+        assignor: request.assignor,
+        listed: request.partitions.map(|topics| {
+            let topics = topics.iter();
+            topics.flat_map(|(id, all)| all.iter().map(|it| (first_log_of(*id), *it))).collect()
+        }),
+        ..Heartbeat::default()
+    };
+    // A member may always leave, whatever its subscription is.
+    if epoch >= 0 {
+        heartbeat.named = request.topics.map(|names| permitted(call, names)).transpose()?;
+        if let Some(pattern) = pattern {
+            let topics = matching_topics(call, &pattern).await?;
+            heartbeat.matched = Some((pattern, topics));
+        }
+    }
+    let catalog = call.set.backend.cached_catalog().ok_or(code::COORDINATOR_NOT_AVAILABLE)?;
+    let send = |group: &mut AnyGroup<_>, room, waiter| {
+        group.consumer_heartbeat(heartbeat, &*catalog, room, waiter, Instant::now())
+    };
+    ask(call, group, send).await
+}
+
+fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
+    if ApiKey::ConsumerGroupHeartbeat.versions_in(call.broker.offered_protocol()).is_none() {
+        return Err(code::UNSUPPORTED_VERSION.because(
+            "group.protocol=consumer needs proglog 0.1.5 on all servers, without --compatible-with: \
+             until then, set group.protocol=classic in the client",
+        ));
+    }
+    if request.assignor.as_deref().is_some_and(|name| ![UNIFORM, RANGE].contains(&name)) {
+        return Err(code::UNSUPPORTED_ASSIGNOR.into());
+    }
+    let is_join = request.epoch == ConsumerHeartbeat::JOIN;
+    let problem = if request.member.id.is_empty() || request.member.instance.as_deref() == Some("")
+    {
+        "neither the member id nor the instance id may be empty"
+    } else if request.epoch < ConsumerHeartbeat::RESTART {
+        "the member's epoch must be at least -2"
+    } else if is_join && request.rebalance_timeout_ms < 0 {
+        "a member that joins must send its rebalance timeout"
+    } else if is_join && request.topics.is_none() && request.pattern.is_none() {
+        "a member that joins must subscribe to topics or to a pattern"
+    } else if is_join && request.partitions.iter().flatten().any(|(_, all)| !all.is_empty()) {
+        "a member that joins must first give up its partitions"
+    } else {
+        return Ok(());
+    };
+    Err(code::INVALID_REQUEST.because(problem))
+}
+
+/// Checks that the caller may consume these topics. A name that no topic can have is left out.
+fn permitted(call: &Call<'_>, mut names: Vec<String>) -> Result<TopicNames, Failure> {
+    names.retain(|name| call.topic_name(name).is_ok());
+    names.into_iter().map(|name| call.topic(&name, Action::Consume).map(|_| name)).collect()
+}
+
+/// Removes the topics that the caller may not know of.
+pub(super) fn visible_part(call: &Call<'_>, mut group: Description) -> Description {
+    group.retain_topics(|name| call.topic_name(name).is_ok_and(|it| call.caller.may_see(&it)));
+    group
+}
+
+pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
+    out.throttle(0).count(groups.len());
+    for name in groups {
+        let described = async {
+            catalog_for(call, &name).await?;
+            let found = call.broker.groups.with(&name, |it| Some(it.as_consumer()?.describe()));
+            // This error makes clients describe a classic or empty group with DescribeGroups.
+            found.await?.ok_or_else(|| code::GROUP_ID_NOT_FOUND.unlogged())
+        };
+        let described = described.await.map(|group| visible_part(call, group));
+        out.outcome(Resource::Group(&name), &described).message(&described).string(&name);
+        match described {
+            Ok(Description { state, epoch, assignor, members }) => out
+                .string(state)
+                .i32(epoch)
+                .i32(epoch)
+                .string(assignor)
+                .array(members, write_member),
+            Err(_) => out.string("").i32(0).i32(0).string("").count(0),
+        };
+        out.i32(NO_OPERATIONS).end();
+    }
+}
+
+fn write_member(out: &mut Writer, member: DescribedMember) -> &mut Writer {
+    let rack = None;
+    out.string(&member.id).nullable_string(member.instance.as_deref()).nullable_string(rack);
+    out.i32(member.epoch).string(&member.client_id).string(&member.host);
+    out.values(&member.named, |out, name| out.string(name));
+    out.nullable_string(Some(&*member.pattern).filter(|pattern| !pattern.is_empty()));
+    for partitions in [&member.assignment, &member.target] {
+        out.array(by_topic(partitions), |out, (topic, numbers)| {
+            out.uuid(id_of_log(topic.id)).string(&topic.name).values(numbers, Writer::i32)
+        });
+        out.end();
+    }
+    out.since(1, |member_type| member_type.bool(!member.is_classic))
+}
