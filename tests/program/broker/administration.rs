@@ -35,7 +35,7 @@ fn a_directory_shows_what_its_server_does_and_members_outlive_that() {
     let id = &member.id;
     let described = Ok(format!(
         "NAME STATE MEMBERS LAG TOPICS PROBLEM\ng stable 1 2 t\n\n\
-         MEMBER INSTANCE CLIENT HOST ASSIGNMENT\n{id} - test 127.0.0.1 t:0,1\n\n\
+         MEMBER INSTANCE CLIENT HOST ASSIGNMENT PROTOCOL\n{id} - test 127.0.0.1 t:0,1 classic\n\n\
          TOPIC PARTITION OFFSET LOWEST NEXT LAG MEMBER PROBLEM\n\
          t 0 - 0 0 0 {id}\nt 1 1 0 3 2 {id}\nt 2 - 0 0 0 -"
     ));

@@ -123,4 +123,10 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
     (DescribeProducers, "topics:[ name:string=t partitions:( index:i32=1 ) ]"),
     (DescribeTransactions, "transactions:( name:string=app )"),
     (ListTransactions, "states:( state:string=Ongoing ) producers:( id:i64=1 ) duration:i64@1=-1"),
+    (
+        ConsumerGroupHeartbeat,
+        "group:string=g member:string=m epoch:i32=1 instance:string=null rack:string=null timeout:i32=30000
+         topics:( name:string=t ) pattern:string@1=t.* assignor:string=range owned:[ id:uuid partitions:( index:i32 ) ]",
+    ),
+    (ConsumerGroupDescribe, "groups:( name:string=g ) | operations:i8"),
 ];

@@ -1,6 +1,7 @@
 //! The program as a Kafka broker, through its socket. `tests/harness/kafka` runs Kafka's own clients.
 //!
 //! - `coordinator`: joining, syncing, heartbeats, leaving, static members and timeouts
+//! - `consumer_protocol`: handovers, commits, permissions and views of groups with the protocol of KIP-848
 //! - `full_groups`: whom a group rejects at its size limit
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
@@ -41,6 +42,7 @@ mod batches;
 mod commits;
 mod compressed_fetches;
 mod conformance;
+mod consumer_protocol;
 mod coordinator;
 mod definitions;
 mod deletions;

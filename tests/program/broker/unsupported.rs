@@ -8,7 +8,7 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable};
 
 use crate::broker::conformance::offered;
-use crate::broker::support::{Broker, Guarded, TOPIC};
+use crate::broker::support::{Broker, Guarded, TOPIC, until};
 use crate::broker::wire::{Wire, message, only, text};
 use crate::kafka::{Batch, Record, code};
 
@@ -49,7 +49,6 @@ fn an_api_that_is_not_offered_gets_an_error_and_the_connection_stays_usable() {
         DescribeQuorum, 0: DescribeQuorumRequest => DescribeQuorumResponse,
         UpdateFeatures, 0: UpdateFeaturesRequest => UpdateFeaturesResponse,
         UnregisterBroker, 0: UnregisterBrokerRequest => UnregisterBrokerResponse,
-        ConsumerGroupHeartbeat, 0: ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse,
         GetTelemetrySubscriptions, 0: GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse,
         PushTelemetry, 0: PushTelemetryRequest => PushTelemetryResponse,
         ListClientMetricsResources, 0: ListClientMetricsResourcesRequest => ListClientMetricsResourcesResponse,
@@ -122,14 +121,6 @@ fn a_request_about_partitions_that_is_not_offered_gets_an_error_for_each() {
 }
 
 #[test]
-fn new_groups_get_an_error_for_each_element() {
-    let broker = &Broker::start();
-    check::<ConsumerGroupDescribeResponse, _>(broker, ConsumerGroupDescribe, 0, NAME, |wire| {
-        message!(wire, ConsumerGroupDescribeRequest { group_ids: vec![text("a"), text(NAME)] })
-    });
-}
-
-#[test]
 fn quotas_and_credentials_get_an_error_for_each_element() {
     use alter_client_quotas_request::{EntityData, EntryData, OpData};
     use alter_user_scram_credentials_request::{ScramCredentialDeletion, ScramCredentialUpsertion};
@@ -182,8 +173,8 @@ fn the_topic_of_offsets_is_never_created() {
 }
 
 #[test]
-fn only_librdkafka_is_invited_to_fail_with_the_newer_group_protocol() {
-    let broker = Broker::start();
+fn only_librdkafka_is_invited_to_fail_while_the_consumer_protocol_is_off() {
+    let broker = Broker::start_with(&["--compatible-with=0.1.4"]);
     for (name, version, is_listed) in [
         ("librdkafka", "2.12.0", true),
         ("confluent-kafka-go", "2.12.0", true),
@@ -203,5 +194,7 @@ fn only_librdkafka_is_invited_to_fail_with_the_newer_group_protocol() {
     Wire::new(broker.connect(), 0)
         .exchange(ConsumerGroupHeartbeat, &heartbeat)
         .expect("a response");
-    assert!(broker.0.said(0).contains("set group.protocol=classic"));
+    until("the reason is logged", || {
+        broker.0.said(0).contains("set group.protocol=classic").then_some(())
+    });
 }

@@ -110,6 +110,10 @@ pub(crate) mod code {
     pub(crate) const PRODUCER_FENCED: i16 = 90;
     pub(crate) const UNKNOWN_TOPIC_ID: i16 = 100;
     pub(crate) const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
+    pub(crate) const FENCED_MEMBER_EPOCH: i16 = 110;
+    pub(crate) const UNRELEASED_INSTANCE_ID: i16 = 111;
+    pub(crate) const UNSUPPORTED_ASSIGNOR: i16 = 112;
+    pub(crate) const STALE_MEMBER_EPOCH: i16 = 113;
     pub(crate) const MISMATCHED_ENDPOINT_TYPE: i16 = 114;
     pub(crate) const TRANSACTION_ABORTABLE: i16 = 120;
 }

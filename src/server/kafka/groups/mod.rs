@@ -13,3 +13,6 @@ pub(super) mod coordinator;
 pub(super) mod member;
 pub(super) mod partitions;
 pub(super) mod state;
+
+#[cfg(test)]
+mod tests;

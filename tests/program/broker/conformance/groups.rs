@@ -240,3 +240,60 @@ pub(super) fn list_groups(&Case { name, wire, .. }: &Case, client: &mut Connecti
         assert_eq!(list(&[], &["consumer"]), []);
     }
 }
+
+fn consumer_join(wire: &Wire, name: &str) -> ConsumerGroupHeartbeatRequest {
+    message!(
+        wire,
+        ConsumerGroupHeartbeatRequest {
+            group_id: text(name),
+            instance_id: Some(text(INSTANCE)),
+            rack_id: Some(text("rack")),
+            rebalance_timeout_ms: 300_000,
+            subscribed_topic_names: Some(vec![text(name)]),
+            server_assignor: Some(text("range")),
+            topic_partitions: Some(Vec::new()),
+        }
+    )
+}
+
+pub(super) fn consumer_group_heartbeat(&Case { name, wire, .. }: &Case, _: &mut Connection) {
+    let join = || consumer_join(wire, name);
+    let joined = wire.call(&join());
+    assert_eq!((joined.error_code, joined.heartbeat_interval_ms), (0, 3000));
+    assert_eq!(
+        only(&joined.assignment.expect("an assignment").topic_partitions).partitions,
+        [0, 1]
+    );
+    let known = |epoch| {
+        join().with_member_id(joined.member_id.clone().expect("an id")).with_member_epoch(epoch)
+    };
+    for (request, error) in [
+        (join(), code::UNRELEASED_INSTANCE_ID),
+        (join().with_server_assignor(Some(text("sticky"))), code::UNSUPPORTED_ASSIGNOR),
+        (join().with_subscribed_topic_names(None), code::INVALID_REQUEST),
+        (join().with_member_epoch(1).with_instance_id(None), code::UNKNOWN_MEMBER_ID),
+        (known(joined.member_epoch + 1), code::FENCED_MEMBER_EPOCH),
+    ] {
+        let response = wire.call(&request);
+        assert_eq!((response.error_code, response.error_message.is_some()), (error, true));
+    }
+    assert_eq!(wire.call(&known(-2)).member_epoch, -2);
+    let successor = wire.call(&join()).assignment.expect("an assignment");
+    assert_eq!(only(&successor.topic_partitions).partitions, [0, 1]);
+}
+
+pub(super) fn consumer_group_describe(&Case { name, wire, .. }: &Case, client: &mut Connection) {
+    let request = message!(wire, ConsumerGroupDescribeRequest { group_ids: vec![text(name)] });
+    let classic = settle_static(client, name);
+    assert_eq!(only(&wire.call(&request).groups).error_code, code::GROUP_ID_NOT_FOUND);
+    assert_eq!(client.leave(&classic), Ok(()));
+    let joined = wire.call(&consumer_join(wire, name));
+    let response = wire.call(&request);
+    let group = only(&response.groups);
+    assert_eq!((&*group.group_state, &*group.assignor_name), ("Stable", "range"));
+    let member = only(&group.members);
+    assert_eq!((member.member_epoch, &*member.client_id), (joined.member_epoch, CLIENT_ID));
+    assert_eq!(member.assignment, member.target_assignment);
+    let assigned = only(&member.assignment.topic_partitions);
+    assert_eq!((assigned.topic_name.as_str(), &*assigned.partitions), (name, &[0, 1][..]));
+}

@@ -44,6 +44,12 @@ fn in_each_version(api: ApiKey, check: fn(&Case, &mut Connection)) {
     let broker = Broker::start();
     let mut client = broker.connect();
     for version in offered(&broker).remove(&(api as i16)).expect("an API that is offered") {
+        // The crate lacks these versions of Kafka 4.0. Each adds one field.
+        if version == 1
+            && matches!(api, ApiKey::ConsumerGroupHeartbeat | ApiKey::ConsumerGroupDescribe)
+        {
+            continue;
+        }
         assert!(version <= api.valid_versions().max, "the crate lacks version {version}");
         let is_flexible = api.request_header_version(version) >= 2;
         for has_tags in [false, true].into_iter().filter(|has_tags| is_flexible || !has_tags) {
@@ -112,6 +118,8 @@ checks! {
     DescribeProducers: transactions::describe_producers,
     DescribeTransactions: transactions::describe_transactions,
     ListTransactions: transactions::list_transactions,
+    ConsumerGroupHeartbeat: groups::consumer_group_heartbeat,
+    ConsumerGroupDescribe: groups::consumer_group_describe,
 }
 
 #[test]
