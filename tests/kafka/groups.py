@@ -29,13 +29,13 @@ def lags(admin: AdminClient) -> list[int]:
             for each in asked]  # fmt: skip
 
 
-def check_lag_and_members_are_those_of_an_admin_client() -> None:
+def compare_with_an_admin_client(protocol: str, **more: object) -> None:
     with server():
         admin = admin_client()
         result(admin.create_topics([NewTopic("orders", len(RECORDS), config={"segment.bytes": "4096"})]))
         records = [{"value": b"x" * 1000, "partition": at} for at, count in enumerate(RECORDS) for _ in range(count)]
         produce("orders", records, batch_num_messages=1)
-        options = {"enable_auto_commit": False, "heartbeat_interval_ms": 100}
+        options = {"enable_auto_commit": False, "group_protocol": protocol, **more}
         with consumer("mailer", **options) as first, consumer("mailer", group_instance_id="b", **options) as second:
             for member in first, second:
                 member.subscribe(["orders"])
@@ -54,6 +54,8 @@ def check_lag_and_members_are_those_of_an_admin_client() -> None:
             assert [each["lag"] for each in group["partitions"]] == lags(admin)
             assert group["lag"] == sum(lags(admin)) < 73
             assert [each["behind_retention"] for each in group["partitions"]] == [True, False, False, False]
+            assert [each["protocol"] for each in group["assignments"]] == [protocol] * 2
+            assert [each.type.name.lower() for each in admin.list_consumer_groups().result().valid] == [protocol]
             ours = {
                 (each["member"], each["instance"]): each["topics"][0]["partitions"] for each in group["assignments"]
             }
@@ -63,12 +65,20 @@ def check_lag_and_members_are_those_of_an_admin_client() -> None:
             }
 
 
+def check_lag_and_members_are_those_of_an_admin_client() -> None:
+    compare_with_an_admin_client("classic", heartbeat_interval_ms=100)
+
+
+def check_lag_and_members_with_the_consumer_protocol() -> None:
+    compare_with_an_admin_client("consumer")
+
+
 def check_a_consumer_continues_where_its_group_was_reset() -> None:
     reset = f"proglog groups reset mailer --topic orders --to start --yes --server {GRPC}"
     with server():
         produce("orders", [{"value": b"v"}] * 3)
-        for _ in range(2):
-            with consumer("mailer") as member:
+        for protocol in "classic", "consumer", "classic":
+            with consumer("mailer", group_protocol=protocol) as member:
                 member.subscribe(["orders"])
                 assert [message.offset() for message in take(member, 3)] == [0, 1, 2]
                 assert "has 1 member" in run(f"! {reset} 2>&1")

@@ -21,10 +21,10 @@ async function consume(topic, count, more = {}, commit = (message) => message.co
 }
 
 // A second consumer continues where the first one has stopped.
-async function exchange(topic) {
+async function exchange(topic, more = {}) {
   for (const values of [["one", "two"], ["three"]]) {
     await producer.send({ messages: values.map((value) => ({ topic, key: "same", value })) });
-    assert.deepStrictEqual(await consume(topic, values.length), values);
+    assert.deepStrictEqual(await consume(topic, values.length, more), values);
   }
 }
 
@@ -36,6 +36,8 @@ async function basics() {
   await admin.deleteTopics({ topics: ["orders"] });
   assert.deepStrictEqual(await admin.listTopics(), ["implicit"]);
 }
+
+const consumerProtocol = () => exchange("orders", { groupProtocol: "consumer" });
 
 // Compaction has left these values. The deserializer for strings has no null.
 async function afterCompaction(values) {
@@ -64,7 +66,8 @@ async function transactions(plan) {
 }
 
 async function main() {
-  await { basics, afterCompaction, transactions }[process.argv[3] ?? "basics"](JSON.parse(process.argv[4] ?? "null"));
+  const checks = { basics, consumerProtocol, afterCompaction, transactions };
+  await checks[process.argv[3] ?? "basics"](JSON.parse(process.argv[4] ?? "null"));
   await Promise.all([admin.close(), producer.close()]);
 }
 
