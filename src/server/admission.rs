@@ -388,6 +388,10 @@ impl GroupAccess for Caller {
     fn may_consume(&self, topic: &LogName) -> bool {
         self.may(topic, Action::Consume)
     }
+
+    fn may_release_holds(&self, log: &LogName) -> bool {
+        self.may(log, Action::Admin)
+    }
 }
 
 /// The name of the caller that a response is for, if its request needed credentials.

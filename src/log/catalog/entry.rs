@@ -91,6 +91,11 @@ impl LogEntry {
         self.holds.first().map(|(offset, _)| *offset)
     }
 
+    /// Whether the cursor of this name has a hold.
+    pub(crate) fn is_held_by(&self, cursor: &str) -> bool {
+        self.cursor(cursor).is_some_and(|cursor| cursor.hold)
+    }
+
     /// The part of some stored offsets that isn't deleted.
     pub(crate) fn without_deleted(&self, stored: Range<Offset>) -> Range<Offset> {
         stored.start.max(self.deleted_to.min(stored.end))..stored.end

@@ -86,6 +86,8 @@ pub(super) async fn delete(
     for (log, _) in &found {
         caller.require_log_of_group(log).map_err(|refusal| access::status(&refusal))?;
     }
+    let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
+    require_for_holds(logs, &caller, cursors).await?;
     let deleted =
         actor.record(Event::group_deleted(&group), logs.delete_group(group, found, force));
     deleted.await.map_err(|error| status(&error))?;
@@ -101,6 +103,10 @@ pub(super) async fn delete_offsets(
     let actor = target::actor(&request);
     let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
     let topic = permitted_topic(&caller, admission, &group, &topic)?;
+    let mut found = set(logs)?.logs_of_group(&group).await.map_err(|error| status(&error))?;
+    found.retain(|(log, _)| topic.covers(log));
+    let cursors = found.iter().map(|(log, _)| (log, &*group)).collect();
+    require_for_holds(set(logs)?, &caller, cursors).await?;
     let event = Event::offsets_deleted(&group, topic.as_str());
     let deleted = actor.record(event, set(logs)?.delete_group_offsets(&group, &topic, force));
     deleted.await.map_err(|error| status(&error))?;
@@ -128,6 +134,17 @@ pub(super) async fn require_for_cursors(
 ) -> Result<(), Status> {
     let group = logs.forbidden_group(cursors, caller).await.map_err(|error| status(&error))?;
     group.map_or(Ok(()), |group| require(caller, group))
+}
+
+/// Checks the permission to release the holds of these cursors, if they have any.
+pub(super) async fn require_for_holds(
+    logs: &Logs,
+    caller: &Caller,
+    cursors: Vec<(&LogName, &str)>,
+) -> Result<(), Status> {
+    let log = logs.forbidden_hold(cursors, caller).await.map_err(|error| status(&error))?;
+    let permitted = log.map_or(Ok(()), |log| caller.require(log, Action::Admin));
+    permitted.map_err(|refusal| access::status(&refusal))
 }
 
 fn require(caller: &Caller, group: &str) -> Result<(), Status> {

@@ -287,6 +287,9 @@ impl extended::logs_server::Logs for LogService {
         }
         let cursors = updates.iter().map(|(log, _, update)| (log, &*update.name)).collect();
         groups::require_for_cursors(self.set()?, &caller, cursors).await?;
+        let released = updates.iter().filter(|(_, _, update)| update.hold == Some(false));
+        let released = released.map(|(log, _, update)| (log, &*update.name)).collect();
+        groups::require_for_holds(self.set()?, &caller, released).await?;
         respond(self.logs.set_cursors(&actor, updates).await, |cursors| {
             extended::SetCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
         })
@@ -301,7 +304,9 @@ impl extended::logs_server::Logs for LogService {
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
         let cursors = vec![(&name, &*message.cursor)];
-        groups::require_for_cursors(self.set()?, &target::caller(&request), cursors).await?;
+        let caller = target::caller(&request);
+        groups::require_for_cursors(self.set()?, &caller, cursors.clone()).await?;
+        groups::require_for_holds(self.set()?, &caller, cursors).await?;
         let deleted = self.set()?.delete_cursor(&name, id, message.cursor.clone(), expected);
         let event = Event::cursor_deleted(&name, &message.cursor);
         let deleted = target::actor(&request).record(event, deleted).await;

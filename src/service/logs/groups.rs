@@ -16,6 +16,8 @@ pub(crate) trait GroupAccess: Send + Sync + 'static {
     fn may_use_group(&self, group: &str) -> bool;
 
     fn may_consume(&self, topic: &LogName) -> bool;
+
+    fn may_release_holds(&self, log: &LogName) -> bool;
 }
 
 impl Logs {
@@ -112,6 +114,21 @@ impl Logs {
         let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force);
         self.commit(change.map_err(LogError::from)?).await?;
         Ok(())
+    }
+
+    /// The log of the first of these cursors that has a hold which the caller may not release.
+    pub(crate) async fn forbidden_hold<'a>(
+        &self,
+        mut cursors: Vec<(&'a LogName, &str)>,
+        caller: &impl GroupAccess,
+    ) -> Result<Option<&'a LogName>, ServiceError> {
+        cursors.retain(|(log, _)| !caller.may_release_holds(log));
+        if cursors.is_empty() {
+            return Ok(None);
+        }
+        let catalog = self.backend.read_barrier().await?;
+        cursors.retain(|(log, name)| catalog.get(log).is_ok_and(|log| log.is_held_by(name)));
+        Ok(cursors.first().map(|(log, _)| *log))
     }
 
     /// The name of the first of these cursors that is the offset of a group which the caller may not use.

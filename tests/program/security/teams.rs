@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 
 use crate::broker::support::{Guarded, block_on, until};
-use crate::kafka::{Commit, Connection, Member};
+use crate::kafka::{Commit, Connection, Fields, Member, code};
 use crate::servers::{Servers, proglog};
 
 const POLICY: &str = "p, root, *, admin\np, root, *, produce\np, root, *, consume\n\
@@ -15,9 +15,13 @@ fn run(server: &Guarded, who: &str, command: &str) -> Result<String, String> {
 }
 
 fn http(server: &Guarded, node: usize, who: &str, line: &str) -> (u16, String) {
+    http_with(server, node, who, line, r#"{"offset":0}"#)
+}
+
+fn http_with(server: &Guarded, node: usize, who: &str, line: &str, body: &str) -> (u16, String) {
     let token = server.token(who);
     let headers = format!("Authorization: Bearer {token}\r\nContent-Type: application/json\r\n");
-    block_on(server.servers.call(node, line, &headers, r#"{"offset":0}"#)).expect("a response")
+    block_on(server.servers.call(node, line, &headers, body)).expect("a response")
 }
 
 /// The offsets of the group in the three partitions, where -1 stands for none.
@@ -107,4 +111,41 @@ fn a_denial_names_the_action_and_the_object_but_no_hidden_topic() {
             assert!(said.contains(lacking) && !said.contains("secret"), "{said}");
         }
     }
+}
+
+#[test]
+fn only_an_admin_releases_a_hold_or_deletes_its_cursor() {
+    const OFFSET_DELETE: i16 = 47;
+    let server = Guarded::start(POLICY);
+    run(&server, "root", "topics create t --partitions 2").expect("created");
+    let mut kafka = server.login("ann");
+    kafka.commit(&Member::outside("g"), Commit::new("t", 1, 0)).expect("committed");
+    run(&server, "ann", "--log t~1 cursors set g --no-hold").expect("there is no hold yet");
+    run(&server, "root", "--log t~1 cursors set g --hold").expect("held");
+    for command in [
+        "--log t~1 cursors set g --no-hold",
+        "--log t~1 cursors delete g",
+        "groups delete g --yes",
+        "groups delete g --topic t --yes",
+    ] {
+        let error = run(&server, "ann", command).expect_err("RELEASED");
+        assert!(error.contains("admin"), "{command}: {error}");
+    }
+    for (line, body) in [
+        ("PUT /v1/logs/t~1/cursors/g", r#"{"hold":false}"#),
+        ("DELETE /v1/logs/t~1/cursors/g", ""),
+        ("DELETE /v1/groups/g", ""),
+        ("DELETE /v1/groups/g?topic=t", ""),
+    ] {
+        assert_eq!(http_with(&server, 0, "ann", line, body).0, 403, "{line}");
+    }
+    assert_eq!(kafka.delete_group("g"), Err(code::GROUP_AUTHORIZATION_FAILED));
+    let request = Fields::default().string("g").i32(1).string("t").i32(1).i32(1);
+    assert_eq!(kafka.call(OFFSET_DELETE, 0, &request).outcome(), Ok(()));
+    for offset in [-1, -2, 0] {
+        kafka.commit(&Member::outside("g"), Commit::new("t", 1, offset)).expect("committed");
+    }
+    let cursor = run(&server, "ann", "--log t~1 cursors set g 0 --output json").expect("moved");
+    assert!(cursor.contains(r#""hold":true"#), "RELEASED: {cursor}");
+    run(&server, "root", "groups delete g --yes").expect("deleted");
 }

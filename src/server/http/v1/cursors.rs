@@ -13,7 +13,7 @@ use super::super::problem::Problem;
 use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::json_body;
-use crate::log::{Cursor, CursorUpdate, Expected, Offset};
+use crate::log::{Cursor, CursorUpdate, Expected, LogName, Offset};
 use crate::server::admission::Action;
 use crate::service::audit::Event;
 use crate::text::catalog_json::CursorDocument;
@@ -108,6 +108,9 @@ pub(super) async fn set_cursor(context: Context, request: Request) -> Result<Res
     }
     let logs = context.app.logs.set()?;
     require_group(&context, &name).await?;
+    if hold == Some(false) {
+        require_for_holds(&context, vec![(context.name(), &*name)]).await?;
+    }
     let is_foreign = !context.caller.may_see_group(&name);
     let keeps_offset = offset.is_none() && expected == Expected::Any;
     let mut n_retries = if keeps_offset { Cursor::MAX_RETRIES } else { 0 };
@@ -161,6 +164,7 @@ pub(super) async fn delete_cursor(
     let name = cursor_name(&request)?;
     let expected = expected(&Query::of(&request, &[EXPECT])?)?;
     require_group(&context, &name).await?;
+    require_for_holds(&context, vec![(context.name(), &*name)]).await?;
     let event = Event::cursor_deleted(context.name(), &name);
     let deleted =
         context.app.logs.set()?.delete_cursor(context.name(), context.log_id, name, expected);
@@ -173,6 +177,15 @@ async fn require_group(context: &Context, cursor: &str) -> Result<(), Problem> {
     let cursors = vec![(context.name(), cursor)];
     let group = context.app.logs.set()?.forbidden_group(cursors, &context.caller).await?;
     Ok(group.map_or(Ok(()), |group| context.caller.require_group(group))?)
+}
+
+/// Checks the permission to release the holds of these cursors, if they have any.
+pub(super) async fn require_for_holds(
+    context: &Context,
+    cursors: Vec<(&LogName, &str)>,
+) -> Result<(), Problem> {
+    let log = context.app.logs.set()?.forbidden_hold(cursors, &context.caller).await?;
+    Ok(log.map_or(Ok(()), |log| context.caller.require(log, Action::Admin))?)
 }
 
 fn cursor_name(request: &Request) -> Result<String, RequestError> {

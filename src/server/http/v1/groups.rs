@@ -12,6 +12,7 @@ use super::super::document::document;
 use super::super::problem::Problem;
 use super::super::query::{Query, positive, truth};
 use super::super::request_error::RequestError;
+use super::cursors::require_for_holds;
 use super::json_body;
 use crate::log::ResetOptions;
 use crate::server::admission::Action;
@@ -156,6 +157,10 @@ pub(super) async fn delete_group(
     if let Some(topic) = query.get("topic", |topic| Ok(topic.to_owned()))? {
         let topic = context.app.admission.log_name(&topic)?;
         context.caller.require(&topic, Action::Consume)?;
+        let mut found = context.app.logs.set()?.logs_of_group(&name).await?;
+        found.retain(|(log, _)| topic.covers(log));
+        let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
+        require_for_holds(&context, cursors).await?;
         let deleted = context.app.logs.set()?.delete_group_offsets(&name, &topic, force);
         context.actor().record(Event::offsets_deleted(&name, topic.as_str()), deleted).await?;
         return Ok(StatusCode::NO_CONTENT);
@@ -163,6 +168,8 @@ pub(super) async fn delete_group(
     let logs = context.app.logs.set()?;
     let found = logs.logs_of_group(&name).await?;
     found.iter().try_for_each(|(log, _)| context.caller.require_log_of_group(log))?;
+    let cursors = found.iter().map(|(log, _)| (log, &*name)).collect();
+    require_for_holds(&context, cursors).await?;
     let event = Event::group_deleted(&name);
     context.actor().record(event, logs.delete_group(name, found, force)).await?;
     Ok(StatusCode::NO_CONTENT)

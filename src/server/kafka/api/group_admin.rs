@@ -176,5 +176,10 @@ async fn deletion(call: &Call<'_>, group: &str) -> Result<Vec<OffsetUpdate>, Fai
     if allowed.is_empty() && !call.broker.groups.is_recent(group, &catalog) {
         return Err(code::GROUP_ID_NOT_FOUND.into());
     }
+    let mut held = allowed.iter().filter(|log| log.is_held_by(group));
+    if held.any(|log| call.caller.require(&log.name, Action::Admin).is_err()) {
+        return Err(code::GROUP_AUTHORIZATION_FAILED
+            .because("deleting a group with a hold needs the permission `admin` on that topic"));
+    }
     Ok(allowed.iter().map(|log| (log.name.clone(), log.id, None)).collect())
 }

@@ -114,9 +114,10 @@ async fn change_for(
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
                 let commit = &resolve_earliest(call, log, commit).await?;
                 let update = update_for(group, commit)?;
-                if is_redundant(call, log.cursor(group), &update)
-                    && !catalog.has_pending_cursor(group, &log.name)
-                {
+                let keeps_hold = update.is_none() && log.is_held_by(group);
+                let changes_nothing = is_redundant(call, log.cursor(group), &update)
+                    && !catalog.has_pending_cursor(group, &log.name);
+                if keeps_hold || changes_nothing {
                     updates.remove(&log.id);
                     return Ok(());
                 }
@@ -316,6 +317,10 @@ async fn deletions(
             let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
             if consumed.contains(&**name) {
                 return Err(code::GROUP_SUBSCRIBED_TO_TOPIC.into());
+            }
+            if log.is_held_by(group) && call.caller.require(&log.name, Action::Admin).is_err() {
+                return Err(code::TOPIC_AUTHORIZATION_FAILED
+                    .because("deleting an offset with a hold needs the permission `admin`"));
             }
             deletions.insert(log.id, (log.name.clone(), log.id, None));
             Ok(())
