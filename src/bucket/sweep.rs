@@ -19,7 +19,7 @@ pub(crate) async fn sweep(
 ) -> Result<usize, LogError> {
     let mut needed = HashSet::<Key>::from_iter(current.objects().map(|(key, _)| key));
     needed.extend(root.manifests().map(|manifest| Key::Manifest(manifest.id)));
-    for saved in &root.saved {
+    for saved in root.saved_with_oldest_objects() {
         needed.extend(bucket.manifest(saved.id).await?.objects().map(|(key, _)| key));
     }
     let listed = bucket.list().await?;

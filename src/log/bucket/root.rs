@@ -18,7 +18,12 @@ const SECOND_US: u64 = 1_000_000;
 /// The time between two saved manifests: an hour.
 const SAVE_INTERVAL_US: u64 = 3600 * SECOND_US;
 
-const MAX_EXTRA_STATES: usize = 24;
+/// How many extra states are kept after each hourly one. With a commit a minute, these are all. The first ones are
+/// kept, because only the state before the first of many deletions has all that they have removed.
+const N_FIRST_EXTRA_STATES: usize = 60;
+
+/// How many of the newest extra states are kept in any case.
+const N_NEWEST_EXTRA_STATES: usize = 24;
 
 /// The microseconds of `saved_us` that mark an extra state. Version 0.1.3 would reject a root with a new field.
 const EXTRA_MARK_US: u64 = SECOND_US - 1;
@@ -31,7 +36,7 @@ const MIN_JUMP_US: u64 = 60 * SECOND_US;
 pub(crate) enum Save {
     /// The newest state, if an hour has passed since the last one.
     Hourly,
-    /// The newest state. Unless an hourly one is due, it becomes an *extra* state, of which only the last 24 are kept.
+    /// The newest state. Unless an hourly one is due, it becomes an *extra* state, whose number is limited.
     Extra,
     /// The newest state and the current manifest.
     Always,
@@ -93,6 +98,12 @@ impl Root {
         self.saved.first().unwrap_or(&self.current).id.cycle
     }
 
+    /// Saved manifests that together need all objects up to the oldest cycle that any of them needs. An extra state
+    /// continues an earlier saved manifest, so it adds only newer objects. There may be thousands of those states.
+    pub(crate) fn saved_with_oldest_objects(&self) -> impl Iterator<Item = &Committed> {
+        self.saved.iter().filter(|it| !it.is_extra() || it.id.cycle == self.oldest_cycle())
+    }
+
     /// The manifest with the newest cut that is no later than this time.
     pub(crate) fn at(&self, time_us: u64) -> Option<&Committed> {
         self.manifests().filter(|it| (1..=time_us).contains(&it.cut_us)).max_by_key(|it| it.cut_us)
@@ -147,8 +158,7 @@ impl Root {
         now_us: u64,
     ) -> Root {
         let mut saved = self.after_saving(save, now_us);
-        let surplus = saved.iter().rev().filter(|it| it.is_extra()).skip(MAX_EXTRA_STATES);
-        let surplus = Vec::from_iter(surplus.map(|it| it.id));
+        let surplus = surplus_of(&saved);
         let needed = if current.is_state() { None } else { self.newest_state().map(|it| it.id) };
         saved.retain(|it| {
             let age = Duration::from_micros(now_us.saturating_sub(it.saved_us));
@@ -191,6 +201,15 @@ impl Root {
     pub(crate) fn decode(url: &str, bytes: &[u8]) -> Result<Root, LogError> {
         decode(bytes).map_err(|error| Key::Root.undecodable(url, error))
     }
+}
+
+/// The extra states that are neither among the first of their hour, nor among the newest.
+fn surplus_of(saved: &[Committed]) -> Vec<ObjectId> {
+    let newest = saved.iter().rev().filter(|it| it.is_extra()).take(N_NEWEST_EXTRA_STATES);
+    let newest = Vec::from_iter(newest);
+    let hours = saved.split(|it| !it.is_extra());
+    let late = hours.flat_map(|extras| extras.iter().skip(N_FIRST_EXTRA_STATES));
+    late.filter(|it| !newest.contains(it)).map(|it| it.id).collect()
 }
 
 fn decode(bytes: &[u8]) -> Result<Root, DecodeError> {

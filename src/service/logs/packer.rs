@@ -132,6 +132,9 @@ impl Packer {
     fn tick(&mut self, states: &mut BTreeMap<LogId, LogState>) {
         // Without the catalog, the logs' settings and holds are unknown, so nothing can be packed safely.
         let Ok(catalog) = self.table.refresh_catalog() else { return };
+        if let Some(served) = self.table.bucket() {
+            served.removals.note(&catalog);
+        }
         let table = Arc::clone(&self.table);
         let mut previous = std::mem::take(states);
         for entry in catalog.logs() {

@@ -38,6 +38,9 @@ pub(crate) fn start_retention(
         let Ok(catalog) = table.whole_catalog() else { return };
         let baselines =
             term.map(|term| keeper.refresh(&*table, &catalog, term)).unwrap_or_default();
+        if let Some(served) = table.bucket() {
+            served.removals.note(&catalog);
+        }
         space.check(&catalog);
         rollback.check();
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());

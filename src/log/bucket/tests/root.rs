@@ -82,13 +82,22 @@ fn a_root_whose_cycles_cannot_go_on_ascending_is_damaged() {
 }
 
 #[test]
-fn at_most_24_extra_states_are_kept_and_they_displace_no_other() {
+fn a_burst_of_extra_states_keeps_its_first_and_its_newest_and_displaces_no_other() {
     let mut root = after_minutes(5).followed_by(of_minute(6), Save::Always, KEEP, 6 * MINUTE_US);
-    for minute in 7..=100 {
-        root = root.followed_by(of_minute(minute), Save::Extra, KEEP, minute * MINUTE_US);
+    for cycle in 7..=300 {
+        let now_us = 6 * MINUTE_US + cycle * 1_000_000;
+        root = root.followed_by(of_minute(cycle), Save::Extra, KEEP, now_us);
         root = Root::decode("", &root.encode().unwrap()).unwrap();
     }
-    assert_eq!(cycles(&root), Vec::from_iter([1, 5, 65].into_iter().chain(76..=100)));
+    assert_eq!(cycles(&root), Vec::from_iter([1, 5].into_iter().chain(6..66).chain(276..=300)));
+}
+
+#[test]
+fn a_server_that_commits_once_a_minute_drops_no_extra_state_before_its_time() {
+    let root = (2..=180).fold(after_minutes(1), |root, minute| {
+        root.followed_by(of_minute(minute), Save::Extra, KEEP, minute * MINUTE_US)
+    });
+    assert_eq!(cycles(&root), Vec::from_iter(1..=180));
 }
 
 #[test]

@@ -36,6 +36,8 @@ pub(super) struct Cut {
     pub(super) time_us: u64,
     /// How many starts and ends of truncations were noted when the cut began.
     pub(super) n_truncations: u64,
+    /// How many changes of the catalog had let records go by then.
+    pub(super) n_removals: u64,
     pub(super) logs: BTreeMap<LogId, CutLog>,
     /// The logs that may have more to upload, in the order of their next turns.
     pub(super) waiting: VecDeque<LogId>,
@@ -85,6 +87,7 @@ impl Cut {
             .with_table(move |table| pressure::prepare_early_packs(table, early, evicts))
             .await?;
         let n_truncations = served.n_truncations();
+        let n_removals = served.removals.count(logs.backend.cached_catalog());
         let (stable, catalog) = logs.cut(|_| true).await?;
         let time_us = now_us();
         let listed = Arc::clone(&catalog);
@@ -98,6 +101,7 @@ impl Cut {
             catalog: catalog.for_backup(),
             time_us,
             n_truncations,
+            n_removals,
             logs: BTreeMap::new(),
             waiting: VecDeque::new(),
             failed: BTreeMap::new(),

@@ -28,7 +28,7 @@
 //! - `task`, `writer`, `fencing`: when cycles run, their steps, and steps 2, 5 and 7
 //! - `cut`, `upload`, `local_frames`: steps 1, 3 and 4, and the reads from the disk that they need
 //! - `increments`: which increments the manifest of step 4 still needs
-//! - `saver`: which older manifests the root of step 6 keeps
+//! - `saver`, `removal_watch`: which older manifests the root of step 6 keeps
 //! - `eviction`, `retention`: what leaves the disk, and what leaves the log
 //! - `pressure`: which logs get a pack early because a disk is filling up
 //! - `losses`: which objects are lost, and the check of a pack before its records are evicted
@@ -47,6 +47,7 @@ mod local_frames;
 mod losses;
 pub(in crate::service) mod operator;
 mod pressure;
+mod removal_watch;
 pub(super) mod retention;
 mod saver;
 pub(in crate::service) mod served;

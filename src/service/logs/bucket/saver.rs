@@ -1,27 +1,38 @@
-//! Makes the root of each commit, and decides when that saves an extra state: after a flush, and before a log's deletion
-//! or an operator's truncation reaches the bucket. So a mistake can be undone, and yet never waits for the bucket.
+//! Makes the root of each commit, and decides when that saves an extra state: after a flush, and before a deletion, a
+//! truncation or a lower limit reaches the bucket. So a mistake can be undone, and yet never waits for the bucket.
 
 use tokio::time::Instant;
 
 use super::cut::Cut;
 use super::served::ServedBucket;
 use crate::log::bucket::{Committed, Manifest, Root, Save};
+use crate::service::Logs;
 use crate::text::time::now_us;
 
 /// What a writer remembers between two roots. A new writer needs none of it, since its first commit always saves.
 pub(super) struct Saver<'a> {
+    logs: &'a Logs,
     served: &'a ServedBucket,
     /// What the next commit saves even if nothing was removed.
     pub(super) due: Save,
     /// The number of truncations before the last finished cut.
     n_truncations: u64,
+    /// The number of changes of the catalog that had let records go before that cut.
+    n_removals: u64,
     /// The time of the last commit, or of the writer's start.
     committed_at: Instant,
 }
 
 impl<'a> Saver<'a> {
-    pub(super) fn new(served: &'a ServedBucket) -> Saver<'a> {
-        Saver { served, due: Save::Always, n_truncations: 0, committed_at: Instant::now() }
+    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket) -> Saver<'a> {
+        Saver {
+            logs,
+            served,
+            due: Save::Always,
+            n_truncations: 0,
+            n_removals: 0,
+            committed_at: Instant::now(),
+        }
     }
 
     /// The root that replaces `old`, for the manifest `next`, which continues `base` towards a cut.
@@ -44,8 +55,11 @@ impl<'a> Saver<'a> {
         old.followed_by(current, save, self.served.settings.keep, now_us)
     }
 
-    /// Whether `next` lacks a log of `base`, or records that an operator may have truncated.
+    /// Whether `next` lacks a log of `base`, or records that an operator may have truncated or let go.
     fn has_manual_removal(&self, base: &Manifest, next: &Manifest) -> bool {
+        if self.served.removals.count(self.logs.backend.cached_catalog()) != self.n_removals {
+            return true;
+        }
         let was_truncated = self.served.n_truncations() != self.n_truncations;
         base.logs.iter().any(|(id, old)| match next.logs.get(id) {
             Some(new) => was_truncated && new.copy.start > old.copy.start,
@@ -58,6 +72,7 @@ impl<'a> Saver<'a> {
         self.committed_at = Instant::now();
         if cut.is_finished {
             self.n_truncations = cut.n_truncations;
+            self.n_removals = cut.n_removals;
         }
     }
 }

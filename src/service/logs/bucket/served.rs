@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 
+use super::removal_watch::RemovalWatch;
 use crate::bucket::{Bucket, ManifestCache, PieceCache};
 use crate::locks::Mutex;
 use crate::log::LogError;
@@ -81,6 +82,7 @@ pub(crate) struct ServedBucket {
     pub(super) requests: OnceLock<mpsc::Sender<Request>>,
     is_compaction_paused: AtomicBool,
     n_truncations: AtomicU64,
+    pub(in crate::service::logs) removals: RemovalWatch,
 }
 
 /// What the writer knows about the backup.
@@ -106,6 +108,7 @@ impl ServedBucket {
             requests: OnceLock::new(),
             is_compaction_paused: AtomicBool::new(false),
             n_truncations: AtomicU64::new(0),
+            removals: RemovalWatch::default(),
         })
     }
 

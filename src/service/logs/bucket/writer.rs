@@ -52,7 +52,7 @@ impl<'a> Writer<'a> {
             segment_hashes: SegmentHashes::new(),
             current: None,
             has_committed: false,
-            saver: Saver::new(served),
+            saver: Saver::new(logs, served),
             increments: Increments::default(),
             losses: Losses::default(),
             sweeper: Sweeper::default(),

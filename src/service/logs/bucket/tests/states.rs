@@ -1,10 +1,12 @@
 //! Which states are saved, and that each is that of one moment.
 
+use std::time::Duration;
+
 use super::producers::name;
 use super::scene::{FAIL, Scene, backing_up, large, numbers, stepping};
 use crate::bucket::Scope;
-use crate::log::Offset;
 use crate::log::bucket::Key;
+use crate::log::{LogSettings, Offset};
 use crate::service::logs::bucket::served::Goal;
 use crate::text::time::now_us;
 
@@ -89,7 +91,7 @@ async fn a_log_whose_records_are_always_removed_before_their_upload_stops_no_oth
 }
 
 #[tokio::test]
-async fn a_flush_a_deletion_and_a_truncation_save_a_state_and_nothing_else_does() {
+async fn a_flush_a_deletion_and_a_truncation_save_a_state_but_retention_does_not() {
     for event in ["flush", "deletion", "truncation", "no truncation", "retention"] {
         let scene = Scene::new(stepping()).await;
         let mut writer = scene.writer();
@@ -121,6 +123,73 @@ async fn a_flush_a_deletion_and_a_truncation_save_a_state_and_nothing_else_does(
         writer.run(Some(Goal::Backup)).await.unwrap();
         let is_saved = scene.root().await.saved.iter().any(|it| it.id == state.id);
         assert_eq!(is_saved, !["no truncation", "retention"].contains(&event), "{event}");
+    }
+}
+
+/// Whether the state before `event` is saved, for a log that has these settings and three uploaded records.
+async fn saves_a_state(log: &str, settings: LogSettings, event: impl AsyncFnOnce(&Scene)) -> bool {
+    let scene = Scene::new(backing_up()).await;
+    if scene.catalog().get(&name(log)).is_err() {
+        scene.logs.create(&name(log), settings).await.unwrap();
+    }
+    scene.configure(log, settings).await;
+    let mut writer = scene.writer();
+    for value in 0..3 {
+        scene.fill(log, value..value + 1).await;
+        writer.run(Some(Goal::Backup)).await.unwrap();
+    }
+    let state = scene.root().await.current;
+    event(&scene).await;
+    writer.run(Some(Goal::Backup)).await.unwrap();
+    scene.root().await.saved.iter().any(|it| it.id == state.id)
+}
+
+#[tokio::test]
+async fn only_settings_that_may_let_records_go_save_a_state() {
+    let none = LogSettings::default();
+    let age =
+        |hours: u64| LogSettings { retain_age: Some(Duration::from_secs(3600 * hours)), ..none };
+    let size = |n_bytes| LogSettings { retain_bytes: Some(n_bytes), ..none };
+    for (old, new, is_saved) in [
+        (age(24), age(1), true),
+        (none, age(1), true),
+        (age(24), none, true),
+        (size(2 << 30), size(1 << 30), true),
+        (none, LogSettings { compact: true, ..none }, true),
+        (age(1), age(24), false),
+        (none, size(u64::MAX), false),
+        (none, LogSettings { max_record_bytes: Some(1 << 20), ..none }, false),
+    ] {
+        let change = async |scene: &Scene| scene.configure("a", new).await;
+        assert_eq!(saves_a_state("a", old, change).await, is_saved, "{old:?} to {new:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_limit_that_is_corrected_before_the_next_cut_saves_a_state() {
+    let right = LogSettings::default();
+    let mistype = async |scene: &Scene| {
+        let retain_age = Some(Duration::from_secs(1));
+        scene.configure("a", LogSettings { retain_age, ..right }).await;
+        let is_emptied = async {
+            while scene.log("a").await.info().lowest < Offset(3) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), is_emptied).await.unwrap();
+        scene.configure("a", right).await;
+    };
+    assert!(saves_a_state("a", right, mistype).await);
+}
+
+#[tokio::test]
+async fn deleting_records_saves_a_state_except_in_a_repartition_topic() {
+    for (log, is_saved) in [("a", true), ("app-repartition", false)] {
+        let delete = async |scene: &Scene| {
+            let log = (name(log), scene.catalog().get(&name(log)).unwrap().id);
+            scene.logs.backend.delete_records(&log, Offset(3)).await.unwrap();
+        };
+        assert_eq!(saves_a_state(log, LogSettings::default(), delete).await, is_saved, "{log}");
     }
 }
 
