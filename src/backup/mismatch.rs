@@ -56,6 +56,15 @@ pub(super) fn undeleted(log: &LogName, deleted: &Range<Offset>) -> BackupError {
     mismatch(log, deleted, reason)
 }
 
+/// An unfinished restore has left out the offsets `skipped`, which this run would have to restore.
+pub(super) fn begun_later(log: &LogName, skipped: &Range<Offset>) -> BackupError {
+    let reason = format!(
+        "an unfinished restore has left out {}, perhaps for lack of --include-deleted. Restore into an empty directory",
+        offset_range(skipped)
+    );
+    mismatch(log, skipped, reason)
+}
+
 /// The source and the backup disagree about a transaction.
 pub(super) fn other_transactions(
     log: &LogName,

@@ -32,8 +32,10 @@ pub(crate) struct Copied {
     pub(crate) n_copied: u64,
     pub(crate) n_lost: u64,
     pub(crate) n_pruned: u64,
-    /// Whether the copy had records, but none that the source has, too.
+    /// Whether the copy had records, but its newest ones couldn't be compared with the source.
     pub(crate) is_uncompared: bool,
+    /// Whether the source has lost compacted records, which may have deleted keys that the copy has from earlier runs.
+    pub(crate) may_lack_deletes: bool,
     /// Whether the log has transactions, and the source hasn't sent all its transactional ids.
     pub(crate) may_lack_ids: bool,
     /// If the source has deleted this log and created it again: the directory in which the old log's copy was set
@@ -61,6 +63,7 @@ impl Outcome {
             log.n_lost += earlier.n_lost;
             log.n_pruned += earlier.n_pruned;
             log.is_uncompared |= earlier.is_uncompared;
+            log.may_lack_deletes |= earlier.may_lack_deletes;
             log.set_aside = log.set_aside.take().or(earlier.set_aside);
         }
     }

@@ -13,15 +13,15 @@ mod cut;
 mod deletion;
 mod history;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
-use super::session::{Options, Session, open_backup};
+use super::session::{Options, RECREATED, Session, open_backup};
 use super::source::{self, Bounds, Cut, Source};
 use crate::log::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
@@ -75,9 +75,21 @@ pub(crate) struct Checked {
     bounds: Bounds,
     /// The log's offsets in the backup before this pass. `None` if the backup doesn't have the log yet.
     copied: Option<Range<Offset>>,
-    has_common_record: bool,
+    compared: Compared,
+    /// The folder of an older log of this name, if this pass has set that aside.
+    set_aside: Option<PathBuf>,
     /// Whether the backup has the outcomes of all transactions that `entry` has decided.
     has_outcomes: bool,
+}
+
+/// How far a copy could be compared with its source.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Compared {
+    /// The two have no record in common.
+    Nothing,
+    /// They have a record in common, but records after it are lost or damaged.
+    Beginning,
+    ToEnd,
 }
 
 impl Checked {
@@ -241,7 +253,7 @@ impl<'a> BackupPass<'a> {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
             self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
         }
-        let deleted = self.set_aside_old_partitions(deleted, catalog, &checked, outcome)?;
+        let deleted = self.set_aside_recreated(deleted, catalog, &mut checked, outcome)?;
         self.prune_logs(deleted, is_first, outcome).map(|()| checked)
     }
 
@@ -340,31 +352,34 @@ impl<'a> BackupPass<'a> {
         self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < lowest)
     }
 
-    /// Sets aside the deleted logs of each topic that was created again, and returns the other deleted logs.
-    ///
-    /// Partition 0 itself is set aside later, when it is copied. Only its changed id shows that the topic is a new one,
-    /// so it has to stay until the other partitions are done, in case the pass is interrupted.
-    fn set_aside_old_partitions(
+    /// Sets aside the logs that the source has created again, together with the `deleted` partitions of a topic that
+    /// it has created again. Returns the other deleted logs.
+    fn set_aside_recreated(
         &self,
         deleted: Vec<LogName>,
         catalog: &Catalog,
-        checked: &[Checked],
+        checked: &mut [Checked],
         outcome: &mut Outcome,
     ) -> Result<Vec<LogName>, BackupError> {
-        let is_recreated =
-            |log: &&LogEntry| catalog.get(&log.name).is_ok_and(|own| own.id != log.id);
-        let recreated = checked.iter().map(|log| &log.entry).filter(is_recreated);
-        let recreated = BTreeSet::from_iter(recreated.map(|log| &log.name));
-        let (old, others): (Vec<_>, Vec<_>) =
-            deleted.into_iter().partition(|name| recreated.contains(&name.topic_name()));
-        for own in old.iter().filter_map(|name| catalog.get(name).ok()) {
-            let dir = self.session().set_aside(own, &format!("the topic of {}", own.name))?;
-            outcome.logs.push(Copied {
-                name: own.name.clone(),
-                set_aside: Some(dir),
-                ..Copied::default()
-            });
+        let mut old = BTreeMap::<LogName, Vec<LogEntry>>::new();
+        let mut recreated = BTreeSet::new();
+        for log in checked {
+            if let Ok(own) = catalog.get(&log.entry.name)
+                && own.id != log.entry.id
+            {
+                log.set_aside = Some(self.backup.path_of(own));
+                old.entry(own.name.topic_name()).or_default().push(own.clone());
+                recreated.insert(&own.name);
+            }
         }
+        let (surplus, others): (Vec<_>, Vec<_>) =
+            deleted.into_iter().partition(|name| recreated.contains(&name.topic_name()));
+        for own in surplus.iter().filter_map(|name| catalog.get(name).ok()) {
+            old.entry(own.name.topic_name()).or_default().push(own.clone());
+            let set_aside = Some(self.backup.path_of(own));
+            outcome.logs.push(Copied { name: own.name.clone(), set_aside, ..Copied::default() });
+        }
+        old.values().try_for_each(|logs| self.session().set_aside(logs, RECREATED))?;
         Ok(others)
     }
 

@@ -1,16 +1,23 @@
 //! What the passes of a backup have in common, whether the source is proglog or Kafka: the options and the destination.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
+
+use serde_json::json;
 
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::Outcome;
 use crate::log::backup::BackupDir;
+use crate::log::backup::kept_ids::KeptIds;
 use crate::log::fs::OsFileSystem;
-use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
+use crate::log::{Catalog, Cursor, LogEntry, LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
+use crate::text::time::display_time;
 use crate::text::words::quoted;
+
+/// The usual reason to set a copy aside.
+pub(super) const RECREATED: &str = "was deleted and created again";
 
 /// What a run copies, and what it may change in the backup.
 #[derive(Default)]
@@ -67,20 +74,40 @@ impl Session<'_> {
         result.map_err(|error| in_destination(error, self.path))
     }
 
-    /// Takes the log `older` out of the backup's catalog, but keeps its files, and returns their directory. `recreated`
-    /// names the log or topic that the source has deleted and created again, for the warning.
-    pub(super) fn set_aside(
-        &self,
-        older: &LogEntry,
-        recreated: &str,
-    ) -> Result<PathBuf, BackupError> {
-        let dir = self.own(self.backup.set_aside(older))?;
+    /// Takes logs of one topic out of the backup's catalog, but keeps their files and entries. `reason` says for the
+    /// warning what has happened to the first of them.
+    pub(super) fn set_aside(&self, logs: &[LogEntry], reason: &str) -> Result<(), BackupError> {
+        let Some(first) = logs.iter().min_by_key(|log| log.name.partition_number()) else {
+            return Ok(());
+        };
+        self.own(self.backup.set_aside(logs))?;
         tracing::warn!(
-            "{recreated} was deleted and created again, so its old copy is set aside. That copy stays until you \
-             remove it, and `proglog -d {} read` reads it",
-            quoted(dir.as_os_str())
+            "{} {reason}, so its old copy is set aside. That copy stays until you remove it. `proglog -d {} read` \
+             reads it, and `proglog topics restore` with --id {} brings its topic back",
+            first.name,
+            quoted(self.backup.path_of(first).as_os_str()),
+            first.id
         );
-        Ok(dir)
+        Ok(())
+    }
+
+    /// Gives the backup's catalog these entries. Without `--prune`, the cursors that they lack are set aside first.
+    pub(super) fn update(
+        &self,
+        entries: &[LogEntry],
+        ids: Option<&KeptIds>,
+    ) -> Result<(), BackupError> {
+        let catalog = self.own(self.backup.catalog())?;
+        let mut lines = String::new();
+        for log in entries {
+            let own = catalog.get(&log.name).into_iter().flat_map(LogEntry::cursors);
+            let deleted = own.filter(|cursor| log.cursor(&cursor.name).is_none());
+            lines.extend(deleted.map(|cursor| cursor_line(log, cursor)));
+        }
+        if !lines.is_empty() && !self.options.prunes {
+            self.own(self.backup.add_deleted_cursors(&lines))?;
+        }
+        self.own(self.backup.update(entries, ids))
     }
 
     /// Removes the file `incomplete` from the destination, unless another run could still add something that is
@@ -123,4 +150,18 @@ impl Session<'_> {
         }
         Ok(())
     }
+}
+
+fn cursor_line(log: &LogEntry, cursor: &Cursor) -> String {
+    let document = json!({
+        "log": log.name.as_str(),
+        "log_id": log.id.to_string(),
+        "cursor": cursor.name,
+        "offset": cursor.offset.0,
+        "note": cursor.note,
+        "hold": cursor.hold,
+        "group": cursor.is_group,
+        "updated": display_time(cursor.updated_us),
+    });
+    format!("{document}\n")
 }

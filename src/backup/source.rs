@@ -97,6 +97,14 @@ impl Cut {
         Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines.clone()))
     }
 
+    /// The same cut, as if no records of these logs had been deleted.
+    pub(crate) fn undeleting<'a>(mut self, logs: impl Iterator<Item = &'a LogId>) -> Cut {
+        for id in logs {
+            self.logs.entry(*id).and_modify(|(log, _)| log.deleted_to = Offset(0));
+        }
+        self
+    }
+
     /// A listed log with the cursors and the numbers of this cut. A log that was created later has none.
     pub(super) fn entry(&self, listed: &LogEntry) -> LogEntry {
         let mut entry = self.logs.get(&listed.id).map(|(it, _)| it.clone()).unwrap_or_default();

@@ -4,6 +4,7 @@
 mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
+mod set_aside;
 mod transactions;
 
 use std::collections::BTreeMap;

@@ -17,6 +17,7 @@ pub(crate) mod kafka_record;
 pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
 pub(crate) mod outcomes;
+pub(crate) mod set_aside;
 #[cfg(test)]
 pub(crate) mod test_source;
 
@@ -271,10 +272,8 @@ impl BackupDir {
         }
     }
 
-    /// Takes a log out of the catalog without deleting its files, and returns its directory.
-    pub(crate) fn set_aside(&self, entry: &LogEntry) -> Result<PathBuf, LogError> {
-        self.logs.catalog().file.update(|catalog| catalog.remove_log(&entry.name))?;
-        Ok(self.logs.catalog().path_of(entry))
+    pub(crate) fn path_of(&self, entry: &LogEntry) -> PathBuf {
+        self.logs.catalog().path_of(entry)
     }
 
     /// Finds a copy of this log that was set aside: returns the log's directory if it exists and has segments. The
@@ -364,9 +363,9 @@ impl LogCopy {
         matches!(self.log().read_raw(offset), Err(LogError::Lost { .. }))
     }
 
-    /// Whether the source of these frames has purged delete markers that the copy needs.
+    /// Whether the source of these frames has purged delete markers that the copy needs. Deleted records need none.
     pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
-        self.receiver.is_stale_for(frames)
+        self.receiver.is_stale_from(self.deleted_to(), frames)
     }
 
     /// The offset that the copy has to reach to have the newest value of each key.
@@ -432,10 +431,11 @@ impl LogCopy {
     ) -> Result<(), LogError> {
         self.receiver.end_pack()?;
         let log = self.log();
-        // `finish` may have to cut the log at `marked_at`, so a segment has to begin there.
+        // `finish` may have to cut the log at `marked_at`, so a segment has to begin there. Deleted offsets stay
+        // unmerged, since only an empty pack shows which of them were never copied.
         if let Some(start) = self.merge_from {
             log.merge_small_segments(
-                start.max(self.marked_at.unwrap_or_default()),
+                start.max(self.marked_at.unwrap_or_default()).max(self.deleted_to()),
                 self.receiver.layout,
             )?;
         }

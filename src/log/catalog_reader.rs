@@ -60,7 +60,11 @@ impl CatalogReader {
     }
 
     pub(in crate::log) fn of(folder: LogsFolder) -> CatalogReader {
-        let file = Arc::new(CatalogFile::new(folder));
+        CatalogReader::of_file(CatalogFile::new(folder))
+    }
+
+    pub(in crate::log) fn of_file(file: CatalogFile) -> CatalogReader {
+        let file = Arc::new(file);
         CatalogReader { shared: SharedCatalog::of(Arc::clone(&file)), file }
     }
 

@@ -138,6 +138,8 @@ pub(crate) use packing::{
     options::{MAX_ACTIVE_BYTES, early_seal_bytes},
 };
 pub use reader::LogReader;
+#[cfg(feature = "directory")]
+pub(crate) use reader::deleted::DeletedRecords;
 pub use reading::ends::{Checksums, Ends};
 pub use reading::frames::Frames;
 pub use reading::pack_status::PackStatus;

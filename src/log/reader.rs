@@ -10,6 +10,7 @@
 //!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
 //! - A refresh finds the end of the frames first, then reads the catalog, and then the file `outcomes`.
 
+pub(super) mod deleted;
 mod outcomes;
 mod refresh;
 

@@ -112,9 +112,15 @@ impl Receiver {
 
     /// Whether these frames must not continue the copy: rule 1.
     pub(in crate::log) fn is_stale_for(&self, frames: &Frames) -> bool {
-        let of_pack = self.pack.as_ref().map_or(Offset(u64::MAX), |pack| pack.head().clean_to());
+        self.is_stale_from(Offset(0), frames)
+    }
+
+    /// Rule 1 for the segments that have offsets from `start` on.
+    pub(in crate::log) fn is_stale_from(&self, start: Offset, frames: &Frames) -> bool {
+        let head = self.pack.as_ref().map(NewPack::head).filter(|head| head.end > start);
+        let of_pack = head.map_or(Offset(u64::MAX), |head| head.clean_to());
         frames.purged_to > Offset(0)
-            && frames.purged_to > self.log.pack_status().clean_to.min(of_pack)
+            && frames.purged_to > self.log.view().segments().clean_to_from(start).min(of_pack)
     }
 
     /// The offset that the copy has to reach to be whole: rule 2.

@@ -9,12 +9,31 @@ use crate::log::catalog_reader::CatalogReader;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::transactions::{AbortedRange, Numbers, Outcomes};
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 
 impl CatalogReader {
     /// Settles all logs that are marked as a backup's. None of them may be open for writing.
     pub(crate) fn settle_backup(&self) -> Result<(), LogError> {
-        self.settle(self.load()?.logs().filter(|log| !log.name.is_default()))
+        let catalog = self.load()?;
+        let named = || catalog.logs().filter(|log| !log.name.is_default());
+        for log in named().filter(|log| log.deleted_to > Offset(0)) {
+            self.remove_stale_segments(log)?;
+        }
+        self.settle(named())
+    }
+
+    /// Removes the segments of deleted records, if a backup has kept them although it has missed their delete markers.
+    /// Snapshots and uploads copy all segments, and would reject such a log as stale.
+    fn remove_stale_segments(&self, log: &LogEntry) -> Result<(), LogError> {
+        // Requests for a log report why it can't be opened.
+        let status = self.read(log).map(|log| log.pack_status());
+        if !status.is_ok_and(|status| status.clean_to < status.purged_to) {
+            return Ok(());
+        }
+        let dir = self.file.folder.log_dir(&log.name, log.id);
+        let mut deleted = dir.list()?.segments;
+        deleted.retain(|files| files.next_base.is_some_and(|end| end <= log.deleted_to));
+        deleted.into_iter().try_for_each(|files| dir.remove_segment(files))
     }
 
     /// Settles those of these logs that are marked. Nobody else may write them meanwhile. A log with damaged outcomes is

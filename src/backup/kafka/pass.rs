@@ -242,7 +242,7 @@ impl<'a> KafkaPass<'a> {
                 &mut self.notes,
             )?);
         }
-        session.own(session.backup.update(&entries, None))
+        session.update(&entries, None)
     }
 
     /// The catalog's entries for a topic, with the settings that its copy needs now. There are none if the size of a

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::partition::Partition;
 use crate::backup::error::BackupError;
 use crate::backup::session::Session;
-use crate::log::{Cursor, LogName};
+use crate::log::{Cursor, LogId, LogName};
 
 /// The copies that this run still has to finish.
 #[derive(Default)]
@@ -35,19 +35,28 @@ impl Unfinished {
         session.own(session.backup.mark_incomplete())
     }
 
-    /// Deletes a log from the backup, so that it can be copied again.
+    /// Takes partitions of one topic out of the backup, so that they can be copied again. Only `--prune` deletes them.
     pub(super) fn discard(
         &mut self,
         session: &Session<'_>,
-        name: &LogName,
+        partitions: &mut [&mut Partition],
     ) -> Result<(), BackupError> {
-        self.add(session, vec![name.clone()])?;
+        self.add(session, partitions.iter().map(|it| it.entry.name.clone()).collect())?;
         let catalog = session.own(session.backup.catalog())?;
-        let cursors = self.cursors.entry(name.clone()).or_default();
-        if let Ok(log) = catalog.get(name) {
-            cursors.extend(log.cursors().cloned());
+        let mut kept = Vec::new();
+        for partition in partitions {
+            let Ok(mut log) = catalog.get(&partition.entry.name).cloned() else { continue };
+            self.cursors.entry(log.name.clone()).or_default().extend(log.cursors().cloned());
+            if session.options.prunes || partition.copied().is_empty() {
+                session.own(session.backup.delete(&log.name))?;
+                partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
+            } else {
+                log.id = LogId::random();
+                partition.report.set_aside = Some(session.backup.path_of(&log));
+                kept.push(log);
+            }
         }
-        session.own(session.backup.delete(name))
+        session.set_aside(&kept, "has to be copied again")
     }
 
     /// Gives their cursors back to the discarded partitions that were copied again.

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::{BackupPass, Checked};
+use super::{BackupPass, Checked, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
 use crate::log::backup::outcomes::SourceOutcomes;
@@ -28,7 +28,14 @@ impl BackupPass<'_> {
             return Ok(Checked { copied: None, ..checked });
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
-        Ok(Checked { entry, bounds, copied: None, has_common_record: false, has_outcomes: false })
+        Ok(Checked {
+            entry,
+            bounds,
+            copied: None,
+            compared: Compared::Nothing,
+            set_aside: None,
+            has_outcomes: false,
+        })
     }
 
     fn check_copy(&self, entry: LogEntry) -> Result<Checked, BackupError> {
@@ -42,6 +49,9 @@ impl BackupPass<'_> {
             return Err(bounds.damage.unwrap_or_else(|| mismatch::shorter(&log.name, &beyond)));
         }
         self.check_outcomes(log, &copy, &outcomes)?;
+        if self.options.is_restore && lowest < copied.start {
+            return Err(mismatch::begun_later(&log.name, &(lowest..copied.start)));
+        }
         if lowest < copy.deleted_to() {
             return Err(mismatch::undeleted(&log.name, &(lowest..copy.deleted_to())));
         }
@@ -51,9 +61,9 @@ impl BackupPass<'_> {
             self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;
         }
         let common = lowest.max(copied.start)..copied.end;
-        let has_common_record = self.compare(log, &copy, common, &outcomes)?;
+        let compared = self.compare(log, &copy, common, &outcomes)?;
         let has_outcomes = copy.has_outcomes_of(&log.numbers);
-        Ok(Checked { entry, bounds, copied: Some(copied), has_common_record, has_outcomes })
+        Ok(Checked { entry, bounds, copied: Some(copied), compared, set_aside: None, has_outcomes })
     }
 
     /// Fails if the copy has a tombstone at `last` and the source doesn't. That happens when `repair` has accepted an
@@ -82,7 +92,7 @@ impl BackupPass<'_> {
         let (default, named): (Vec<_>, Vec<_>) =
             source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
         let has_common_record =
-            |log| self.check(log, catalog).is_ok_and(|log| log.has_common_record);
+            |log| self.check(log, catalog).is_ok_and(|log| log.compared > Compared::Nothing);
         Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
             || default.iter().any(has_common_record))
     }
@@ -98,16 +108,16 @@ impl BackupPass<'_> {
     }
 
     /// Compares the backup with the source at two of the `common` offsets: the newest one at which both have a record,
-    /// and the first one. Fails if they differ. Returns whether any record could be compared.
+    /// and the first one. Fails if they differ.
     fn compare(
         &self,
         log: &LogEntry,
         copy: &LogCopy,
         common: Range<Offset>,
         outcomes: &SourceOutcomes,
-    ) -> Result<bool, BackupError> {
+    ) -> Result<Compared, BackupError> {
         if common.is_empty() {
-            return Ok(false);
+            return Ok(Compared::Nothing);
         }
         let is_equal_before = |end: Offset| match self.source.frames(log, end..end) {
             Ok(frames) => self.follows(log, copy, end, &frames),
@@ -115,9 +125,12 @@ impl BackupPass<'_> {
             Err(failure) if failure.is_removed_record() => Ok(false),
             Err(failure) => Err(failure),
         };
-        let is_equal = is_equal_before(common.end)?
-            || self.compare_histories(log, copy, common.clone(), outcomes)?;
-        Ok(is_equal_before(common.start.next())? || is_equal)
+        let compared = match is_equal_before(common.end)? {
+            true => Compared::ToEnd,
+            false => self.compare_histories(log, copy, common.clone(), outcomes)?,
+        };
+        let is_first_equal = is_equal_before(common.start.next())?;
+        Ok(if is_first_equal { compared.max(Compared::Beginning) } else { compared })
     }
 
     /// Fails if the source and the backup have different records just before `offset`, where `frames` begin. Returns

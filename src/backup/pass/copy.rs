@@ -4,12 +4,12 @@ use std::ops::Range;
 use std::sync::mpsc;
 use std::thread;
 
-use super::{BackupPass, Checked, Finished};
+use super::{BackupPass, Checked, Compared, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::log::backup::LogCopy;
-use crate::log::{Cursor, Frames, LogEntry, LogError, Offset};
+use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 
 impl BackupPass<'_> {
@@ -25,14 +25,16 @@ impl BackupPass<'_> {
         let is_packed =
             log.entry.settings.compact || self.own(self.backup.is_compressed(&log.entry))?;
         let is_current = log.is_current() && !self.has_prunable(&log) && !(is_first && is_packed);
-        let Checked { entry, bounds, copied, has_common_record, .. } = log;
-        let is_uncompared = !has_common_record && copied.as_ref().is_some_and(|it| !it.is_empty());
-        let mut report = Copied { name: entry.name.clone(), is_uncompared, ..Copied::default() };
+        let Checked { entry, bounds, copied, compared, set_aside, .. } = log;
+        let had_records = copied.as_ref().is_some_and(|it| !it.is_empty());
+        let is_uncompared = had_records && compared < Compared::ToEnd;
+        let mut report =
+            Copied { name: entry.name.clone(), is_uncompared, set_aside, ..Copied::default() };
         let mut finished = Finished::unchanged(&entry);
         let (offsets, result) = match &copied {
             Some(copied) if is_current => (copied.clone(), Ok(())),
             _ => {
-                let opened = self.open(&entry, &mut report);
+                let opened = self.open(&entry);
                 let Some(mut copy) = self.tolerate(&entry, opened, outcome)? else {
                     return Ok(None);
                 };
@@ -64,6 +66,7 @@ impl BackupPass<'_> {
         };
         self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
         self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
+        report.may_lack_deletes &= had_records;
         report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
         finished.entry = finished.entry.with_cursors(cursors);
@@ -109,14 +112,11 @@ impl BackupPass<'_> {
         Cursor { offset: cursor.offset.min(end), updated_us, ..cursor.clone() }
     }
 
-    /// Opens the backup's log, and creates it if need be. An older log of that name is set aside.
-    fn open(&self, log: &LogEntry, report: &mut Copied) -> Result<LogCopy, BackupError> {
+    /// Opens the backup's log, and creates it if need be.
+    fn open(&self, log: &LogEntry) -> Result<LogCopy, BackupError> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
             let lowest = self.read_source(log, Offset(0), false)?.0.offsets.start;
-            if let Ok(older) = catalog.get(&log.name) {
-                report.set_aside = Some(self.session().set_aside(older, log.name.as_str())?);
-            }
             self.own(self.backup.create(log, lowest))?;
         }
         self.own(self.backup.update_codec(log))?;
@@ -204,10 +204,10 @@ impl BackupPass<'_> {
                 // Check each response, because the source may have been replaced by a different log since the previous
                 // one.
                 self.follows(log, copy, first, &frames)?;
-                if copy.is_stale_for(&frames) {
-                    // Deleted records need no delete markers, so the copy may be able to continue without them.
-                    let deleted_to = log.deleted_to.max(copy.deleted_to());
-                    self.own(copy.prune(deleted_to))?;
+                let deleted_to = log.deleted_to.min(first);
+                if deleted_to > copy.deleted_to() && copy.is_stale_for(&frames) {
+                    // Deleted records need no delete markers, so the copy may be able to continue once it hides them.
+                    self.own(self.backup.hide_deleted(&log.name, copy, deleted_to))?;
                 }
                 if copy.is_stale_for(&frames) {
                     return Err(BackupError::MissedDeletes {
@@ -222,6 +222,8 @@ impl BackupPass<'_> {
                     }
                     appended => self.own(appended)?,
                 }
+                report.may_lack_deletes |=
+                    frames.compacted_to > ONLY_GAPS && frames.records().any(|it| it.is_none());
                 report.n_copied += frames.n_records(first);
                 self.observer.add_progress(frames.end().since(first));
                 Ok(())

@@ -107,7 +107,7 @@ impl BackupPass<'_> {
             let ids = cut.ids.clone().map(|ids| ids.renewed(now_us()));
             return self.own(self.backup.update(&entries, ids.as_ref()));
         }
-        self.own(self.backup.update(&entries, cut.ids.as_ref()))
+        self.session().update(&entries, cut.ids.as_ref())
     }
 
     /// Compacts the logs with transactions. That has to wait for the copy's new catalog, which says which

@@ -10,7 +10,7 @@
 //!    purged the key's delete marker. Also, if the backup has a record at the offset of the last marker that the source
 //!    has purged, that record has to be a delete marker.
 //!
-//! Lost, damaged and truncated records could have had any key, so step 2 proves nothing and is skipped if it meets one.
+//! Lost, damaged and truncated records could have had any key, so if step 2 meets one, the run can only warn.
 //! Aborted records need no successor to be removed, so step 2 explains only the absence of committed ones.
 
 use std::collections::HashMap;
@@ -18,7 +18,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::iter;
 use std::ops::Range;
 
-use super::BackupPass;
+use super::{BackupPass, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::log::backup::LogCopy;
@@ -84,15 +84,14 @@ fn windows(range: Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
 }
 
 impl BackupPass<'_> {
-    /// Fails if the two histories differ within the `common` offsets. Returns whether both sides have a record at one
-    /// of those offsets.
+    /// Fails if the two histories differ within the `common` offsets.
     pub(super) fn compare_histories(
         &self,
         log: &LogEntry,
         copy: &LogCopy,
         common: Range<Offset>,
         outcomes: &SourceOutcomes,
-    ) -> Result<bool, BackupError> {
+    ) -> Result<Compared, BackupError> {
         let mut newest = None;
         for window in windows(common.clone()) {
             newest = self.compare_window(log, copy, window)?;
@@ -101,10 +100,11 @@ impl BackupPass<'_> {
             }
         }
         let start = newest.map_or(common.start, Offset::next);
-        if let Some(tail) = self.own(read_tail(copy, start..common.end, outcomes))? {
-            self.match_tail(log, copy, tail, outcomes)?;
-        }
-        Ok(newest.is_some())
+        let compared = match self.own(read_tail(copy, start..common.end, outcomes))? {
+            Some(tail) => self.match_tail(log, copy, tail, outcomes)?,
+            None => Compared::Beginning,
+        };
+        Ok(if newest.is_some() { compared } else { Compared::Nothing })
     }
 
     /// The first frames of a range of the source. `None` if they are damaged, or retention has just removed them.
@@ -153,7 +153,7 @@ impl BackupPass<'_> {
         copy: &LogCopy,
         mut tail: Tail,
         outcomes: &SourceOutcomes,
-    ) -> Result<(), BackupError> {
+    ) -> Result<Compared, BackupError> {
         let copied = copy.offsets();
         let unmatched = |offset| Err(mismatch::unmatched_record(&log.name, &copied, offset));
         // The backup has to account for the source's records only in this range. An unfinished copy isn't checked,
@@ -163,9 +163,11 @@ impl BackupPass<'_> {
         let mut from = tail.start;
         let mut end = copied.end;
         while from < end && (from < copied.end || tail.n_unmatched > 0) {
-            let Some(frames) = self.readable_frames(log, from..end)? else { return Ok(()) };
+            let Some(frames) = self.readable_frames(log, from..end)? else {
+                return Ok(Compared::Beginning);
+            };
             for record in frames.records() {
-                let Some(record) = record else { return Ok(()) };
+                let Some(record) = record else { return Ok(Compared::Beginning) };
                 let is_checked =
                     checked.contains(&record.offset) && outcomes.is_committed(record.transaction());
                 if !tail.match_with(&record) && is_checked {
@@ -188,7 +190,7 @@ impl BackupPass<'_> {
         // If the source has purged markers that the backup never got, the copy step reports that gap.
         match tail.first_unmatched(purged_to) {
             Some(offset) if purged_to <= copied.end => unmatched(offset),
-            _ => Ok(()),
+            _ => Ok(Compared::ToEnd),
         }
     }
 }

@@ -153,9 +153,10 @@ pub(crate) fn run(
 }
 
 /// Copies a backup into the directory that `--dir` names. That directory has to be new or empty, or hold an unfinished
-/// copy.
+/// copy. `open` opens the backup, once both paths are checked.
 pub(super) fn restore(
     from: &Path,
+    open: impl FnOnce() -> Result<Target, Failure>,
     compresses: bool,
     context: &Context,
     out: &mut impl Write,
@@ -166,7 +167,7 @@ pub(super) fn restore(
     destination::check_apart(from, path)?;
     prepare_restore(path)?;
     check_node(from, context, false)?;
-    let source = &Target::directory(from);
+    let source = &open()?;
     let options = &Options { compresses, is_restore: true, ..Options::default() };
     let backup =
         &open_destination(path, source, options, run).map_err(|error| run.failure(&error))?;

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "program")]
 mod bucket;
+pub(super) mod source;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -24,7 +25,8 @@ const DETAILS: &str = "\
 Copies all logs with their settings and cursors into the directory of --dir, which has to be new or
 empty, and verifies every record. Until the copy has finished, `verify` reports it and `serve` rejects
 it; the same command continues it. Transactions that were open at the time of the backup are aborted.
-Without BACKUP it changes nothing, and exits with 2.
+Without BACKUP it changes nothing, and exits with 2. `proglog topics restore` brings single topics
+back into a running server.
 
 Examples:
   proglog -d /var/lib/proglog restore /backup/proglog
@@ -43,6 +45,15 @@ pub(crate) struct RestoreArgs {
     /// Compress the sealed segments of the default log, and of named logs without a setting of their own
     #[arg(long)]
     compress: bool,
+
+    /// From a directory: also restore the records that a Kafka client has deleted, as far as the backup has them
+    #[arg(long)]
+    include_deleted: bool,
+
+    /// Succeed although --include-deleted could bring back deleted keys, a log wasn't uploaded whole to the bucket, or
+    /// --take-over finds that packs are lost
+    #[arg(long)]
+    accept_loss: bool,
 
     #[cfg(feature = "program")]
     #[command(flatten)]
@@ -65,8 +76,13 @@ pub(crate) fn run(
     let from = args.backup.as_ref().ok_or_else(advice)?;
     #[cfg(feature = "program")]
     match from.to_str().filter(|text| BucketUrl::is_meant(text)) {
+        Some(_) if args.include_deleted => {
+            let failure = Failure::usage("--include-deleted is for a backup in a directory");
+            return Err(failure.hint("give --at a time before the deletion").into());
+        }
         Some(url) => {
-            return args.bucket.restore(url, args.only.as_ref(), args.compress, context, out);
+            let only = args.only.as_ref();
+            return args.bucket.restore(url, only, args.compress, args.accept_loss, context, out);
         }
         None => args.bucket.check_unused()?,
     }
@@ -76,10 +92,23 @@ pub(crate) fn run(
             .hint("`proglog -d BACKUP backup DIR --log NAME` copies one log of a directory")
             .into());
     }
+    if args.accept_loss && !args.include_deleted {
+        let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";
+        return Err(Failure::usage(message).into());
+    }
     let from = &home::directory(from);
-    backup::restore(from, args.compress, context, out).map_err(|error| match error.downcast() {
-        Ok(failure) => explain(failure, from, &context.root).into(),
-        Err(error) => error,
+    let choice = source::Choice {
+        topics: &[],
+        ids: &[],
+        includes_deleted: args.include_deleted,
+        accepts_loss: args.accept_loss,
+    };
+    let open = || source::open(from, &choice, context).map(|(target, _)| target);
+    backup::restore(from, open, args.compress, context, out).map_err(|error| {
+        match error.downcast() {
+            Ok(failure) => explain(failure, from, &context.root).into(),
+            Err(error) => error,
+        }
     })?;
     note_restored_retention(context);
     context.note(&format!(

@@ -1,13 +1,35 @@
 //! A target as the source of a backup.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 
 use super::Target;
+use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::{Frames, LogEntry, LogError, LogId, LogName, Offset};
+use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
+
+impl Target {
+    /// A directory as `reader` shows it. As a source, it begins the `undeleted` logs at the given offsets.
+    pub(crate) fn to_restore(
+        root: &Path,
+        reader: CatalogReader,
+        undeleted: BTreeMap<LogId, Offset>,
+    ) -> Target {
+        Target::Directory(Directory::to_restore(root, reader, undeleted))
+    }
+
+    fn undeleted_start(&self, log: &LogEntry) -> Option<Offset> {
+        match self {
+            Target::Directory(dir) => dir.undeleted.get(&log.id).copied(),
+            #[cfg(feature = "program")]
+            Target::Server(_) => None,
+        }
+    }
+}
 
 impl Source for Target {
     fn check_complete(&self) -> Result<(), BackupError> {
@@ -15,10 +37,14 @@ impl Source for Target {
     }
 
     fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
-        Ok(match only {
+        let mut logs = match only {
             Some(only) => self.logs_covered_by(only)?,
             None => self.logs(None)?,
-        })
+        };
+        for log in logs.iter_mut().filter(|log| self.undeleted_start(log).is_some()) {
+            log.deleted_to = Offset(0);
+        }
+        Ok(logs)
     }
 
     fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
@@ -30,7 +56,7 @@ impl Source for Target {
             Target::Directory(dir) => dir
                 .catalog()
                 .and_then(|catalog| Cut::of_directory(catalog, only, |log| dir.refreshed(log)))
-                .map(Some)
+                .map(|cut| Some(cut.undeleting(dir.undeleted.keys())))
                 .map_err(of_directory),
             #[cfg(feature = "program")]
             Target::Server(server) => match server.call(server.client.catalog(only)) {
@@ -68,7 +94,8 @@ impl Source for Target {
         // Evicted records aren't removed, so a copy must neither skip nor prune them.
         let start = entry.eviction.log_start(bounds.offsets.start.max(trimmed_to).min(end));
         let damage = bounds.damage.map(BackupError::from);
-        Ok(Bounds { offsets: entry.without_deleted(start..end), damage })
+        let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
+        Ok(Bounds { offsets: start..end, damage })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
@@ -100,7 +127,12 @@ impl Source for Target {
     }
 
     fn frames(&self, log: &LogEntry, range: Range<Offset>) -> Result<Frames, BackupError> {
-        Ok(Target::frames(self, log, range)?)
+        let mut frames = Target::frames(self, log, range)?;
+        if self.undeleted_start(log).is_some() {
+            // The restore has checked that the deleted records need none of the purged markers, or accepts that.
+            frames.purged_to = Offset(0);
+        }
+        Ok(frames)
     }
 
     #[cfg_attr(

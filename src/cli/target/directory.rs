@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::locks::Mutex;
-use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader};
+use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset};
 
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
@@ -15,6 +15,8 @@ pub(crate) struct Directory {
     /// The readers that stay open between calls: up to `max_readers`.
     readers: Mutex<BTreeMap<LogId, Arc<LogReader>>>,
     pub(super) max_readers: usize,
+    /// The logs whose deleted records a restore brings back, each with the offset at which they begin.
+    pub(super) undeleted: BTreeMap<LogId, Offset>,
 }
 
 impl Directory {
@@ -24,7 +26,16 @@ impl Directory {
             catalog: OnceLock::new(),
             readers: Mutex::default(),
             max_readers: 1,
+            undeleted: BTreeMap::new(),
         }
+    }
+
+    pub(super) fn to_restore(
+        root: &Path,
+        reader: CatalogReader,
+        undeleted: BTreeMap<LogId, Offset>,
+    ) -> Directory {
+        Directory { catalog: reader.into(), undeleted, ..Directory::new(root) }
     }
 
     pub(super) fn catalog(&self) -> Result<&CatalogReader, LogError> {

@@ -1,5 +1,5 @@
 //! Records that the source of a backup has deleted with DeleteRecords. The copy hides them as its source does, and only
-//! pruning removes their segments. Without `--prune`, that happens only if they would make a compacted copy stale.
+//! pruning removes their segments. Until then, a restore can bring them back.
 
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::LogEntry;
@@ -17,13 +17,24 @@ impl BackupDir {
         if deleted_to <= copy.offsets().end {
             return Ok(());
         }
-        copy.receiver.end_pack()?;
         // The start is stored first, so that the skipped offsets never look like a gap that compaction has left.
+        self.hide_deleted(name, copy, deleted_to)?;
+        copy.log().skip_deleted()
+    }
+
+    /// Hides the records below `deleted_to` durably, ahead of the cut.
+    pub(crate) fn hide_deleted(
+        &self,
+        name: &LogName,
+        copy: &mut LogCopy,
+        deleted_to: Offset,
+    ) -> Result<(), LogError> {
+        copy.receiver.end_pack()?;
         Outcomes::save_deleted_to(copy.log().dir(), deleted_to)?;
         copy.outcomes.deleted_to = deleted_to;
         self.logs.catalog().file.update(|catalog| catalog.put_deleted_to(name, deleted_to))?;
         copy.log().hide_before(deleted_to);
-        copy.log().skip_deleted()
+        Ok(())
     }
 
     /// Copies the deletions of these entries to their logs' files `outcomes`, before the catalog gets them.

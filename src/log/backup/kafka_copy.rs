@@ -53,6 +53,7 @@ impl BackupDir {
         let file = &self.logs.catalog().file;
         // The catalog is written first, so that a log's directory without a catalog always means damage.
         file.create()?;
+        self.vacate_folders(&Vec::from_iter(logs.iter().map(|(log, _)| log)))?;
         let directories = logs.iter().map(|(log, start)| ((&log.name, log.id), *start));
         self.logs.create_directories(directories.collect())?;
         file.update(|catalog| logs.iter().for_each(|(log, _)| catalog.put_entry(log.clone())))

@@ -131,6 +131,12 @@ impl TestSource {
         assert_eq!(self.log(log).trim(Offset(offset)).unwrap(), Offset(offset));
     }
 
+    pub(crate) fn recreate(&self, log: &str) {
+        // The log may be a new one.
+        let _ = self.logs.delete(&name(log));
+        self.logs.create(&name(log), LogSettings::default()).unwrap();
+    }
+
     pub(crate) fn compact(&self) {
         let log = self.log("kv");
         log.seal().unwrap();

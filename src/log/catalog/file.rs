@@ -4,7 +4,7 @@
 //! Invariant: lookups never wait for a sync. They show a change of this process only once it is durable, or if it has
 //! failed and stays in the file all the same, because the next start would find it there.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -22,6 +22,7 @@ use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
+use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
 use crate::log::types::{CatalogError, LogError, LogId};
 
@@ -44,6 +45,8 @@ pub(crate) struct CatalogFile {
     cached: ArcSwapOption<Catalog>,
     /// Whether the catalog gets no [id](Catalog::cluster_id) if this process creates it.
     pub(in crate::log) omits_id: AtomicBool,
+    /// What [`CatalogFile::load`] returns in place of the file, for reading logs that a backup has set aside.
+    shown: Option<Arc<Catalog>>,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +73,33 @@ impl CatalogFile {
             seen: Mutex::default(),
             cached: ArcSwapOption::empty(),
             omits_id: AtomicBool::new(false),
+            shown: None,
         }
+    }
+
+    /// The same directory with another catalog, only for reading.
+    pub(in crate::log) fn showing(&self, catalog: Catalog) -> CatalogFile {
+        CatalogFile { shown: Some(Arc::new(catalog)), ..CatalogFile::new(self.folder.clone()) }
+    }
+
+    /// Reads a catalog from another file, if that exists.
+    pub(in crate::log) fn read_at(
+        dir: &LogDir,
+        path: &Path,
+    ) -> Result<Option<Arc<Catalog>>, LogError> {
+        match dir.open_file(path, Access::Read) {
+            Err(error) if error.is_not_found() => Ok(None),
+            opened => Ok(Some(Version::read(opened?, path)?.catalog)),
+        }
+    }
+
+    /// Writes a catalog to another file, atomically and durably.
+    pub(in crate::log) fn write_at(
+        dir: &LogDir,
+        path: &Path,
+        catalog: Catalog,
+    ) -> Result<(), LogError> {
+        Version::write(dir, path, catalog).map(drop)
     }
 
     pub(crate) fn path(&self) -> PathBuf {
@@ -85,6 +114,9 @@ impl CatalogFile {
     /// The catalog as it is now. The file is read only if it has changed. A directory without one has only the default
     /// log. The catalog of a node is in its checkpoint.
     pub(crate) fn load(&self) -> Result<Arc<Catalog>, LogError> {
+        if let Some(shown) = &self.shown {
+            return Ok(Arc::clone(shown));
+        }
         let raft = RaftDir::of(&self.folder.root);
         if raft.has_checkpoint()? {
             return Ok(Checkpoint::load(&raft)?.catalog);

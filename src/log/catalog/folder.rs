@@ -36,7 +36,7 @@ impl LogsFolder {
         if name.is_default() {
             return self.root.clone();
         }
-        let prefix = &name.as_str()[..name.as_str().len().min(MAX_PREFIX_BYTES)];
+        let prefix = prefix_of(name);
         LogDir { path: self.dir.path.join(format!("{prefix}@{id}")), ..self.dir.clone() }
     }
 
@@ -61,6 +61,17 @@ impl LogsFolder {
         let mut found: Vec<_> = entries.iter().filter_map(|entry| with_id(&entry.name)).collect();
         found.sort_by(|(_, one), (_, other)| one.cmp(other));
         Ok(found)
+    }
+
+    /// The directories that may belong to a topic. Topics with very long names may share their beginning.
+    pub(in crate::log) fn dirs_of_topic(
+        &self,
+        topic: &LogName,
+    ) -> Result<Vec<(LogId, LogDir)>, LogError> {
+        let dirs =
+            self.list()?.into_iter().map(|(id, path)| (id, LogDir { path, ..self.dir.clone() }));
+        let is_own = |name: &str| name.split('~').next() == Some(prefix_of(topic));
+        Ok(dirs.filter(|(_, dir)| dir.name().is_some_and(is_own)).collect())
     }
 
     /// Removes the directory of a log with all in it, durably. A link is removed, but not its target.
@@ -93,4 +104,8 @@ impl LogsFolder {
             removed => removed.map_err(|error| LogError::io("remove", path, error)),
         }
     }
+}
+
+fn prefix_of(name: &LogName) -> &str {
+    &name.as_str()[..name.as_str().len().min(MAX_PREFIX_BYTES)]
 }

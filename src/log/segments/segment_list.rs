@@ -73,11 +73,17 @@ impl SegmentList {
 
     /// No record is superseded by one below this offset. The greatest offset if there is no record.
     pub(in crate::log) fn clean_to(&self) -> Offset {
+        self.clean_to_from(Offset(0))
+    }
+
+    /// Like `clean_to`, without the segments that lie wholly below `start`.
+    pub(in crate::log) fn clean_to_from(&self, start: Offset) -> Offset {
         let clean_to = |segment: &Arc<Segment>| match &segment.pack {
             Some(head) => Some(head.clean_to()),
             None => Some(segment.base).filter(|base| *base < segment.next()),
         };
-        self.iter().filter_map(clean_to).min().unwrap_or(Offset(u64::MAX))
+        let kept = self.iter().filter(|segment| segment.next() > start);
+        kept.filter_map(clean_to).min().unwrap_or(Offset(u64::MAX))
     }
 
     /// Records may have been removed for successors below this offset.

@@ -36,6 +36,9 @@ pub(in crate::log) const BACKUP_ID_FILE: &str = "backup-id";
 /// The file that names the Kafka cluster of which this directory is a backup.
 pub(in crate::log) const KAFKA_SOURCE_FILE: &str = "kafka-source";
 
+/// The file with the catalog entries of a topic that a backup has set aside.
+pub(in crate::log) const SET_ASIDE_FILE: &str = "set-aside";
+
 /// The file with the log's saved producer table.
 const PRODUCERS_FILE: &str = "producers";
 
@@ -347,7 +350,8 @@ impl LogDir {
                 _ if entry.is_dir
                     && [RAFT_DIR, QUARANTINE_DIR, LOGS_DIR, WAL_DIR].contains(&&*entry.name) => {}
                 _ if is_systems(&entry.name)
-                    || [BACKUP_ID_FILE, KAFKA_SOURCE_FILE].contains(&&*entry.name) => {}
+                    || [BACKUP_ID_FILE, KAFKA_SOURCE_FILE, SET_ASIDE_FILE]
+                        .contains(&&*entry.name) => {}
                 _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
                 _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
                 _ if !entry.is_dir && entry.name == OUTCOMES_FILE => listing.has_outcomes = true,
@@ -397,7 +401,7 @@ fn parse_name(name: &str) -> Option<FileName> {
 /// Whether this is the name of a new file that has to take the place of one of the directory's own files.
 fn is_unfinished(name: &str) -> bool {
     name.strip_suffix(UNFINISHED).is_some_and(|old| {
-        [PRODUCERS_FILE, OUTCOMES_FILE, KAFKA_SOURCE_FILE].contains(&old)
+        [PRODUCERS_FILE, OUTCOMES_FILE, KAFKA_SOURCE_FILE, SET_ASIDE_FILE].contains(&old)
             || parse_name(old).is_some()
     })
 }

@@ -288,6 +288,22 @@ fn a_backup_gets_all_cursors_of_a_log_although_they_take_several_messages() {
 }
 
 #[test]
+fn only_pruning_forgets_the_offsets_of_a_deleted_group() {
+    let source = Source::start();
+    let mut kafka = Connection::to(&source.server.kafka[0]);
+    for (group, flags) in [("first", ""), ("pruned", " --prune"), ("second", "")] {
+        kafka.commit(&Member::outside(group), Commit::new(OTHER, 0, 2)).expect("stored");
+        source.back_up(&source.path("copy"), flags).success();
+        kafka.delete_group(group).expect("deleted");
+        source.back_up(&source.path("copy"), flags).success();
+    }
+    let kept = std::fs::read_to_string(source.path("copy/logs/deleted-cursors")).expect("a file");
+    let kept = kept.lines().map(|line| line.parse::<serde_json::Value>().expect("JSON"));
+    let kept = kept.map(|it| format!("{} {} {}", it["log"], it["cursor"], it["offset"]));
+    assert_eq!(Vec::from_iter(kept), [r#""other" "first" 2"#, r#""other" "second" 2"#]);
+}
+
+#[test]
 fn the_catalog_has_only_the_logs_that_the_caller_may_consume() {
     let server =
         Guarded::start("p, root, *, admin\np, ann, mine, consume\np, ann, other, produce\n");

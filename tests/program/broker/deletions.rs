@@ -12,6 +12,7 @@ use crate::broker::backups::{back_up, restore, run, run_in};
 use crate::broker::replicated_transactions::{STEADY, others, purge_wal, read, topic_dir};
 use crate::broker::restarts::start_cluster;
 use crate::broker::support::{Broker, GROUP, TOPIC, block_on, until};
+use crate::cli::support::RunOutput;
 use crate::kafka::{Batch, Commit, Connection, EARLIEST, Member, Record, Transactional, code};
 use crate::servers::Servers;
 
@@ -280,7 +281,70 @@ fn a_purged_marker_is_a_gap_for_a_backup_only_while_it_has_records_that_are_not_
         assert_eq!(output.exit, Some(exit), "{before}: {}", output.stderr);
         if exit == 0 {
             assert_eq!(values_in(&restore(&copy)), lines(13..15));
+            let rejected = undelete(&copy, "--output json");
+            assert!(rejected.exit == Some(5) && rejected.stderr.contains("deleted_keys"), "LOST");
+            undelete(&copy, "--accept-loss").success();
+            assert_eq!(undeleted_values(&copy), [lines(0..10), lines(13..15)].concat(), "LOST");
+            // No snapshot could copy the old values together with the newer packs.
+            run_in(&copy, "cluster init --node-name a").success();
+            let folder = fs::read_dir(copy.join("logs")).expect("a folder");
+            assert!(!folder.flatten().any(|log| log.path().join("0.store").exists()));
+            assert_eq!(values_in(&copy), lines(13..15));
         }
+    }
+}
+
+/// Restores a backup with its deleted records, into a directory beside it.
+fn undelete(copy: &Path, flags: &str) -> RunOutput {
+    let words = format!("restore {} --include-deleted {flags}", copy.display());
+    run_in(&copy.with_extension("undeleted"), &words)
+}
+
+fn undeleted_values(copy: &Path) -> String {
+    let dir = copy.with_extension("undeleted");
+    run_in(&dir, "verify --all").success();
+    values_in(&dir)
+}
+
+#[test]
+fn a_restore_brings_deleted_records_back_on_request_and_names_those_that_were_never_copied() {
+    let (broker, mut kafka) = filled(&[]);
+    let dir = broker.0.log_dir(0);
+    let copy = dir.with_extension("copy");
+    let mut producer = Transactional::start(broker.address(), "app");
+    producer.send(TOPIC, 0, &["aborted"]).and_then(|_| producer.abort()).expect("aborted");
+    back_up(&dir, &copy).success();
+    fill(&mut kafka, TOPIC, 11..20);
+    assert_eq!(kafka.delete_records(TOPIC, 15), Ok(15));
+    run_in(&dir, &format!("backup {} --compress", copy.display())).success();
+
+    let plain = dir.with_extension("plain");
+    let output = run_in(&plain, &format!("restore {}", copy.display()));
+    assert!(output.stderr.contains("--include-deleted"), "{}", output.stderr);
+    assert_eq!(values_in(&plain), lines(15..20));
+    let output = undelete(&copy, "--output text");
+    assert!(output.stderr.contains("never copied offsets 11 to 14 of t"), "{}", output.stderr);
+    output.success();
+    assert_eq!(undeleted_values(&copy), [lines(0..10), lines(15..20)].concat());
+
+    // A restore that has begun without the deleted records can't add them.
+    fs::write(plain.join("incomplete"), "").expect("written");
+    let continued = run_in(&plain, &format!("restore {} --include-deleted", copy.display()));
+    assert!(continued.exit == Some(5) && continued.stderr.contains("an empty directory"));
+}
+
+#[test]
+fn deleted_records_of_a_compacted_topic_need_consent_only_if_some_were_never_copied() {
+    for (before, exit) in [(10, 0), (11, 5)] {
+        let (broker, mut kafka) = filled(&[]);
+        let dir = broker.0.log_dir(0);
+        let copy = dir.with_extension("copy");
+        back_up(&dir, &copy).success();
+        fill(&mut kafka, TOPIC, 10..12);
+        assert_eq!(kafka.delete_records(TOPIC, before), Ok(before));
+        block_on(broker.0.run(0, "topics set t --compact")).expect("set");
+        back_up(&dir, &copy).success();
+        assert_eq!(undelete(&copy, "--quiet").exit, Some(exit));
     }
 }
 

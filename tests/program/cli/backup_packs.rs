@@ -245,7 +245,12 @@ fn a_copy_that_ends_inside_a_lost_block_is_continued() {
         source.run("pack");
         damage_last_pack(source);
         source.run("--log kv repair --yes --accept-loss");
-        source.back_up("").success();
+        let output = source.back_up("");
+        for words in ["can't be compared", "may bring back deleted keys"] {
+            assert!(output.stderr.contains(words), "SILENT: {}", output.stderr);
+        }
+        output.success();
+        assert_eq!(source.back_up("").stderr, "");
         assert_eq!(source.in_copy("--log kv read --format %k"), "0\n1\n4\n5\n");
         source.in_copy("verify --all");
     });

@@ -224,3 +224,22 @@ fn a_backup_is_incomplete_until_a_new_compacted_topic_is_copied() {
     moving.backup("--accept-loss").success();
     assert!(!moving.is_incomplete());
 }
+
+#[test]
+fn a_partition_that_is_copied_again_is_set_aside_unless_the_run_prunes() {
+    let moving = Move::start(&[]);
+    let settings = [("cleanup.policy", "compact,delete")];
+    let mut kafka = moving.create("prices", &settings);
+    let keyed = |value: &[u8]| [Record { key: Some(value.to_vec()), ..Record::of(value) }];
+    for (flags, is_kept) in [("", true), (" --prune", false)] {
+        produce(&mut kafka, "prices", &keyed(b"copied"));
+        moving.backup("").success();
+        produce(&mut kafka, "prices", &keyed(b"missed"));
+        kafka.delete_records("prices", -1).expect("deleted");
+        let printed = moving.backup(&format!("--accept-loss --output json{flags}")).success();
+        let log: serde_json::Value = printed.lines().next().expect("a log").parse().expect("JSON");
+        let kept = log["set_aside"].as_str().map(|dir| run(&format!("-d {dir} read")).success());
+        assert_eq!(kept.as_deref(), is_kept.then_some("copied\n"));
+        assert_eq!(moving.in_copy("read --log prices"), "");
+    }
+}

@@ -121,12 +121,7 @@ impl KafkaPass<'_> {
     fn copy_once(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
         let session = self.session;
         let mut busy = Vec::new();
-        for partition in partitions {
-            partition.is_due = false;
-            let admitted = self.admit(partition);
-            if partition.tolerate(admitted)?.is_none() {
-                continue;
-            }
+        for partition in self.admit(partitions)? {
             partition.progress.max_end = partition.missing().end;
             if !partition.has_work(session.options.prunes) {
                 partition.note_end();
@@ -149,34 +144,52 @@ impl KafkaPass<'_> {
         self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch))
     }
 
-    /// Fails unless the copy can be continued from Kafka's bounds.
-    fn admit(&mut self, partition: &mut Partition) -> Result<(), BackupError> {
-        partition.check_end()?;
-        if let Some(loss) = partition.find_loss(now_us()) {
-            if !self.session.options.accepts_loss {
-                return Err(loss);
-            }
-            if partition.entry.settings.compact || partition.progress.expires_us.is_some() {
-                self.discard(partition)?;
+    /// Returns the partitions whose copies can be continued from Kafka's bounds, and fails the others.
+    fn admit<'p>(
+        &mut self,
+        partitions: Vec<&'p mut Partition>,
+    ) -> Result<Vec<&'p mut Partition>, BackupError> {
+        let mut admitted = Vec::new();
+        let mut stale = Vec::new();
+        for partition in partitions {
+            partition.is_due = false;
+            let is_stale = self.is_stale(partition);
+            match partition.tolerate(is_stale)? {
+                Some(true) => stale.push(partition),
+                Some(false) => admitted.push(partition),
+                None => {}
             }
         }
-        partition.note_checked();
-        Ok(())
+        for of_topic in stale.chunk_by_mut(|one, next| one.id.topic == next.id.topic) {
+            self.discard(of_topic)?;
+        }
+        admitted.extend(stale);
+        admitted.iter_mut().for_each(|partition| partition.note_checked());
+        Ok(admitted)
     }
 
-    /// Replaces the copy of a compacted partition with an empty log. The old copy may have keys whose delete markers it
-    /// would never get.
-    fn discard(&mut self, partition: &mut Partition) -> Result<(), BackupError> {
-        let name = partition.entry.name.clone();
-        let start = partition.log_start();
-        self.unfinished.discard(&self.session, &name)?;
-        partition.report.n_pruned += partition.copied().end.since(partition.copied().start);
-        partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
-        self.create(vec![partition])?;
-        tracing::warn!(
-            "the copy of {name} may have missed deletes, so the partition is copied again"
-        );
-        Ok(())
+    /// Whether the copy may have keys whose delete markers it would never get. Fails unless that loss is accepted.
+    fn is_stale(&self, partition: &mut Partition) -> Result<bool, BackupError> {
+        partition.check_end()?;
+        let Some(loss) = partition.find_loss(now_us()) else { return Ok(false) };
+        if !self.session.options.accepts_loss {
+            return Err(loss);
+        }
+        Ok(partition.entry.settings.compact || partition.progress.expires_us.is_some())
+    }
+
+    /// Replaces the stale copies of one topic's partitions with empty logs.
+    fn discard(&mut self, partitions: &mut [&mut Partition]) -> Result<(), BackupError> {
+        self.unfinished.discard(&self.session, partitions)?;
+        for partition in partitions.iter_mut() {
+            let start = partition.log_start();
+            partition.copy = Some(CopyState { offsets: start..start, ..CopyState::default() });
+            tracing::warn!(
+                "the copy of {} may have missed deletes, so the partition is copied again",
+                partition.entry.name
+            );
+        }
+        self.create(partitions.iter_mut().map(|partition| &mut **partition).collect())
     }
 }
 

@@ -28,6 +28,9 @@ pub(super) fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -
         if log.is_uncompared {
             document["uncompared"] = true.into();
         }
+        if log.may_lack_deletes {
+            document["may_lack_deletes"] = true.into();
+        }
         if log.may_lack_ids {
             document["may_lack_transactional_ids"] = true.into();
         }
@@ -62,8 +65,8 @@ pub(super) fn warn_of_uncompared(outcome: &Outcome, warned: &mut BTreeSet<LogNam
     );
     if let Some(logs) = named("log", &new) {
         tracing::warn!(
-            "{logs}: the backup can't be compared with the source, because no common record was found. If the \
-                 source was replaced or restored, start another backup in a new directory"
+            "{logs}: the backup can't be compared with the source, because the records for that are removed or \
+             lost. If the source was replaced or restored, start another backup in a new directory"
         );
     }
     let new = Vec::from_iter(
@@ -76,6 +79,17 @@ pub(super) fn warn_of_uncompared(outcome: &Outcome, warned: &mut BTreeSet<LogNam
     if let Some(logs) = named("log", &new) {
         tracing::warn!(
             "{logs}: not listed by the source, so the backup may be out of date. Check the permission `consume`"
+        );
+    }
+}
+
+/// Warns of the copies that may have keys which the source has deleted.
+pub(super) fn warn_of_lost_deletes(outcome: &Outcome) {
+    let logs = outcome.logs.iter().filter(|log| log.may_lack_deletes);
+    if let Some(logs) = named("log", &Vec::from_iter(logs.map(|log| log.name.as_str()))) {
+        tracing::warn!(
+            "{logs}: a repair of the source has discarded records that the backup lacks, so a restore may bring back \
+             deleted keys and outdated values. To avoid that, start another backup in a new directory"
         );
     }
 }

@@ -83,6 +83,7 @@ impl<'a> Run<'a> {
                 ended = ended.and_then(|()| session.backup.close().map_err(Failure::from));
             }
             report::warn_of_uncompared(&outcome, &mut warned);
+            report::warn_of_lost_deletes(&outcome);
             report::warn_of_missing_ids(&outcome, &previous);
             if outcome.has_pruned() && !context.is_json() {
                 context

@@ -41,10 +41,6 @@ pub(super) struct BucketArgs {
     #[arg(long)]
     yes: bool,
 
-    /// From a bucket: succeed although a log wasn't uploaded whole, or --take-over finds that packs are lost
-    #[arg(long)]
-    accept_loss: bool,
-
     #[command(flatten)]
     credentials: CredentialArgs,
 }
@@ -52,9 +48,9 @@ pub(super) struct BucketArgs {
 impl BucketArgs {
     /// Rejects these flags for a backup in a directory.
     pub(super) fn check_unused(&self) -> Result<(), Failure> {
-        if self.at.is_some() || self.take_over || self.accept_loss {
+        if self.at.is_some() || self.take_over {
             return Err(Failure::usage(
-                "--at, --take-over and --accept-loss are for a backup in a bucket: s3://NAME/PREFIX",
+                "--at and --take-over are for a backup in a bucket: s3://NAME/PREFIX",
             ));
         }
         Ok(())
@@ -92,6 +88,7 @@ impl BucketArgs {
         url: &str,
         only: Option<&LogName>,
         compresses: bool,
+        accepts_loss: bool,
         context: &Context,
         out: &mut impl Write,
     ) -> anyhow::Result<Exit> {
@@ -116,7 +113,7 @@ impl BucketArgs {
                     failure
                 }
             })?;
-        restore.accepts_loss = self.accept_loss;
+        restore.accepts_loss = accepts_loss;
         check_objects(&restore, &bucket.url)?;
         let bar = progress::of_records(context, "restoring", restore.n_records());
         let restored =

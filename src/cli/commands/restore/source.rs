@@ -1,0 +1,182 @@
+//! Opens a directory as the source of a restore: chooses among its copies of a topic, and tells of deleted records.
+
+use std::ops::Range;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::target::Target;
+use crate::log::backup::set_aside::TopicCopy;
+use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
+use crate::text::time::display_time;
+use crate::text::words::{counted, named, offset_range};
+
+/// What a restore takes from a directory.
+pub(crate) struct Choice<'a> {
+    /// If this is empty, the restore takes all logs of the catalog.
+    pub(crate) topics: &'a [LogName],
+    /// The copies to take of those topics that have several.
+    pub(crate) ids: &'a [LogId],
+    pub(crate) includes_deleted: bool,
+    pub(crate) accepts_loss: bool,
+}
+
+/// The deleted records of one log.
+pub(crate) struct Deleted {
+    log: LogEntry,
+    records: DeletedRecords,
+}
+
+impl Deleted {
+    pub(crate) fn to_json(&self) -> Value {
+        let range =
+            |it: &Range<Offset>| json!({"first_offset": it.start.0, "end_offset": it.end.0});
+        let mut document = range(&self.records.offsets);
+        document["log"] = self.log.name.as_str().into();
+        document["never_copied"] = self.records.never_copied.iter().map(range).collect();
+        document
+    }
+}
+
+pub(crate) fn parse_id(text: &str) -> Result<LogId, String> {
+    LogId::parse(text).ok_or_else(|| "an id has 16 hexadecimal digits".to_owned())
+}
+
+/// Returns a target that shows what was chosen to a reader of [`Source`](crate::backup::Source).
+pub(crate) fn open(
+    from: &Path,
+    choice: &Choice<'_>,
+    context: &Context,
+) -> Result<(Target, Vec<Deleted>), Failure> {
+    let reader = choose_copies(CatalogReader::open(from)?, choice)?;
+    let deleted = find_deleted(&reader, choice)?;
+    if choice.includes_deleted {
+        reader.check_standalone()?;
+        check_deleted(&deleted, choice.accepts_loss)?;
+        let starts = deleted.iter().map(|it| (it.log.id, it.records.offsets.start)).collect();
+        return Ok((Target::to_restore(from, reader, starts), deleted));
+    }
+    if let Some(logs) = logs_that(&deleted, DeletedRecords::has_records) {
+        context.note(&format!(
+            "{logs}: the backup also has records that a client has deleted. Only a restore with --include-deleted \
+             brings them back"
+        ));
+    }
+    Ok((Target::to_restore(from, reader, Default::default()), deleted))
+}
+
+fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<CatalogReader, Failure> {
+    let copies = choice.topics.iter().map(|topic| reader.copies_of(topic));
+    let copies = copies.collect::<Result<Vec<_>, _>>()?;
+    let is_unknown = |id: &&LogId| copies.iter().flatten().all(|copy| copy.id != **id);
+    if let Some(id) = choice.ids.iter().find(is_unknown) {
+        let message = format!("no copy of the given topics has the id {id}");
+        let failure = Failure::new(Exit::Precondition, "no_such_copy", message);
+        return Err(failure.hint("leave out --id; if a topic has several copies, they are listed"));
+    }
+    for (topic, copies) in choice.topics.iter().zip(&copies) {
+        if copies.iter().any(|copy| copy.is_set_aside) {
+            let chosen = Vec::from_iter(copies.iter().filter(|it| choice.ids.contains(&it.id)));
+            let [copy] = chosen[..] else { return Err(ask_for_id(&reader, topic, copies)) };
+            reader = reader.with_copy(copy)?;
+        }
+    }
+    Ok(reader)
+}
+
+/// What tells a copy from the others.
+#[derive(Clone, Copy, Default)]
+struct Content {
+    n_offsets: u64,
+    newest_us: Option<u64>,
+}
+
+fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<Content, LogError> {
+    let reader = reader.with_copy(copy)?;
+    let mut content = Content::default();
+    for log in &copy.logs {
+        let log = reader.read(log)?;
+        content.n_offsets += log.append_offset().since(log.lowest_offset());
+        content.newest_us = content.newest_us.max(log.ends()?.last_timestamp_us);
+    }
+    Ok(content)
+}
+
+fn ask_for_id(reader: &CatalogReader, topic: &LogName, copies: &[TopicCopy]) -> Failure {
+    let mut copies = Vec::from_iter(copies.iter().map(|it| (it, content_of(reader, it).ok())));
+    copies.sort_by_key(|(copy, content)| (!copy.is_set_aside, content.map(|it| it.newest_us)));
+    let mut lines = vec!["choose one of them:".to_owned()];
+    let mut documents = Vec::new();
+    for (copy, content) in copies {
+        let newest = content.and_then(|it| it.newest_us).map(display_time);
+        let mut facts = vec![counted(copy.logs.len() as u64, "partition")];
+        facts.push(content.map_or("unreadable".to_owned(), |it| counted(it.n_offsets, "offset")));
+        facts.extend(newest.as_ref().map(|time| format!("last record at {time}")));
+        let state = if copy.is_set_aside { "set aside" } else { "current" };
+        lines.push(format!("--id {}  # {state}: {}", copy.id, facts.join(", ")));
+        documents.push(json!({
+            "id": copy.id.to_string(),
+            "set_aside": copy.is_set_aside,
+            "partitions": copy.logs.len(),
+            "offsets": content.map(|it| it.n_offsets),
+            "last_time": newest,
+        }));
+    }
+    let message = format!(
+        "the backup has set aside a copy of {topic}, so --id has to name one of its copies"
+    );
+    Failure::new(Exit::Precondition, "ambiguous_copy", message)
+        .hint(lines.join("\n  "))
+        .field("topic", topic.as_str())
+        .field("copies", documents)
+}
+
+fn find_deleted(reader: &CatalogReader, choice: &Choice<'_>) -> Result<Vec<Deleted>, LogError> {
+    let mut deleted = Vec::new();
+    for log in reader.load()?.logs() {
+        let is_chosen = choice.topics.is_empty() || choice.topics.contains(&log.name.topic_name());
+        // A killed backup may have noted a deletion only in the log's folder, so every log is opened. The restore
+        // itself reports one that can't be opened.
+        if is_chosen && let Ok(opened) = reader.read(log) {
+            let records = opened.deleted_records(log);
+            deleted.extend(records.map(|records| Deleted { log: log.clone(), records }));
+        }
+    }
+    Ok(deleted)
+}
+
+fn logs_that(deleted: &[Deleted], holds: fn(&DeletedRecords) -> bool) -> Option<String> {
+    let logs = deleted.iter().filter(|it| holds(&it.records));
+    named("log", &Vec::from_iter(logs.map(|it| it.log.name.as_str())))
+}
+
+/// Warns of all that the deleted records lack, and fails if that could bring deleted keys back.
+fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure> {
+    if !deleted.iter().any(|it| it.records.has_records()) {
+        tracing::warn!("the backup hides no deleted records, so --include-deleted adds none");
+    }
+    for Deleted { log, records } in deleted.iter().filter(|it| !it.records.never_copied.is_empty())
+    {
+        let offsets = Vec::from_iter(records.never_copied.iter().map(offset_range)).join(", ");
+        tracing::warn!("the backup never copied {offsets} of {}, which stay empty", log.name);
+    }
+    if let Some(logs) = logs_that(deleted, |it| it.may_lack_aborts) {
+        tracing::warn!(
+            "{logs}: a transaction that ended among the offsets that were never copied counts as committed, even \
+             if it was aborted"
+        );
+    }
+    let Some(logs) = logs_that(deleted, |it| it.may_revive_keys) else { return Ok(()) };
+    let message = format!(
+        "{logs}: the backup may lack delete markers or newer values, so deleted keys and outdated values could return"
+    );
+    if !accepts_loss {
+        let failure = Failure::new(Exit::Precondition, "deleted_keys", message);
+        return Err(failure.hint("add --accept-loss to restore the deleted records even so"));
+    }
+    tracing::warn!("{message}");
+    Ok(())
+}
