@@ -61,6 +61,16 @@ def check_manual_of_a_cut_over() -> None:
     run(init)
 
 
+def check_manual_of_a_move_of_one_topic() -> None:
+    serve = commands("Try it first")[-1]
+    with server(), background(f"{serve} >served 2>&1"):
+        fill()
+        wait_until("the new server runs", lambda: listens(GRPC))
+        for command in commands("Topic by topic"):
+            run(command.replace("log-a:8400", GRPC))
+    expect_unread_records(serve, range(4, N_RECORDS))
+
+
 def check_manual_of_a_trimmed_repartition_topic() -> None:
     topic = "counts-words-repartition"
     (accept_loss,), final = commands("Kafka Streams"), commands("Cut over")[1]

@@ -1,0 +1,152 @@
+"""The drills of docs/undo.md, as printed, on three nodes while another topic is in use."""
+
+import contextlib
+import json
+import re
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import confluent_kafka as ck
+from broker import ROOT, WAIT, admin_client, produce, result, settings
+from nodes import Nodes, cluster, wait_until
+from programs import run
+from shared_s3 import new_url
+
+N_PARTITIONS = 2
+N_OLD = 20
+N_READ = 3
+N_NEW = 6
+
+
+class Drill:
+    """One topic, and the backup from which it comes back: the bucket at `url`, or else a directory."""
+
+    def __init__(self, nodes: Nodes, topic: str, url: str | None) -> None:
+        self.nodes = nodes
+        self.topic = topic
+        self.url = url
+        self.brokers = nodes.all("kafka")
+
+    def ask(self, words: str) -> str:
+        return run(f"proglog {words} --server {self.nodes.all('grpc')}")
+
+    def commands(self, heading: str) -> list[str]:
+        section = (ROOT / "docs/undo.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        section = section.replace("log-a:8400", self.nodes.all("grpc")).replace("orders", self.topic)
+        section = section.replace("/backup/proglog", "before" if self.url else "copy")
+        return re.findall(r"(?:^    .*\n)+", section.replace("s3://backups/proglog", self.url or ""), re.M)
+
+    def send(self, word: str, count: int) -> None:
+        records = [{"key": f"key {n}", "value": f"{word} {n}"} for n in range(count)]
+        produce(self.topic, records, bootstrap_servers=self.brokers, partitioner="murmur2_random")
+
+    def records(self) -> list[dict[str, object]]:
+        return [json.loads(line) for line in self.ask(f"read --topic {self.topic} --format json").splitlines()]
+
+    def back_up(self) -> None:
+        self.ask("bucket flush" if self.url else "backup copy")
+
+    def make_mistake(self, mistake: str) -> None:
+        if mistake == "emptied":
+            admin = admin_client(bootstrap_servers=self.brokers)
+            for partition in range(N_PARTITIONS):
+                result(admin.delete_records([ck.TopicPartition(self.topic, partition, ck.OFFSET_END)]))
+        elif mistake == "expired":
+            self.ask(f"topics set {self.topic} --retain-age 1s")
+            wait_until("retention has emptied the topic", lambda: not self.records())
+            self.ask(f"topics set {self.topic} --retain-age 9d")
+        else:
+            self.ask(f"topics delete {self.topic} --yes")
+        if mistake != "deleted":
+            self.send("new", N_NEW)
+            self.ask(f"groups reset mailer --topic {self.topic} --to end --yes")
+
+    def logged_time(self) -> str:
+        """When a node has first logged a removal or a change of this topic."""
+        pattern = rf'^(\S+) .*(?:deleted|changed).*"{self.topic}["~]'
+
+        def times() -> list[str]:
+            return re.findall(pattern, "".join(log.read_text() for log in self.nodes.folder.glob("*.log")), re.M)
+
+        wait_until("the mistake is logged", times)
+        return min(times())
+
+    def undo(self, mistake: str) -> None:
+        if self.url:
+            [download] = self.commands("Before you begin")
+            run(re.sub(r"--at \S+", f"--at {self.logged_time()}", download))
+        if mistake == "deleted":
+            run("".join(self.commands("The topic was deleted")))
+        elif mistake == "recreated" or self.url:
+            save, restore, restore_by_id, append = self.commands("Producers have created it again")
+            run(save)
+            if not self.url:
+                [choice] = re.findall(r"(--id \w+) +# set aside", run(f"! {restore.strip()} 2>&1"))
+                restore = re.sub(r"--id \w+", choice, restore_by_id)
+            run(restore)
+            run(append)
+        else:
+            for command in self.commands("The topic was emptied"):
+                run(command)
+
+    def practise(self, mistake: str) -> None:
+        self.ask(f"topics create {self.topic} --partitions {N_PARTITIONS} --retain-age 9d")
+        self.send("old", N_OLD)
+        self.ask(f"groups reset mailer --topic {self.topic} --to {N_READ} --yes")
+        old = self.records()
+        self.back_up()
+        self.make_mistake(mistake)
+        self.back_up()
+        self.undo(mistake)
+        self.check(old, 0 if mistake == "deleted" else N_NEW)
+        self.back_up()
+
+    def check(self, old: list[dict[str, object]], n_new: int) -> None:
+        records = self.records()
+        assert len(old) == N_OLD and all(record in records for record in old), f"LOST: {records}"
+        new = sorted(record["text"] for record in records if record not in old)
+        assert new == [f"new {n}" for n in range(n_new)], new
+        assert len({(record["key"], record["partition"]) for record in records}) == N_OLD, "a key has moved"
+        assert "--retain-age 9d" in self.ask(f"topics describe {self.topic}")
+        for log in self.topic, f"{self.topic}~1":
+            cursor = json.loads(self.ask(f"cursors list --log {log} --output json"))
+            assert cursor["group"] and cursor["offset"] <= N_READ, f"SKIPPED: {cursor}"
+
+
+@contextlib.contextmanager
+def other_topic_in_use(nodes: Nodes) -> Iterator[None]:
+    """Appends to another topic without retries, so that any error shows."""
+    run(f"proglog topics create other --server {nodes.all('grpc')}")
+    producer = ck.Producer(settings({"bootstrap_servers": nodes.all("kafka"), "retries": 0}))
+    is_over = threading.Event()
+    errors: list[ck.KafkaError | None] = []
+
+    def send() -> None:
+        while not is_over.wait(0.05):
+            producer.produce("other", b"value", on_delivery=lambda error, _: errors.append(error))
+            assert producer.flush(WAIT) == 0
+
+    with ThreadPoolExecutor() as pool:
+        sent = pool.submit(send)
+        try:
+            yield
+        finally:
+            is_over.set()
+        sent.result()
+    assert set(errors) == {None}, errors
+    assert run(f"proglog read --topic other --server {nodes.all('grpc')}") == "value\n" * len(errors)
+
+
+def check_mistakes_are_undone_as_the_manual_says() -> None:
+    url = new_url()
+    # Only a flush uploads, so no cut falls between a mistake and its line in the log.
+    flags = "--kafka-addr={kafka}", f"--bucket={url}", "--bucket-interval=1d", "--election-timeout=4s"
+    with cluster("proglog", *flags) as nodes, other_topic_in_use(nodes):
+        for source, source_url in ("directory", None), ("bucket", url):
+            for mistake in "deleted", "recreated", "emptied", "expired":
+                topic = f"{source}-{mistake}"
+                Path(topic).mkdir()
+                with contextlib.chdir(topic):
+                    Drill(nodes, topic, source_url).practise(mistake)
