@@ -9,6 +9,7 @@ use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
 use crate::log::producers::file::SavedTable;
 use crate::log::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
+use crate::log::restore::Chunk;
 use crate::log::{Catalog, LogName};
 
 /// A catalog with the log `orders`, cursors, groups and a tail.
@@ -79,6 +80,11 @@ fn check_round(bytes: &[u8]) {
         if let Command::Create(name, _) = command {
             check_name(name);
         }
+        if let Command::AppendPack(head, frames) = command
+            && let Ok(chunk) = Chunk::new(*head, frames.to_vec())
+        {
+            assert!(chunk.n_records() + head.n_lost <= head.end.since(head.start));
+        }
     }
     assert_eq!(Round::decode(&round.encode()).ok(), Some(round));
 }
@@ -110,14 +116,14 @@ fn check(bytes: &[u8]) {
     check_producers(bytes);
     if let Some(checkpoint) = Checkpoint::decode(bytes) {
         check_names(&checkpoint.catalog);
-        assert!(checkpoint.catalog.logs().all(|log| checkpoint.logs.contains_key(&log.id)));
+        assert!(checkpoint.catalog.stored_logs().all(|log| checkpoint.logs.contains_key(&log.id)));
         let written = checkpoint.encode().expect("what was read can be written");
         assert_eq!(Checkpoint::decode(&written), Some(checkpoint));
     }
     let Ok(read) = replay(bytes) else { return };
     check_names(&read.catalog);
     // A start removes the directories of the marked ids.
-    let is_listed = |id| read.catalog.logs().any(|log| log.id == id);
+    let is_listed = |id| read.catalog.stored_logs().any(|log| log.id == id);
     assert!(!read.catalog.deleted().any(is_listed), "a listed log is marked as deleted");
     let written = encode(&read.catalog).expect("what was read can be written");
     let Ok(again) = replay(&written) else { panic!("what was written can't be read") };

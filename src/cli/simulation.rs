@@ -1,9 +1,12 @@
 //! What `serve` does for a real node, for the simulated ones of the project's own tests.
 
+mod restore;
+
 use std::io;
 
 use turmoil::net::TcpListener;
 
+pub use self::restore::TopicRestore;
 use crate::cluster::Node;
 use crate::log::UnsafeRemoval;
 use crate::server;

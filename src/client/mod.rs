@@ -53,6 +53,7 @@ mod logs;
 mod mixed_clusters;
 mod record_fingerprint;
 mod records;
+mod restore;
 pub(crate) mod schema_registry;
 mod servers;
 mod status;

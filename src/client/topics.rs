@@ -146,7 +146,17 @@ impl Client {
 
     /// A client of the topic's first log, whose id stands for the topic.
     async fn bound_to_topic(&self, name: &LogName) -> Result<Client, ClientError> {
-        let first = &self.describe_topic(name).await?.logs[0];
+        let topic = match self.describe_topic(name).await {
+            // Only the list has a topic that is being restored.
+            Err(error) if error.code() == "topic_restoring" => self
+                .list_topics()
+                .await?
+                .into_iter()
+                .find(|topic| topic.name == *name)
+                .ok_or(error)?,
+            described => described?,
+        };
+        let first = &topic.logs[0];
         Ok(self.log_with_id(&first.name, first.id))
     }
 

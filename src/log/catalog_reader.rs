@@ -129,7 +129,7 @@ impl CatalogReader {
         let found = self.file.folder.list()?;
         let catalog = self.load()?;
         let known: BTreeSet<LogId> =
-            catalog.logs().map(|log| log.id).chain(catalog.deleted()).collect();
+            catalog.stored_logs().map(|log| log.id).chain(catalog.deleted()).collect();
         Ok(found.into_iter().filter(|(id, _)| !known.contains(id)).map(|(_, path)| path).collect())
     }
 

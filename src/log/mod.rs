@@ -23,7 +23,7 @@
 //! ```
 //!
 //! `log.rs`, `reader.rs`, `log_set.rs`, `catalog_reader.rs`, `backup.rs`, `receiver.rs`, `open_logs.rs`, `producers`,
-//! `settling.rs`, `member.rs` and `replica.rs` put them together.
+//! `settling.rs`, `restore`, `member.rs` and `replica.rs` put them together.
 //!
 //! Invariants
 //! - Offsets are dense: a log holds every offset from its lowest up to its next one, unless compaction has removed it.
@@ -55,6 +55,7 @@ mod reader;
 mod reading;
 mod receiver;
 pub(crate) mod replica;
+pub(crate) mod restore;
 mod segments;
 mod settling;
 #[cfg(test)]
@@ -135,6 +136,7 @@ pub use log_set::LogSet;
 pub use packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, PackOptions, PackProgress, Packed};
 pub(crate) use packing::{
     control::PassControl,
+    merge::MAX_SMALL_SEGMENTS,
     options::{MAX_ACTIVE_BYTES, early_seal_bytes},
 };
 pub use reader::LogReader;
@@ -145,7 +147,7 @@ pub use reading::frames::Frames;
 pub use reading::pack_status::PackStatus;
 pub use reading::scan::Scan;
 pub(crate) use reading::scan::ScanItem;
-pub(crate) use reading::segment_size::{SegmentSize, share};
+pub(crate) use reading::segment_size::SegmentSize;
 pub use reading::view::SegmentInfo;
 pub(crate) use reading::visibility::ReadStop;
 pub use system::fs;

@@ -175,7 +175,7 @@ impl Replica {
     }
 
     pub(crate) fn settings(&self, name: &LogName) -> LogSettings {
-        self.state().catalog.get(name).map(|log| log.settings).unwrap_or_default()
+        self.state().catalog.find_stored(name, None).map(|log| log.settings).unwrap_or_default()
     }
 
     /// The last entry that was applied.

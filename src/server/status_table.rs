@@ -100,6 +100,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::BadTopicName { .. }
         | CatalogError::BadPartitions { .. }
         | CatalogError::BadGroup { .. }
+        | CatalogError::BadRestore { .. }
         | CatalogError::Transaction(
             TransactionError::BadId
             | TransactionError::BadTimeout { .. }
@@ -125,6 +126,8 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TooManyLogs { .. }
         | CatalogError::TooManyPartitions { .. }
         | CatalogError::TopicHasHole { .. }
+        | CatalogError::TopicRestoring { .. }
+        | CatalogError::BeyondRetention { .. }
         | CatalogError::PartitionerMismatch { .. }
         | CatalogError::GroupActive { .. }
         | CatalogError::Transaction(_)

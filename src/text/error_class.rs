@@ -53,6 +53,8 @@ impl ErrorClass {
             | "partitioner_mismatch"
             | "topic_exists"
             | "topic_has_hole"
+            | "topic_restoring"
+            | "beyond_retention"
             | "too_many_partitions"
             | "catalog_full"
             | "no_such_cursor"

@@ -13,6 +13,7 @@ use tonic_prost::{ProstDecoder, ProstEncoder};
 
 use super::status::with_code;
 use super::{extended, v1};
+use crate::log::MAX_PARTITIONS;
 use crate::text::json_record::MAX_DOCUMENT_RECORDS as MAX_RECORDS;
 
 /// The most headers of all records of a request together.
@@ -80,6 +81,22 @@ pub(crate) trait MessageLimits {
 impl MessageLimits for v1::ProduceRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
         check_headers(message, "record_too_large", "put the contents of the headers into its value")
+    }
+}
+
+impl MessageLimits for v1::RestoreRequest {
+    fn check(message: &[u8]) -> Result<(), Status> {
+        let n_logs = RecordCount::decode(message).map_err(malformed)?.records.len();
+        if n_logs > MAX_PARTITIONS as usize {
+            let text = format!("{n_logs} partitions are more than {MAX_PARTITIONS}");
+            return Err(with_code(
+                Code::InvalidArgument,
+                "bad_restore",
+                &text,
+                "restore fewer topics at a time",
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -252,6 +269,9 @@ impl MessageLimits for v1::ResetGroupOffsetsRequest {}
 impl MessageLimits for v1::DeleteGroupOffsetsRequest {}
 impl MessageLimits for v1::ListTransactionsRequest {}
 impl MessageLimits for v1::ListTransactionsResponse {}
+impl MessageLimits for v1::BeginRestoreResponse {}
+impl MessageLimits for v1::RestoreChunk {}
+impl MessageLimits for v1::RestoreResponse {}
 impl MessageLimits for v1::AbortTransactionRequest {}
 impl MessageLimits for v1::AbortTransactionResponse {}
 impl MessageLimits for v1::GetRollbackRequest {}

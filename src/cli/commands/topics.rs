@@ -1,7 +1,10 @@
 //! `proglog topics`: lists, describes, creates, configures and deletes topics, in a directory or on a server.
+//! `restore` brings topics from a directory into a server.
 
 mod args;
 mod report;
+#[cfg(feature = "program")]
+mod restore;
 
 use std::cmp::Reverse;
 use std::io::Write;
@@ -36,6 +39,8 @@ pub(crate) fn run(
             topics.sort_by_cached_key(|topic| Reverse(sort_key(topic, *sort)));
             report::print_list(&topics, context, out)?;
         }
+        #[cfg(feature = "program")]
+        TopicsCommand::Restore(args) => restore::run(args, context, out)?,
         TopicsCommand::Describe { name, .. } => {
             report::describe(&target.topic(name)?, context, out)?
         }

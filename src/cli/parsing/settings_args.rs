@@ -51,17 +51,17 @@ pub(crate) struct SettingsArgs {
 
 /// `None` follows the writer's flag.
 #[derive(Clone, Copy, Debug)]
-struct Setting(Option<u64>);
+pub(crate) struct Setting(pub(crate) Option<u64>);
 
 fn setting(text: &str, parse: fn(&str) -> Result<u64, String>) -> Result<Setting, String> {
     (text != "default").then(|| parse(text)).transpose().map(Setting)
 }
 
-fn age(text: &str) -> Result<Setting, String> {
+pub(crate) fn age(text: &str) -> Result<Setting, String> {
     setting(text, |text| parse_retain_age(text).map(LogSettings::age_to_ms))
 }
 
-fn retained_bytes(text: &str) -> Result<Setting, String> {
+pub(crate) fn retained_bytes(text: &str) -> Result<Setting, String> {
     setting(text, parse_retain_bytes)
 }
 

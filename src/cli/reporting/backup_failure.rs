@@ -87,7 +87,7 @@ fn hint(error: &BackupError) -> Option<String> {
         #[cfg(feature = "program")]
         BackupError::Kafka(error) => kafka_hint(error)?,
         BackupError::NothingPermitted => "ask the server's administrator for the permission `consume`".into(),
-        BackupError::Unlisted { .. } => "ask for the permission `consume` on it, or leave it out with --exclude".into(),
+        BackupError::Unlisted { .. } => "ask for the permission `consume` on it, or leave it out with --exclude; if it is being restored, wait for that".into(),
         BackupError::BackupOfKafka { .. } => "continue it with --kafka, or name another directory as DEST".into(),
         BackupError::DirectoryOfServer { .. } => "name another directory as DEST".into(),
         BackupError::Mismatch { .. } => NEW_BACKUP.into(),

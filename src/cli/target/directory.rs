@@ -38,7 +38,7 @@ impl Directory {
         Directory { catalog: reader.into(), undeleted, ..Directory::new(root) }
     }
 
-    pub(super) fn catalog(&self) -> Result<&CatalogReader, LogError> {
+    pub(crate) fn catalog(&self) -> Result<&CatalogReader, LogError> {
         match self.catalog.get() {
             Some(catalog) => Ok(catalog),
             None => CatalogReader::open(&self.root).map(|new| self.catalog.get_or_init(|| new)),

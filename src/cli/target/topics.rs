@@ -32,7 +32,18 @@ impl Target {
                 listed => return listed,
             }
         }
-        Ok(TopicSummary::group(self.summaries()?))
+        let mut logs = self.summaries()?;
+        match self {
+            Target::Directory(dir) => {
+                let catalog = dir.catalog()?.load()?;
+                logs.extend(
+                    catalog.staged_logs().map(|log| dir.summary(&catalog, log).into_staged()),
+                );
+            }
+            #[cfg(feature = "program")]
+            Target::Server(_) => {}
+        }
+        Ok(TopicSummary::group(logs))
     }
 
     /// A topic with the offsets that its logs have now. There is at least one log.
@@ -170,7 +181,9 @@ impl Directory {
         action: TopicAction,
         max_logs: u64,
     ) -> Result<(), Failure> {
-        if !matches!(action, TopicAction::Create { .. }) {
+        if !matches!(action, TopicAction::Create { .. })
+            && !self.catalog()?.load()?.is_restoring(name)
+        {
             // Locking would create a directory that doesn't exist.
             self.logs_of_topic(name)?;
         }

@@ -115,7 +115,7 @@ impl StoppedServer {
     ) -> Result<StoppedServer, LogError> {
         let server = StoppedServer::inspect(dir)?;
         let logs = CatalogReader::open(dir)?;
-        for entry in logs.load()?.logs() {
+        for entry in logs.load()?.stored_logs() {
             let findings = log::verify(&logs.path_of(entry), progress)?.findings;
             if let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) {
                 let finding = format!("offset {}: {}", damage.offset, damage.message);

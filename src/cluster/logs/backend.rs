@@ -14,6 +14,7 @@ use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
+use crate::log::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
     TransactionChange,
@@ -102,6 +103,10 @@ impl Backend for Frontend {
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
         Box::pin(self.submit_change(Request::Change(change)))
+    }
+
+    fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
+        Box::pin(async { self.submit_change(Request::Restore(step)).await.map(drop) })
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {

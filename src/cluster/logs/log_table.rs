@@ -202,6 +202,10 @@ impl ServedLog for NodeLog<'_> {
         self.table.replica().with_log(&self.log, |log| Ok(log.segment_sizes()))
     }
 
+    fn pass_limit(&self) -> Offset {
+        self.table.replica().pass_limit(&self.log)
+    }
+
     fn prepare_pass(
         &self,
         options: &PackOptions,

@@ -5,11 +5,13 @@
 //!
 //! - `changes`, `transactions`: the requests that change the catalog
 //! - `removal`: truncation and eviction
+//! - `restore`: the steps of `topics restore`
 //! - `protocols`: what has to wait until all members are upgraded
 
 mod changes;
 mod protocols;
 mod removal;
+mod restore;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -131,6 +133,7 @@ impl Decider {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
             Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
+            Request::Restore(step) => self.restore(step).map(|()| Outcome::Changed(Vec::new())),
             Request::Evict { term, .. }
             | Request::AsLeader { term, .. }
             | Request::Transaction { term: Some(term), .. }

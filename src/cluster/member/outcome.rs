@@ -107,6 +107,8 @@ pub(crate) fn to_rejection(rejection: &ServiceError) -> peers::Rejection {
                 | CatalogError::LogReplaced { name }
                 | CatalogError::NoSuchTopic { name }
                 | CatalogError::TopicExists { name }
+                | CatalogError::TopicRestoring { name }
+                | CatalogError::BadRestore { reason: name }
                 | CatalogError::TopicHasHole { name, .. }
                 | CatalogError::NoSuchCursor { name }
                 | CatalogError::NoSuchGroup { name }
@@ -195,6 +197,8 @@ pub(crate) fn from_rejection(rejection: peers::Rejection) -> ServiceError {
         "too_many_logs" => CatalogError::TooManyLogs { max: number }.into(),
         "no_such_topic" => CatalogError::NoSuchTopic { name }.into(),
         "topic_exists" => CatalogError::TopicExists { name }.into(),
+        "topic_restoring" => CatalogError::TopicRestoring { name }.into(),
+        "bad_restore" => CatalogError::BadRestore { reason: name }.into(),
         "topic_has_hole" => CatalogError::TopicHasHole { name, partition: small(number) }.into(),
         "bad_partitions" => {
             let named = |name| small(numbers.get(name).copied().unwrap_or_default());
@@ -258,6 +262,8 @@ mod tests {
             CatalogError::TooManyLogs { max: 4 }.into(),
             CatalogError::NoSuchTopic { name: name() }.into(),
             CatalogError::TopicExists { name: name() }.into(),
+            CatalogError::TopicRestoring { name: name() }.into(),
+            CatalogError::BadRestore { reason: name() }.into(),
             CatalogError::TopicHasHole { name: name(), partition: 2 }.into(),
             CatalogError::BadPartitions { requested: 1, min: 2, max: 3 }.into(),
             CatalogError::TooManyPartitions { requested: 3, free: 2 }.into(),

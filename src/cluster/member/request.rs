@@ -2,17 +2,19 @@
 
 use crate::cluster::peers::protocol::{
     COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
-    WAL_PROTOCOL,
+    WAL_PROTOCOL, protocol_of,
 };
 use crate::log::producers::Claim;
+use crate::log::restore::RestoreStep;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
-    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, TopicAction, TopicChange,
-    TransactionChange,
+    Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, StoredFeature, TopicAction,
+    TopicChange, TransactionChange,
 };
 use crate::service::{Append, Batch, LogRef, NewRecord, Producer, Records};
 use crate::wire::peers::catalog_change::Kind;
 use crate::wire::peers::{self, cursor_update};
+use crate::wire::v1;
 
 #[derive(Debug)]
 pub(crate) enum Request {
@@ -22,6 +24,7 @@ pub(crate) enum Request {
     },
     Change(Change),
     Topic(TopicChange),
+    Restore(RestoreStep),
     /// A change by a Kafka coordinator, which counts only in its term. It is never forwarded.
     AsLeader {
         term: u64,
@@ -56,8 +59,11 @@ pub(crate) enum Request {
 }
 
 impl Request {
-    /// The expected offset of a conditional append.
+    /// The expected offset of a conditional append, or of a chunk.
     pub(crate) fn expected_offset(&self) -> Option<Offset> {
+        if let Request::Restore(RestoreStep::Append(.., chunk)) = self {
+            return Some(chunk.head().start);
+        }
         let Request::Append { append, .. } = self else { return None };
         let Records::Plain(batch) = &append.records else { return None };
         batch.expected_offset
@@ -72,6 +78,7 @@ impl Request {
                 TRANSACTIONS_PROTOCOL
             }
             Request::Transaction { .. } => TRANSACTIONS_PROTOCOL,
+            Request::Restore(_) => protocol_of(StoredFeature::STAGED_LOGS.since),
             Request::Append { log, append }
                 if log.0.is_default()
                     && append.producer.is_none_or(|(claim, _)| Producer { claim }.is_key()) =>
@@ -128,6 +135,7 @@ impl Request {
             Request::Topic(change) => {
                 peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
             }
+            Request::Restore(step) => from_restore(step),
             Request::Transaction {
                 term: None,
                 id,
@@ -149,6 +157,15 @@ impl Request {
         if let Some(change) = message.change {
             return to_change(change).map(Request::Change);
         }
+        if let Some(request) = message.begin_restore {
+            return Some(Request::Restore(RestoreStep::Begin(request.parse().ok()?)));
+        }
+        if let Some(chunk) = message.chunk {
+            return chunk.parse().ok().map(Request::Restore);
+        }
+        if let Some(request) = message.publish_restore {
+            return Some(Request::Restore(RestoreStep::Publish(request.parse().ok()?)));
+        }
         if let Some(change) = message.topic {
             return to_topic(&change).map(Request::Topic);
         }
@@ -168,6 +185,19 @@ impl Request {
         append.record_limit = message.record_limit;
         Some(Request::Append { log: to_log(message.log)?, append })
     }
+}
+
+fn from_restore(step: &RestoreStep) -> peers::Proposal {
+    let mut message = peers::Proposal::default();
+    match step {
+        RestoreStep::Begin(logs) => message.begin_restore = Some(v1::RestoreRequest::of(logs)),
+        RestoreStep::Append(name, id, chunk) => {
+            message.chunk =
+                Some(v1::RestoreChunk::of(name, *id, chunk.head(), chunk.frames().to_vec()));
+        }
+        RestoreStep::Publish(logs) => message.publish_restore = Some(v1::RestoreRequest::of(logs)),
+    }
+    message
 }
 
 fn to_producer(message: &peers::Producer) -> Option<Producer> {
@@ -216,6 +246,8 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         Change::Group(group, change) => from_group_change(group, change)?,
         Change::Define { .. }
         | Change::Forget(_)
+        | Change::Stage(_)
+        | Change::Publish(_)
         | Change::SetGroup(..)
         | Change::All(_)
         | Change::Transaction(..)

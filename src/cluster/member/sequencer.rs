@@ -28,6 +28,7 @@ use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::replica::Growth;
+use crate::log::restore::RestoreStep;
 use crate::log::{Change, GroupChange, TransactionChange};
 use crate::service::{Records, ServiceError};
 
@@ -171,7 +172,11 @@ impl Sequencer {
                 note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64
             }
             // A topic may have thousands of logs, so it gets a round of its own.
-            Request::Topic(_) => SHARED_BYTES,
+            Request::Topic(_)
+            | Request::Restore(RestoreStep::Begin(_) | RestoreStep::Publish(_)) => SHARED_BYTES,
+            Request::Restore(RestoreStep::Append(.., chunk)) => {
+                FRAME_BYTES + chunk.frames().len() as u64
+            }
             Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
                 BARE_CURSOR_BYTES * offsets.len() as u64
             }
@@ -195,6 +200,7 @@ impl Sequencer {
         let needs_space = match request {
             Request::Append { .. } | Request::Change(Change::Create { .. }) => true,
             Request::Topic(change) => change.n_partitions().is_some(),
+            Request::Restore(step) => !matches!(step, RestoreStep::Publish(_)),
             _ => false,
         };
         if needs_space && let Some(rejection) = self.disk.rejection_as_leader() {
@@ -293,7 +299,12 @@ impl Rounds {
 
     async fn gather(&mut self, mut proposal: Proposal, disk: &Arc<Disk>) {
         let growth = match *proposal.request {
-            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, ..Growth::default() },
+            Request::Restore(RestoreStep::Begin(ref logs)) => {
+                Growth { n_logs: logs.len() as u64, ..Growth::default() }
+            }
+            Request::Append { .. } | Request::Restore(RestoreStep::Append(..)) => {
+                Growth { frame_bytes: proposal.n_bytes, ..Growth::default() }
+            }
             Request::Change(Change::Create { .. }) => Growth { n_logs: 1, ..Growth::default() },
             Request::Topic(ref change) => {
                 let catalog = self.consensus.replica().whole_catalog();

@@ -97,7 +97,7 @@ impl Member {
         let lacks = |id: LogId| replica.lacks(id, snapshot.logs[&id].extent);
         let needs_copy =
             |log: &&LogEntry| replica.needs_copy(log.id, snapshot.logs[&log.id].extent);
-        let lacking = Vec::from_iter(snapshot.catalog.logs().filter(needs_copy));
+        let lacking = Vec::from_iter(snapshot.catalog.stored_logs().filter(needs_copy));
         self.receiving.begin(&snapshot, lacking.iter().map(|log| n_records(lacks(log.id))).sum());
         self.disk.release_entries(u64::MAX);
 

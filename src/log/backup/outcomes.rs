@@ -94,6 +94,11 @@ impl SourceOutcomes {
         self.outcomes.complete_from()
     }
 
+    /// The fate of a record with this number according to the catalog, even if the log's file is newer.
+    pub(in crate::log) fn fate_in_cut(&self, number: u64) -> Fate {
+        if is_decided(&self.cut, number) { self.outcomes.fate(number) } else { Fate::Undecided }
+    }
+
     /// Whether a record with this number is certain to be committed.
     pub(crate) fn is_committed(&self, number: u64) -> bool {
         self.outcomes.fate(number) == Fate::Committed

@@ -9,6 +9,7 @@ use std::ops::Range;
 use rpds::RedBlackTreeMapSync;
 
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::reading::segment_size::share;
 use crate::log::types::{LogId, Offset};
 
 /// The state of one log before its packs had counts.
@@ -19,6 +20,18 @@ pub(crate) struct Baseline {
     pub(crate) n_bytes: u64,
     /// The log's size limit, if that may have been set for an older version, and hasn't been lowered or removed since.
     pub(crate) legacy_limit: Option<u64>,
+}
+
+impl Baseline {
+    /// What the records at `offsets` count instead of `count`. The allowed total is spread evenly over the baseline's
+    /// offsets, so that the removal of one segment changes no other count.
+    pub(crate) fn lower(&self, offsets: &Range<Offset>, count: u64, floor_bytes: u64) -> u64 {
+        let Baseline { offsets: ref old, n_bytes, legacy_limit } = *self;
+        let allowed_bytes = if legacy_limit.is_some() { n_bytes.min(floor_bytes) } else { n_bytes };
+        let n_old = offsets.end.min(old.end).since(offsets.start.max(old.start));
+        let old_bytes = share(count, n_old, offsets.end.since(offsets.start));
+        count - old_bytes.saturating_sub(share(allowed_bytes, n_old, old.end.since(old.start)))
+    }
 }
 
 /// The baselines of a directory's logs. Cheap to clone.

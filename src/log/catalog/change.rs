@@ -7,6 +7,7 @@ use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::cursor::{Cursor, CursorUpdate, Expected};
 use super::definition::{Definition, DefinitionChange};
+use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::{LogSettings, SettingsChange};
 use super::transaction::{TransactionChange, TransactionState};
@@ -37,6 +38,10 @@ pub(crate) enum Change {
         name: LogName,
         id: LogId,
     },
+    /// Creates a staged log, which has no cursors yet.
+    Stage(Box<LogEntry>),
+    /// Publishes all staged logs of some topics, with the cursors of these entries.
+    Publish(Vec<LogEntry>),
     /// Drops the mark of a deleted log whose directory is gone.
     Forget(LogId),
     /// Sets cursors atomically: all or none.
@@ -111,6 +116,9 @@ pub(crate) enum Edit {
     Define(LogName, Definition),
     /// Removes the log with its cursors, and marks its id as deleted.
     Delete(LogName),
+    Stage(Box<LogEntry>),
+    /// Replaces a staged log by this published one.
+    Publish(Box<LogEntry>),
     /// Drops the mark of a deleted log.
     Forget(LogId),
     SetCursor(LogName, Cursor),
@@ -139,6 +147,8 @@ impl Edit {
             | Edit::DeleteRecords(log, _) => Some(log),
             Edit::Create(..)
             | Edit::Forget(_)
+            | Edit::Stage(_)
+            | Edit::Publish(_)
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
             | Edit::MarkStoredBatches
@@ -191,6 +201,8 @@ impl Change {
                 reject_default(name, "the default log can't be deleted, only truncated")
             }
             Change::Forget(_)
+            | Change::Stage(_)
+            | Change::Publish(_)
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
             | Change::MarkStoredBatches

@@ -109,6 +109,7 @@ impl Checkpoint {
             message.number(14, self.catalog.had_foreign_cursors.into());
             message.number(15, self.catalog.has_stored_batches.into());
             codec::write_baselines(message, 16, &self.catalog);
+            codec::write_staged(message, 17, &self.catalog);
         })
     }
 
@@ -151,13 +152,8 @@ fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, StoredLog), Decod
 fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
     let catalog = codec::catalog_of(codec::read_logs(message)?, Vec::new())?;
     let logs = repeated(message, 4, read_log)?;
-    let mut ids = Vec::from_iter(catalog.logs().map(|log| log.id));
-    ids.sort_unstable();
-    if !logs.iter().map(|(id, _)| *id).eq(ids) {
-        return Err(MALFORMED);
-    }
-    Ok(Checkpoint {
-        logs: logs.into_iter().collect(),
+    let checkpoint = Checkpoint {
+        logs: logs.iter().copied().collect(),
         last: message.message(5, read_id)?,
         membership: message.message(6, |message| {
             Ok((read_id(message)?, message.bytes(3)?.ok_or(MALFORMED)?.to_vec()))
@@ -173,7 +169,10 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
             catalog.has_stored_batches = message.flag(15)?;
             catalog.baselines = message.message(16, Baselines::read)?;
-            Arc::new(catalog)
+            Arc::new(codec::read_staged(message, 17, catalog)?)
         },
-    })
+    };
+    let mut ids = Vec::from_iter(checkpoint.catalog.stored_logs().map(|log| log.id));
+    ids.sort_unstable();
+    if logs.iter().map(|(id, _)| *id).eq(ids) { Ok(checkpoint) } else { Err(MALFORMED) }
 }

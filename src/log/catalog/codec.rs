@@ -53,6 +53,9 @@ const HAS_BATCHES_FIELD: u8 = 12;
 /// The field with the baselines, which also says that packs may have counts.
 const BASELINES_FIELD: u8 = 13;
 
+/// The field with the staged logs, which also says that there have been some.
+const STAGED_FIELD: u8 = 14;
+
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
 
@@ -95,6 +98,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
         message.number(HAS_BATCHES_FIELD, catalog.has_stored_batches.into());
         write_baselines(message, BASELINES_FIELD, catalog);
+        write_staged(message, STAGED_FIELD, catalog);
     })
 }
 
@@ -102,6 +106,34 @@ pub(super) fn write_baselines(message: &mut MessageWriter, field: u8, catalog: &
     if let Some(baselines) = &catalog.baselines {
         message.bytes(field, &baselines.encode());
     }
+}
+
+pub(super) fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
+    if catalog.had_staged_logs {
+        message.message(field, |message| {
+            for log in catalog.staged_logs() {
+                message.message(3, |message| write_log(message, log));
+            }
+        });
+    }
+}
+
+/// Adds the staged logs in a field to the catalog.
+pub(super) fn read_staged(
+    message: &mut MessageReader<'_>,
+    field: u8,
+    mut catalog: Catalog,
+) -> Result<Catalog, DecodeError> {
+    let Some(logs) = message.message(field, read_logs)? else { return Ok(catalog) };
+    let deleted = BTreeSet::from_iter(catalog.deleted());
+    let is_valid = logs.is_sorted_by(|one, next| one.name < next.name)
+        && logs.iter().all(|log| catalog.get(&log.name).is_err() && !deleted.contains(&log.id));
+    if !is_valid {
+        return Err(MALFORMED);
+    }
+    catalog.had_staged_logs = true;
+    logs.into_iter().for_each(|log| catalog.put_staged(log));
+    Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
 }
 
 pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -172,26 +204,28 @@ pub(super) fn read_groups(
 
 pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
     for log in catalog.logs() {
-        message.message(3, |message| {
-            message.fixed_64(1, log.id.0);
-            message.bytes(2, log.name.as_str().as_bytes());
-            write_settings_around(message, &log.settings, |message| {
-                for cursor in log.cursors() {
-                    message.message(CURSORS_FIELD, |message| write_cursor(message, cursor));
-                }
-            });
-            if !log.definition.is_empty() {
-                message.message(DEFINITION_FIELD, |it| write_definition(it, &log.definition));
-            }
-            if !log.numbers.is_unused() {
-                message.message(NUMBERS_FIELD, |message| write_numbers(message, &log.numbers));
-            }
-            if log.eviction != Eviction::default() {
-                message.message(EVICTION_FIELD, |message| log.eviction.write(message));
-            }
-            message.number(DELETED_FIELD, log.deleted_to.0);
-        });
+        message.message(3, |message| write_log(message, log));
     }
+}
+
+pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
+    message.fixed_64(1, log.id.0);
+    message.bytes(2, log.name.as_str().as_bytes());
+    write_settings_around(message, &log.settings, |message| {
+        for cursor in log.cursors() {
+            message.message(CURSORS_FIELD, |message| write_cursor(message, cursor));
+        }
+    });
+    if !log.definition.is_empty() {
+        message.message(DEFINITION_FIELD, |it| write_definition(it, &log.definition));
+    }
+    if !log.numbers.is_unused() {
+        message.message(NUMBERS_FIELD, |message| write_numbers(message, &log.numbers));
+    }
+    if log.eviction != Eviction::default() {
+        message.message(EVICTION_FIELD, |message| log.eviction.write(message));
+    }
+    message.number(DELETED_FIELD, log.deleted_to.0);
 }
 
 pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: &Definition) {
@@ -261,7 +295,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
         catalog.has_stored_batches = message.flag(HAS_BATCHES_FIELD)?;
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
-        Ok(catalog)
+        read_staged(message, STAGED_FIELD, catalog)
     })
 }
 
@@ -275,29 +309,31 @@ pub(super) fn catalog_of(logs: Vec<LogEntry>, deleted: Vec<LogId>) -> Result<Cat
 /// A log that is also marked as deleted, or shares its id with one that is deleted later, would lose its directory.
 pub(super) fn has_distinct_ids(catalog: &Catalog) -> bool {
     let mut seen = BTreeSet::new();
-    catalog.logs().map(|log| log.id).chain(catalog.deleted()).all(|id| seen.insert(id))
+    catalog.stored_logs().map(|log| log.id).chain(catalog.deleted()).all(|id| seen.insert(id))
 }
 
 pub(super) fn read_logs(message: &mut MessageReader<'_>) -> Result<Vec<LogEntry>, DecodeError> {
-    repeated(message, 3, |message| {
-        let id = LogId(message.fixed_64(1)?);
-        let name = read_name(message)?;
-        let (settings, cursors) =
-            read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
-        let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
-        let numbers = message.message(NUMBERS_FIELD, read_numbers)?;
-        let eviction = message.message(EVICTION_FIELD, Eviction::read)?;
-        let is_valid = name.is_default() == (id == LogId::default())
-            && eviction != Some(Eviction::default())
-            && numbers.as_ref().is_none_or(|numbers| !numbers.is_unused())
-            && cursors.is_sorted_by(|one, next| one.name < next.name);
-        let mut log = LogEntry::new(name, id, settings).with_definition(definition);
-        log.numbers = numbers.unwrap_or_default();
-        let mut log = log.with_cursors(cursors);
-        log.eviction = eviction.unwrap_or_default();
-        log.deleted_to = Offset(message.number(DELETED_FIELD)?);
-        is_valid.then_some(log).ok_or(MALFORMED)
-    })
+    repeated(message, 3, read_log)
+}
+
+pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEntry, DecodeError> {
+    let id = LogId(message.fixed_64(1)?);
+    let name = read_name(message)?;
+    let (settings, cursors) =
+        read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
+    let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
+    let numbers = message.message(NUMBERS_FIELD, read_numbers)?;
+    let eviction = message.message(EVICTION_FIELD, Eviction::read)?;
+    let is_valid = name.is_default() == (id == LogId::default())
+        && eviction != Some(Eviction::default())
+        && numbers.as_ref().is_none_or(|numbers| !numbers.is_unused())
+        && cursors.is_sorted_by(|one, next| one.name < next.name);
+    let mut log = LogEntry::new(name, id, settings).with_definition(definition);
+    log.numbers = numbers.unwrap_or_default();
+    let mut log = log.with_cursors(cursors);
+    log.eviction = eviction.unwrap_or_default();
+    log.deleted_to = Offset(message.number(DELETED_FIELD)?);
+    is_valid.then_some(log).ok_or(MALFORMED)
 }
 
 pub(in crate::log) fn read_settings(

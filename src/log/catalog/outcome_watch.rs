@@ -110,7 +110,8 @@ impl Listed {
     /// `None` if no readable catalog lists the log.
     fn entry(&self) -> Result<Option<LogEntry>, LogError> {
         let Some(catalog) = self.catalog.load()? else { return Ok(None) };
-        let by_name = self.name.as_ref().and_then(|name| catalog.find(name, Some(self.id)).ok());
+        let by_name =
+            self.name.as_ref().and_then(|name| catalog.find_stored(name, Some(self.id)).ok());
         Ok(by_name.or_else(|| catalog.logs().find(|log| log.id == self.id)).cloned())
     }
 }

@@ -76,12 +76,19 @@ impl StoredFeature {
         obstacle: "a group has members with group.protocol=consumer, which have to stop first",
     };
 
+    pub(crate) const STAGED_LOGS: StoredFeature = StoredFeature {
+        since: Release::V0_1_5,
+        is_used: |catalog| catalog.had_staged_logs,
+        obstacle: "`topics restore` has been used",
+    };
+
     const ALL: &[StoredFeature] = &[
         StoredFeature::EXACT_LOG_START,
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
         StoredFeature::COUNTS,
         StoredFeature::CONSUMER_PROTOCOL,
+        StoredFeature::STAGED_LOGS,
     ];
 }
 

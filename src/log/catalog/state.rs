@@ -5,6 +5,7 @@
 mod bucket;
 mod groups;
 mod marks;
+mod staging;
 mod transaction_rules;
 mod transaction_table;
 mod transactions;
@@ -58,6 +59,10 @@ pub struct Catalog {
     pub(crate) has_stored_batches: bool,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
+    /// Whether any log has ever been staged. A WAL may still have it after it is gone from here.
+    pub(crate) had_staged_logs: bool,
+    /// The logs of the topics that are being restored; see `staging`.
+    staged: RedBlackTreeMapSync<LogName, LogEntry>,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,
     /// For each name of a cursor, the logs that have one.
@@ -93,6 +98,8 @@ impl Catalog {
             had_foreign_cursors: false,
             has_stored_batches: false,
             baselines: None,
+            had_staged_logs: false,
+            staged: RedBlackTreeMapSync::new_sync(),
             logs: RedBlackTreeMapSync::new_sync(),
             logs_by_cursor: RedBlackTreeMapSync::new_sync(),
             marks: Marks::default(),
@@ -169,7 +176,7 @@ impl Catalog {
         match self.logs.get(name) {
             Some(log) if id.is_none_or(|id| id == log.id) => Ok(log),
             Some(_) => Err(CatalogError::LogReplaced { name: name.to_string() }),
-            None => Err(CatalogError::NoSuchLog { name: name.to_string() }),
+            None => Err(self.why_unlisted(name, id)),
         }
     }
 
@@ -232,8 +239,10 @@ impl Catalog {
                 self.check_size(definition.n_bytes(), old.n_bytes(), max)?;
                 Edit::Define(name.clone(), definition)
             }
+            Change::Stage(log) => self.edit_to_stage(log)?,
+            Change::Publish(logs) => return self.edits_to_publish(logs),
             Change::Delete { name, id } => {
-                self.find(name, Some(*id))?;
+                self.find_stored(name, Some(*id))?;
                 Edit::Delete(name.clone())
             }
             Change::Forget(id) => Edit::Forget(*id),
@@ -290,7 +299,8 @@ impl Catalog {
         if self.logs.contains_key(name) {
             return Err(CatalogError::LogExists { name: name.to_string() });
         }
-        if self.n_named() >= max_logs {
+        self.check_not_restoring(name)?;
+        if self.n_stored() >= max_logs {
             return Err(CatalogError::TooManyLogs { max: max_logs });
         }
         Ok(())
@@ -376,6 +386,7 @@ impl Catalog {
     }
 
     pub(in crate::log) fn remove_log(&mut self, name: &LogName) {
+        self.unstage(name);
         self.unlist_log(name);
         self.leave_transactions(name);
     }
@@ -437,9 +448,14 @@ impl Catalog {
             }
             Edit::Define(log, definition) => self.put_definition(&log, definition),
             Edit::Delete(log) => {
-                let Some(id) = self.logs.get(&log).map(|log| log.id) else { return };
+                let Ok(id) = self.find_stored(&log, None).map(|log| log.id) else { return };
                 self.remove_log(&log);
                 self.mark_deleted(id);
+            }
+            Edit::Stage(log) => self.put_staged(*log),
+            Edit::Publish(log) => {
+                self.unstage(&log.name);
+                self.put_entry(*log);
             }
             Edit::Forget(id) => self.unmark_deleted(id),
             Edit::SetCursor(log, cursor) => self.put_cursor(&log, cursor),

@@ -84,6 +84,18 @@ impl LogSummary {
         }
     }
 
+    /// A staged log in a list of topics. It has no offsets yet, but takes space.
+    pub(crate) fn into_staged(self) -> LogSummary {
+        let problem =
+            "it is hidden until `topics restore` has finished; `topics delete` cancels that";
+        LogSummary {
+            size_bytes: self.size_bytes,
+            n_segments: 0,
+            problem: Some(problem.to_owned()),
+            ..LogSummary::of_new(self.name, self.id, self.settings)
+        }
+    }
+
     /// Lowers `next` to the stable offset, which the segments don't tell.
     pub(crate) fn with_stable_offset(self, stable: Offset) -> LogSummary {
         LogSummary { next: stable.min(self.append_offset), ..self }

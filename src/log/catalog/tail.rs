@@ -23,6 +23,8 @@ use crate::log::types::{LogError, LogId, LogName, Offset};
 const TRANSACTION_FIELD: u8 = 15;
 
 const BASELINES_FIELD: u8 = 16;
+const STAGE_FIELD: u8 = 17;
+const PUBLISH_FIELD: u8 = 18;
 
 const CONTRADICTION: DecodeError = DecodeError::Damage("its items contradict each other");
 
@@ -50,6 +52,8 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
         Edit::MarkStoredBatches => message.number(6, 1),
+        Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
+        Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
         Edit::SetBaselines(baselines) => message.bytes(BASELINES_FIELD, &baselines.encode()),
         Edit::SetCursor(_, cursor) => message.message(7, |it| codec::write_cursor(it, cursor)),
         Edit::DeleteCursor(_, cursor) => message.bytes(8, cursor.as_bytes()),
@@ -78,6 +82,12 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
 }
 
 fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
+    if let Some(log) = message.message(STAGE_FIELD, codec::read_log)? {
+        return Ok(Edit::Stage(Box::new(log)));
+    }
+    if let Some(log) = message.message(PUBLISH_FIELD, codec::read_log)? {
+        return Ok(Edit::Publish(Box::new(log)));
+    }
     let text = |bytes| str::from_utf8(bytes).map_err(|_| MALFORMED);
     let log = message.bytes(2)?.map(text).transpose()?;
     let log = log.map(LogName::new).transpose().map_err(|_| MALFORMED)?;
@@ -194,7 +204,10 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
 /// Stores a result, unless it creates a log that exists, or changes one that doesn't.
 fn put_checked(catalog: &mut Catalog, edit: Edit) -> Result<(), DecodeError> {
     let is_possible = match &edit {
-        Edit::Create(log, ..) => catalog.get(log).is_err(),
+        Edit::Create(log, ..) => catalog.find_stored(log, None).is_err(),
+        Edit::Stage(log) => catalog.find_stored(&log.name, None).is_err(),
+        Edit::Publish(log) => catalog.find_staged(&log.name, log.id).is_ok(),
+        Edit::Delete(log) => catalog.find_stored(log, None).is_ok(),
         _ => edit.existing_log().is_none_or(|log| catalog.get(log).is_ok()),
     };
     if !is_possible {

@@ -44,6 +44,17 @@ pub(crate) enum TopicAction {
     Delete,
 }
 
+impl LogName {
+    /// Rejects a name that no new topic may have.
+    pub(in crate::log) fn check_new_topic(&self) -> Result<(), CatalogError> {
+        if KAFKA_INTERNAL.contains(&self.as_str()) {
+            let reason = "Kafka's tools take it for an internal topic, which proglog doesn't have";
+            return Err(CatalogError::BadTopicName { name: self.to_string(), reason });
+        }
+        self.check_changeable_topic()
+    }
+}
+
 impl TopicChange {
     pub(crate) fn new(topic: &LogName, action: TopicAction) -> TopicChange {
         TopicChange {
@@ -95,6 +106,7 @@ impl Catalog {
         // The catalog sorts by name, which puts `~10` before `~2`.
         logs.sort_by_cached_key(|log| log.name.partition_number());
         if logs.is_empty() {
+            self.check_not_restoring(topic)?;
             return Err(CatalogError::NoSuchTopic { name: topic.to_string() });
         }
         Ok(logs)
@@ -127,12 +139,8 @@ impl Catalog {
             TopicAction::Create { .. } if self.get(topic).is_ok() => {
                 return Err(CatalogError::TopicExists { name: topic.to_string() });
             }
-            TopicAction::Create { .. } if KAFKA_INTERNAL.contains(&topic.as_str()) => {
-                let reason =
-                    "Kafka's tools take it for an internal topic, which proglog doesn't have";
-                return Err(CatalogError::BadTopicName { name: topic.to_string(), reason });
-            }
             TopicAction::Create { n_partitions, settings } => {
+                topic.check_new_topic()?;
                 self.plan_growth(topic, 0..n_partitions, settings, max_logs)?
             }
             TopicAction::Configure { n_partitions, settings } => {
@@ -180,7 +188,12 @@ impl Catalog {
     }
 
     fn logs_to_change(&self, change: &TopicChange) -> Result<Vec<&LogEntry>, CatalogError> {
-        let logs = self.topic(&change.topic)?;
+        let logs = match change.action {
+            TopicAction::Delete if self.is_restoring(&change.topic) => {
+                self.staged_topic(&change.topic)
+            }
+            _ => self.topic(&change.topic)?,
+        };
         if change.id.is_some_and(|id| logs.iter().all(|log| log.id != id)) {
             return Err(CatalogError::LogReplaced { name: change.topic.to_string() });
         }
@@ -207,7 +220,7 @@ impl Catalog {
             let name = topic.to_string();
             return Err(CatalogError::TopicHasHole { name, partition: numbers.start });
         }
-        let free = max_logs.saturating_sub(self.n_named());
+        let free = max_logs.saturating_sub(self.n_stored());
         if numbers.len() as u64 > free {
             return Err(CatalogError::TooManyPartitions { requested: numbers.len() as u32, free });
         }

@@ -3,7 +3,7 @@
 //! Invariant: inputs are removed only once their pack's name is durable, and oldest first. So whoever misses a store
 //! finds the pack in the nearest one before it.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use crate::log::format::compression::CAN_COMPRESS;
@@ -11,7 +11,7 @@ use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
-use crate::log::packing::options::{PackOptions, PackProgress, Packed};
+use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
 use crate::log::packing::{merge, new_start, replacement};
 use crate::log::producers::LogProducers;
@@ -164,18 +164,34 @@ impl Log {
         start: Offset,
         layout: PackLayout,
     ) -> Result<(), LogError> {
-        let _packing = self.packing.lock();
-        loop {
-            let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
-            sealed.pop();
-            sealed.retain(|segment| segment.base >= start);
-            let Some(inputs) = merge::choose(&sealed) else { return Ok(()) };
-            let mut new = merge::write(&self.dir, inputs, layout, unix_micros())?;
-            let pack = new.finish()?;
-            if !self.swap(inputs, &new, &pack)? {
-                return Ok(());
-            }
+        while self.merge_once(start..Offset(u64::MAX), layout)? {}
+        Ok(())
+    }
+
+    /// Merges some of the small packs that a restore has left below an offset, and returns whether there were any.
+    pub(crate) fn merge_chunks(
+        &self,
+        before: Offset,
+        layout: PackLayout,
+    ) -> Result<bool, LogError> {
+        // A log with small segments needs them for its retention.
+        if self.config.segment_bytes < MAX_ACTIVE_BYTES {
+            return Ok(false);
         }
+        // The first segment may be the gap before the log's start, which has to stay removable.
+        self.merge_once(self.view.lowest().next()..before, layout)
+    }
+
+    /// Makes one pack of small sealed segments within a range. Returns `false` if no merge is due.
+    fn merge_once(&self, range: Range<Offset>, layout: PackLayout) -> Result<bool, LogError> {
+        let _packing = self.packing.lock();
+        let mut sealed = Vec::from_iter(self.view.segments().iter().cloned());
+        sealed.pop();
+        sealed.retain(|segment| segment.base >= range.start && segment.next() <= range.end);
+        let Some(inputs) = merge::choose(&sealed) else { return Ok(false) };
+        let mut new = merge::write(&self.dir, inputs, layout, unix_micros())?;
+        let pack = new.finish()?;
+        self.swap(inputs, &new, &pack)
     }
 
     /// Removes exactly the offsets below `start`, by rewriting the segment that holds it.

@@ -8,7 +8,7 @@ use std::thread;
 
 use super::LogSet;
 use crate::locks::Mutex;
-use crate::log::catalog::{Change, TopicChange};
+use crate::log::catalog::{Change, LogEntry, TopicChange};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// Directories are made by several threads, so that their syncs overlap: one for so many logs, up to a limit.
@@ -56,6 +56,15 @@ impl LogSet {
                 new_logs.push(((name, *id), Offset(0)));
                 // Creating and deleting a log in one change leaves only its mark.
                 marks.extend([change.clone(), Change::Delete { name: name.clone(), id: *id }]);
+            } else if let Change::Stage(log) = change {
+                new_logs.push(((&log.name, log.id), Offset(0)));
+                // An earlier restore may still have the name, and a mark needs only the id.
+                let name = LogName::new(&log.id.to_string())?;
+                let unnamed = LogEntry::new(name.clone(), log.id, log.settings);
+                marks.extend([
+                    Change::Stage(Box::new(unnamed)),
+                    Change::Delete { name, id: log.id },
+                ]);
             }
         }
         if !new_logs.is_empty() {

@@ -15,7 +15,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::types::LogError;
 
 /// How many small segments a log may end with.
-const MAX_SMALL_SEGMENTS: usize = 8;
+pub(crate) const MAX_SMALL_SEGMENTS: usize = 8;
 
 /// A merge takes an older segment only if that is at most this many times as large as the newer ones together. So a
 /// record is rewritten only a few times for each such factor by which the log grows.

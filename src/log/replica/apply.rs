@@ -8,10 +8,12 @@ use super::log_files::open_unsynced;
 use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};
-use crate::log::catalog::{Catalog, Extent, LogSettings};
+use crate::log::catalog::{Catalog, Edit, Extent};
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
+use crate::log::log::Log;
 use crate::log::reading::view::SegmentInfo;
+use crate::log::restore::Chunk;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::writing::received::ReceivedBatch;
@@ -140,9 +142,12 @@ impl Replica {
     ) -> Result<(), LogError> {
         let log = match (self.log(id), command) {
             (None, Command::Create(name, settings)) => {
-                return self.create_log(entry, (name.clone(), id), *settings);
+                return self.create_log(entry, name, id, Edit::Create(name.clone(), id, *settings));
             }
-            (Some(log), _) if !matches!(command, Command::Create(..)) => log,
+            (None, Command::Stage(log)) => {
+                return self.create_log(entry, &log.name, id, Edit::Stage(log.clone()));
+            }
+            (Some(log), _) if !command.creates_log() => log,
             _ => {
                 let reason = format!(
                     "it creates log {id} although that log exists, or changes it although it doesn't exist. \
@@ -154,6 +159,9 @@ impl Replica {
         let name = &log.name;
         match command {
             Command::Append(frames) => self.append(&log, entry, frames, source, buffer)?,
+            Command::AppendPack(head, frames) => {
+                self.append_pack(&log, Chunk::new(*head, frames.to_vec())?)?
+            }
             Command::Trim(lowest) => {
                 log.trim(*lowest);
                 self.state().reshaped_before = entry.index + 1;
@@ -175,6 +183,8 @@ impl Replica {
                 state.reshaped_before = entry.index + 1;
             }
             Command::Create(..)
+            | Command::Stage(_)
+            | Command::Publish(_)
             | Command::SetCursor(_)
             | Command::DeleteCursor(_)
             | Command::SetGroup(..)
@@ -209,10 +219,7 @@ impl Replica {
                 producers.note_received(open, &received);
                 Ok(())
             });
-            appended.map_err(|error| match open.permanent_rejection() {
-                Some(_) => self.fail(error),
-                None => error,
-            })?;
+            appended.map_err(|error| self.fail_if_broken(open, error))?;
             let before = log.extent();
             let next = open.next_offset();
             let last_timestamp_us = open.last_timestamp_us().unwrap_or(0);
@@ -223,21 +230,43 @@ impl Replica {
         })
     }
 
+    fn append_pack(&self, log: &Arc<AppliedLog>, chunk: Chunk) -> Result<(), LogError> {
+        let catalog = self.catalog();
+        let layout = catalog.pack_layout(catalog.find_staged(&log.name, log.id)?);
+        let extent = chunk.follow(log.extent(), u64::MAX)?;
+        let n_records = chunk.n_records();
+        self.with_log(log, |open| {
+            open.append_chunk(chunk, layout, u64::MAX)
+                .map_err(|error| self.fail_if_broken(open, error))?;
+            open.commit(extent.next);
+            log.set_extent(extent);
+            self.state().n_appended += n_records;
+            Ok(())
+        })
+    }
+
+    /// Stops the applier if a failed append has left its log unable to resume.
+    fn fail_if_broken(&self, log: &Log, error: LogError) -> LogError {
+        if log.permanent_rejection().is_some() { self.fail(error) } else { error }
+    }
+
+    /// Creates the files of a log, and then stores the `edit` that lists it.
     fn create_log(
         &self,
         entry: EntryId,
-        (name, id): (LogName, LogId),
-        settings: LogSettings,
+        name: &LogName,
+        id: LogId,
+        edit: Edit,
     ) -> Result<(), LogError> {
-        let dir = self.create_dir(&name, id)?;
-        open_unsynced(&dir, self.config_of(&name, Offset(0)))?.close()?;
+        let dir = self.create_dir(name, id)?;
+        open_unsynced(&dir, self.config_of(name, Offset(0)))?.close()?;
         let base_offset = Offset(0);
         let next_offset = Offset(0);
         let first = SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 };
         let budget = &self.producer_budget;
         let log = AppliedLog::new((name.clone(), id), dir, Extent::default(), vec![first], budget);
         let mut state = self.state();
-        state.change(|catalog| catalog.put_log(name, id, settings));
+        state.change(|catalog| catalog.put(edit));
         state.logs.insert(id, log);
         state.reshaped_before = entry.index + 1;
         Ok(())

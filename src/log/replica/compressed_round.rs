@@ -29,9 +29,12 @@ pub(super) struct CompressedRound<'a> {
 /// Compresses an encoded round. Returns `None` if it has to stay as it is, or wouldn't shrink enough.
 pub(crate) fn compress_round(plain: &[u8]) -> Option<Vec<u8>> {
     let round = Round::decode(plain).ok()?;
-    let creates_log = round.commands.iter().any(|(_, it)| matches!(it, Command::Create(..)));
+    let creates_log = round.commands.iter().any(|(_, it)| it.creates_log());
     // Pausing the appends has to be enough before a rollback to a version that can't decompress rounds.
-    let appends = round.commands.iter().any(|(_, it)| matches!(it, Command::Append(_)));
+    let appends = round
+        .commands
+        .iter()
+        .any(|(_, it)| matches!(it, Command::Append(_) | Command::AppendPack(..)));
     if creates_log || !appends || plain.len() > MAX_PLAIN_BYTES {
         return None;
     }

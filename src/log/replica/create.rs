@@ -72,7 +72,7 @@ impl Replica {
         reader.settle_backup()?;
         let catalog = reader.load()?;
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
-        for entry in catalog.logs().filter(|entry| !entry.name.is_default()) {
+        for entry in catalog.stored_logs().filter(|entry| !entry.name.is_default()) {
             let dir = existing_dir(&folder, entry)?;
             logs.insert(
                 entry.id,

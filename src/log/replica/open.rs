@@ -44,7 +44,7 @@ pub(super) fn check(
     let checkpoint = Checkpoint::load(&RaftDir::of(root))?;
     let folder = LogsFolder::of(root);
     checks::check_wal(root, &checkpoint)?;
-    let segments = checkpoint.catalog.logs().map(|log| {
+    let segments = checkpoint.catalog.stored_logs().map(|log| {
         let dir = folder.log_dir(&log.name, log.id);
         let dir = replacement::find(&dir, &checkpoint)?.unwrap_or(dir);
         Ok((log.id, checks::check_log(root, &dir, &checkpoint.logs[&log.id])?))
@@ -115,7 +115,7 @@ impl Replica {
     ) -> Result<Replica, LogError> {
         let folder = LogsFolder::of(root);
         let budget = ProducerBudget::new(config.dedup_bytes, config.producer_bytes);
-        let logs = BTreeMap::from_iter(checkpoint.catalog.logs().map(|log| {
+        let logs = BTreeMap::from_iter(checkpoint.catalog.stored_logs().map(|log| {
             let dir = folder.log_dir(&log.name, log.id);
             let extent = checkpoint.logs[&log.id].extent;
             let segments = segments.remove(&log.id).unwrap_or_default();
@@ -174,7 +174,7 @@ impl Replica {
         self.finish_replacements()?;
         let checkpoint = self.durable();
         let raft = RaftDir::of(&self.folder.root);
-        for log in checkpoint.catalog.logs() {
+        for log in checkpoint.catalog.stored_logs() {
             roll_back(&self.folder.log_dir(&log.name, log.id), &checkpoint.logs[&log.id])?;
         }
         let found = self.folder.list()?;
@@ -232,7 +232,10 @@ impl Replica {
 impl State {
     /// The state of a checkpoint, whose `logs` have to be closed.
     pub(super) fn at(durable: Arc<Checkpoint>, logs: BTreeMap<LogId, Arc<AppliedLog>>) -> State {
-        durable.catalog.logs().for_each(|entry| logs[&entry.id].follow(None, &entry.numbers));
+        durable
+            .catalog
+            .stored_logs()
+            .for_each(|entry| logs[&entry.id].follow(None, &entry.numbers));
         let mut state = State {
             applied: durable.last,
             last_round: durable.last_round,

@@ -126,7 +126,7 @@ impl Replica {
 
     /// The base offset of the log's last segment in the checkpoint. A pass has to stay below it, because a restart
     /// truncates that segment at a byte position and replays the WAL from there.
-    fn pass_limit(&self, log: &AppliedLog) -> Offset {
+    pub(crate) fn pass_limit(&self, log: &AppliedLog) -> Offset {
         self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.segment)
     }
 

@@ -33,6 +33,9 @@ impl Replica {
     pub(crate) fn logs_to_scan(&self) -> Vec<Arc<AppliedLog>> {
         self.producer_budget.shrink();
         let mut logs = Vec::from_iter(self.state().logs.values().cloned());
+        // Each pack of a restore outdates its log's table, so a staged log would be scanned again and again.
+        let catalog = self.catalog();
+        logs.retain(|log| !catalog.is_restoring(&log.name));
         logs.retain(|log| log.producers.needs_scan(&log.dir, log.extent().next));
         logs
     }

@@ -37,7 +37,7 @@ impl Replica {
     /// staged copies that were never committed.
     pub(super) fn finish_replacements(&self) -> Result<(), LogError> {
         let checkpoint = self.durable();
-        for log in checkpoint.catalog.logs() {
+        for log in checkpoint.catalog.stored_logs() {
             let dir = self.folder.log_dir(&log.name, log.id);
             let Some(staged) = replacement::find(&dir, &checkpoint)? else { continue };
             match rename(&dir, &replacement::beside(&dir, OLD)) {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
-    Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogSettings,
-    TransactionState,
+    Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogEntry,
+    LogSettings, TransactionState,
 };
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
@@ -15,6 +15,7 @@ use crate::log::format::message::{
 };
 use crate::log::format::record::NewRecord;
 use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
+use crate::log::restore::ChunkHead;
 use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::writing::batch::Origin;
@@ -59,6 +60,12 @@ pub(crate) enum Command<'a> {
     MarkStoredBatches,
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
+    /// Creates a staged log.
+    Stage(Box<LogEntry>),
+    /// Replaces a staged log's entry by this published one.
+    Publish(Box<LogEntry>),
+    /// Appends the frames of a chunk to a staged log, as one pack.
+    AppendPack(ChunkHead, Cow<'a, [u8]>),
 }
 
 impl<'a> Round<'a> {
@@ -71,7 +78,8 @@ impl<'a> Round<'a> {
     ) -> Result<LogId, CatalogError> {
         let id = match &edit {
             Edit::Create(_, id, _) | Edit::Forget(id) => *id,
-            _ => catalog.get(edit.existing_log().unwrap_or(&LogName::default()))?.id,
+            Edit::Stage(log) | Edit::Publish(log) => log.id,
+            _ => catalog.find_stored(edit.existing_log().unwrap_or(&LogName::default()), None)?.id,
         };
         let command = match edit {
             Edit::Create(name, _, settings) => Command::Create(name, settings),
@@ -91,6 +99,8 @@ impl<'a> Round<'a> {
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
             Edit::MarkStoredBatches => Command::MarkStoredBatches,
+            Edit::Stage(log) => Command::Stage(log),
+            Edit::Publish(log) => Command::Publish(log),
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
         };
         self.commands.push((id, command));
@@ -134,10 +144,12 @@ impl<'a> Round<'a> {
 impl<'a> Command<'a> {
     /// Whether the command creates, configures, defines or deletes a log.
     pub(super) const fn changes_logs(&self) -> bool {
-        matches!(
-            self,
-            Command::Create(..) | Command::Configure(_) | Command::Define(_) | Command::Delete
-        )
+        self.creates_log()
+            || matches!(self, Command::Configure(_) | Command::Define(_) | Command::Delete)
+    }
+
+    pub(super) const fn creates_log(&self) -> bool {
+        matches!(self, Command::Create(..) | Command::Stage(_))
     }
 
     /// The reverse of [`Round::push_edit`]. `None` for a command that changes more than the catalog.
@@ -153,8 +165,11 @@ impl<'a> Command<'a> {
             Command::MarkStoredBatches => Edit::MarkStoredBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
+            Command::Publish(log) => Edit::Publish(log.clone()),
             Command::Append(_)
             | Command::Trim(_)
+            | Command::Stage(_)
+            | Command::AppendPack(..)
             | Command::Create(..)
             | Command::Configure(_)
             | Command::Define(_)
@@ -204,12 +219,24 @@ impl<'a> Command<'a> {
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::MarkStoredBatches => message.number(16, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
+            Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
+            Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
+            Command::AppendPack(head, frames) => message.message(20, |message| {
+                head.write(message);
+                message.bytes(6, frames);
+            }),
         }
     }
 
     fn read(message: &mut MessageReader<'a>) -> Result<Command<'a>, DecodeError> {
         let create = |message: &mut MessageReader<'a>| {
             Ok(Command::Create(codec::read_name(message)?, codec::read_settings(message)?))
+        };
+        let pack = |message: &mut MessageReader<'a>| {
+            Ok(Command::AppendPack(
+                ChunkHead::read(message)?,
+                message.bytes(6)?.ok_or(MALFORMED)?.into(),
+            ))
         };
         let cursor_name = |name: &[u8]| String::from_utf8(name.to_vec()).map_err(|_| MALFORMED);
         let fields = [
@@ -235,6 +262,9 @@ impl<'a> Command<'a> {
             message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
             message.flag(16)?.then_some(Command::MarkStoredBatches),
             message.message(17, Baselines::read)?.map(Command::SetBaselines),
+            message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
+            message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
+            message.message(20, pack)?,
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {

@@ -225,7 +225,7 @@ impl Replica {
             self.close_log(&old[id], files)?;
         }
         let mut checkpoint = Checkpoint { is_installed: true, ..snapshot.clone() };
-        for entry in snapshot.catalog.logs() {
+        for entry in snapshot.catalog.stored_logs() {
             checkpoint.logs.insert(entry.id, self.complete(snapshot, entry)?);
         }
         self.save(checkpoint)?;
@@ -233,7 +233,7 @@ impl Replica {
         let checkpoint = self.durable();
         self.finish_replacements()?;
         let mut logs = BTreeMap::new();
-        for entry in checkpoint.catalog.logs() {
+        for entry in checkpoint.catalog.stored_logs() {
             let dir = self.folder.log_dir(&entry.name, entry.id);
             let stored = checkpoint.logs[&entry.id];
             roll_back(&dir, &stored)?;

@@ -112,7 +112,8 @@ impl<'a> WalEntry<'a> {
                     growth.frame_bytes += frames.len() as u64;
                     growth.index_bytes += count_compressed(&frames) * ENTRY_BYTES;
                 }
-                Command::Create(..) => growth.n_logs += 1,
+                Command::AppendPack(_, frames) => growth.frame_bytes += frames.len() as u64,
+                Command::Create(..) | Command::Stage(_) => growth.n_logs += 1,
                 _ => {}
             }
         }

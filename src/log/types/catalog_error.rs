@@ -200,6 +200,26 @@ pub enum CatalogError {
     /// A request about a transaction is rejected.
     #[error(transparent)]
     Transaction(#[from] TransactionError),
+    /// The topic can't be used until `topics restore` has finished.
+    #[error("topic `{name}` is being restored")]
+    TopicRestoring {
+        /// The topic's name.
+        name: String,
+    },
+    /// A request of `topics restore` is malformed.
+    #[error("the restore isn't valid: {reason}")]
+    BadRestore {
+        /// The reason, as a clause.
+        reason: String,
+    },
+    /// Retention could remove records of a log as soon as it is restored.
+    #[error("retention could remove records of `{name}` at once: {reason}")]
+    BeyondRetention {
+        /// The log's name.
+        name: String,
+        /// The limit that the records exceed, as a clause.
+        reason: String,
+    },
 }
 
 fn obstacle(n_members: u64) -> String {
@@ -221,6 +241,10 @@ fn to_be_at(offset: Option<Offset>) -> String {
 impl CatalogError {
     pub(crate) fn bad_log_name(name: &str, reason: &'static str) -> CatalogError {
         CatalogError::BadLogName { name: name.chars().take(MAX_QUOTED_CHARS).collect(), reason }
+    }
+
+    pub(crate) fn bad_restore(reason: impl Into<String>) -> CatalogError {
+        CatalogError::BadRestore { reason: reason.into() }
     }
 
     pub(in crate::log) fn bad_cursor(name: &str, reason: &'static str) -> CatalogError {
@@ -259,6 +283,9 @@ impl CatalogError {
             CatalogError::NoSuchGroup { .. } => "no_such_group",
             CatalogError::NoSuchOffset { .. } => "no_such_offset",
             CatalogError::GroupActive { .. } => "group_active",
+            CatalogError::TopicRestoring { .. } => "topic_restoring",
+            CatalogError::BadRestore { .. } => "bad_restore",
+            CatalogError::BeyondRetention { .. } => "beyond_retention",
             CatalogError::Transaction(error) => error.code(),
         }
     }

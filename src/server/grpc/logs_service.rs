@@ -6,7 +6,7 @@ use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
 use super::status::{invalid, status};
-use super::{access, backups, bucket, groups, target, transactions};
+use super::{access, backups, bucket, groups, restore, target, transactions};
 use crate::log::{
     CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
     TopicAction, TopicChange,
@@ -248,6 +248,27 @@ impl extended::logs_server::Logs for LogService {
             topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })
+    }
+
+    async fn begin_restore(
+        &self,
+        request: Request<extended::RestoreRequest>,
+    ) -> Responded<extended::BeginRestoreResponse> {
+        restore::begin(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn append_to_restore(
+        &self,
+        request: Request<extended::RestoreChunk>,
+    ) -> Responded<extended::RestoreResponse> {
+        restore::append(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
+    async fn publish_restore(
+        &self,
+        request: Request<extended::RestoreRequest>,
+    ) -> Responded<extended::RestoreResponse> {
+        restore::publish(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
     async fn set_cursors(

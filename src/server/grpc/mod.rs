@@ -33,6 +33,7 @@ mod produce;
 mod reflection;
 mod rejections;
 mod response_memory;
+mod restore;
 mod services;
 mod status;
 mod target;

@@ -39,6 +39,7 @@ fn code_of(error: &ServiceError) -> ErrorCode {
         ServiceError::Failed(LogError::Catalog(error)) => match error {
             CatalogError::NoSuchLog { .. }
             | CatalogError::NoSuchTopic { .. }
+            | CatalogError::TopicRestoring { .. }
             | CatalogError::LogReplaced { .. } => code::UNKNOWN_TOPIC_OR_PARTITION,
             CatalogError::BadLogName { .. } | CatalogError::BadTopicName { .. } => {
                 code::INVALID_TOPIC_EXCEPTION

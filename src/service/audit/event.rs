@@ -82,6 +82,15 @@ impl Event {
             .then(|| Event::offsets_set(&update.name, log.topic()))
     }
 
+    /// `topics` has their names, with commas between them.
+    pub(crate) fn restore_begun(topics: &str) -> Event {
+        Event::of_topic("a restore of topics was begun", topics)
+    }
+
+    pub(crate) fn topics_restored(topics: &str) -> Event {
+        Event::of_topic("restored topics were published", topics)
+    }
+
     pub(crate) fn log_deleted(log: &LogName) -> Event {
         Event::of_log("a log was deleted", log)
     }

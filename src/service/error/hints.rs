@@ -99,6 +99,13 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
             "list the groups: one exists while it has members or offsets"
         }
         CatalogError::NoSuchOffset { .. } => "describe the group to see its offsets",
+        CatalogError::TopicRestoring { .. } => {
+            "wait for `proglog topics restore`; if it was interrupted, repeat it, or cancel it by deleting the topic"
+        }
+        CatalogError::BadRestore { .. } => "use `proglog topics restore` of the server's version",
+        CatalogError::BeyondRetention { .. } => {
+            "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss"
+        }
         CatalogError::Transaction(error) => transaction_hint(error),
         CatalogError::GroupActive { n_members: 0, .. } => {
             "wait until that transaction has ended, or abort it: `proglog transactions list` shows the open ones"

@@ -1,5 +1,6 @@
 //! The backend of a standalone server, which commits directly to the files of its directory.
 
+mod restore;
 mod transactions;
 
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use tokio::sync::{RwLock, Semaphore};
 
 use super::slots::Slots;
+use crate::log::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, StoredFeature, TopicChange, TransactionChange,
@@ -170,6 +172,10 @@ impl Backend for Direct {
             }
             Ok(Vec::new())
         })
+    }
+
+    fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
+        Box::pin(self.take_restore_step(step))
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {

@@ -108,12 +108,12 @@ impl Directory {
 impl SlotOwner for Directory {
     fn open(&self, slot: &Slot) -> Result<Log, LogError> {
         let catalog = self.catalog()?;
-        let entry = catalog.find(&slot.name, Some(slot.id))?;
+        let entry = catalog.find_stored(&slot.name, Some(slot.id))?;
         self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter))
     }
 
     fn peek(&self, slot: &Slot) -> Result<LogReader, LogError> {
-        self.logs.catalog().read(self.catalog()?.find(&slot.name, Some(slot.id))?)
+        self.logs.catalog().read(self.catalog()?.find_stored(&slot.name, Some(slot.id))?)
     }
 
     fn held_before(&self, slot: &Arc<Slot>, before: Offset) -> Result<Offset, LogError> {
@@ -159,7 +159,7 @@ impl SlotOwner for Directory {
     }
 
     fn numbers(&self, slot: &Slot) -> Option<Numbers> {
-        Some(self.cached()?.find(&slot.name, Some(slot.id)).ok()?.numbers.clone())
+        Some(self.cached()?.find_stored(&slot.name, Some(slot.id)).ok()?.numbers.clone())
     }
 
     fn open_logs(&self) -> &OpenLogs<Slot> {

@@ -70,7 +70,7 @@ impl Slots {
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion, new setting or outcome finds the slot.
         let catalog = directory.catalog()?;
-        let entry = catalog.find(&entry.name, Some(entry.id))?;
+        let entry = catalog.find_stored(&entry.name, Some(entry.id))?;
         let log = peeked?;
         let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
             let meter = self.default.meter.for_named_log();
@@ -121,13 +121,17 @@ impl Slots {
 
     /// Changes all logs of a topic durably, or none.
     pub(super) fn alter_topic(&self, change: &TopicChange) -> Result<(), LogError> {
-        let directory = &self.directory;
-        let plan = directory.logs.plan(change)?;
-        let committed = directory.logs.execute(&plan, |change| self.commit(change));
-        if committed.is_err() && change.n_partitions().is_some() {
+        self.execute(&self.directory.logs.plan(change)?)
+    }
+
+    /// Applies changes of logs durably: all or none.
+    pub(super) fn execute(&self, plan: &[Change]) -> Result<(), LogError> {
+        let committed = self.directory.logs.execute(plan, |change| self.commit(change));
+        let creates = |change: &Change| matches!(change, Change::Create { .. } | Change::Stage(_));
+        if committed.is_err() && plan.iter().any(creates) {
             self.remove_deleted(&[]);
         }
-        committed.and_then(|()| self.finish(&plan))
+        committed.and_then(|()| self.finish(plan))
     }
 
     /// Applies a change durably. One that fails may be in the catalog all the same, and then open logs have to follow.
@@ -147,7 +151,7 @@ impl Slots {
             Change::Configure { name, id, .. } => drop(self.reconfigure(name, *id)),
             Change::Delete { name, id } => {
                 let catalog = self.directory.catalog();
-                if catalog.is_ok_and(|catalog| catalog.find(name, Some(*id)).is_err()) {
+                if catalog.is_ok_and(|catalog| catalog.find_stored(name, Some(*id)).is_err()) {
                     self.close_deleted(name, *id);
                 }
             }

@@ -9,6 +9,7 @@ use super::backlog::Backlogs;
 use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
+use crate::log::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
@@ -65,6 +66,9 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Applies a change of a topic durably, to all of its logs or to none.
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()>;
+
+    /// Takes one step of a restore. A chunk may not be durable before its log is published.
+    fn restore(&self, step: RestoreStep) -> Reply<'_, ()>;
 
     /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still
     /// leads in `term`, so a deposed coordinator never overwrites what its successor has stored.
@@ -224,6 +228,11 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     /// Seals the active segment for a pass.
     fn seal_to_pack(&self) -> Result<(), LogError> {
         self.seal()
+    }
+
+    /// The offset up to which sealed segments may be rewritten without another checkpoint.
+    fn pass_limit(&self) -> Offset {
+        Offset(u64::MAX)
     }
 
     /// Makes durable what a pass with these options relies on, and returns the offset up to which it may rewrite sealed

@@ -8,7 +8,7 @@
 //! - `scrub`: verifies the records on the disk in the background
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `cut`: one version of the catalog, for backups
-//! - `topics`: the calls about all logs of a topic
+//! - `topics`, `restore`: the calls about all logs of a topic, and those that restore topics
 //! - `groups`, `catalog_space`: the calls about consumer groups, and the warning before they fill the catalog
 //! - `transactions`: the transaction coordinator, with its timeouts
 //! - `rollback`: whether the previous release can still read the logs
@@ -35,6 +35,7 @@ pub(super) mod packer;
 pub(crate) mod read_permits;
 pub(crate) mod reads;
 pub(super) mod registry;
+mod restore;
 pub(super) mod retention;
 mod rollback;
 pub(super) mod schemas;

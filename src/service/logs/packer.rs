@@ -1,5 +1,6 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
 //! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
+//! `chunks` merges the small packs of restored logs.
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
 //! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
@@ -39,6 +40,7 @@
 //! commands from its WAL again. A pack can't be reset like that, so a pass takes only segments that a checkpoint
 //! covers. If newer segments are due, the packer first asks the node for a new checkpoint.
 
+mod chunks;
 mod keep_from;
 mod run;
 mod schedule;
@@ -48,6 +50,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use self::chunks::ChunkMerger;
 pub(in crate::service) use self::keep_from::{KeepFrom, compactable_to};
 use self::run::PassRun;
 pub(super) use self::run::lacks_space;
@@ -125,7 +128,11 @@ pub(crate) fn start_packer(
     let next_checkpoint = Instant::now();
     let mut packer = Packer { table, config, hold_bytes, temporary, next_checkpoint };
     let mut states = BTreeMap::new();
-    background.start("proglog-pack", TICK, move || packer.tick(&mut states))
+    let mut merger = ChunkMerger::default();
+    background.start("proglog-pack", TICK, move || {
+        packer.tick(&mut states);
+        merger.tick(&*packer.table);
+    })
 }
 
 impl Packer {

@@ -27,15 +27,22 @@ impl Logs {
         let limit = limit.unwrap_or(MAX_PAGE_TOPICS).min(MAX_PAGE_TOPICS) as usize;
         let catalog = self.backend.read_barrier().await?;
         self.with_table(move |table| {
-            let names = catalog.topic_names().into_iter();
+            let mut names = catalog.topic_names();
+            names.extend(catalog.staged_logs().map(|log| log.name.topic_name()));
             let mut topics = Vec::<TopicSummary>::new();
             let mut n_logs = 0;
-            for name in names.filter(|name| Some(name) > after.as_ref() && is_visible(name)) {
+            for name in
+                names.into_iter().filter(|name| Some(name) > after.as_ref() && is_visible(name))
+            {
                 if topics.len() >= limit || n_logs >= MAX_PAGE_LOGS {
                     let next_after = topics.last().map(|last| last.name.clone());
                     return Ok((topics, next_after));
                 }
-                let topic = topic_summary(table, &catalog, name)?;
+                let topic = if catalog.is_restoring(&name) {
+                    staged_summary(table, &catalog, name)
+                } else {
+                    topic_summary(table, &catalog, name)?
+                };
                 n_logs += topic.logs.len();
                 topics.push(topic);
             }
@@ -124,4 +131,12 @@ fn topic_summary(
     let logs =
         logs.map(|log| summary(table, catalog, log).unwrap_or_else(|| deleted(log))).collect();
     Ok(TopicSummary { name, logs })
+}
+
+fn staged_summary(table: &dyn LogTable, catalog: &Catalog, name: LogName) -> TopicSummary {
+    let staged = |log: &LogEntry| {
+        let segments = table.log(log).map(|log| log.segments()).unwrap_or_default();
+        LogSummary::of(log, &segments, None).into_staged()
+    };
+    TopicSummary { logs: catalog.staged_topic(&name).into_iter().map(staged).collect(), name }
 }

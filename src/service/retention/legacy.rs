@@ -6,7 +6,7 @@
 //! - Under a legacy limit, a log also keeps one configured segment of records, counted before compression, as the older
 //!   versions did.
 
-use crate::log::{Baseline, LogSettings, Offset, SegmentSize, share};
+use crate::log::{Baseline, LogSettings, Offset, SegmentSize};
 
 /// The baseline of a log, with its configured segment size.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,16 +31,10 @@ pub(crate) fn follow_limit(
 }
 
 impl Legacy {
-    /// Lowers the counts of the baseline's records. The allowed total is spread evenly over their offsets, so that the
-    /// removal of one segment changes no other count.
+    /// Lowers the counts of the baseline's records.
     pub(super) fn lower_counts(&self, segments: &mut [SegmentSize], floor_bytes: u64) {
-        let Baseline { offsets: ref old, n_bytes, legacy_limit } = self.baseline;
-        let allowed_bytes = if legacy_limit.is_some() { n_bytes.min(floor_bytes) } else { n_bytes };
         for SegmentSize { offsets, count, .. } in segments {
-            let n_old = offsets.end.min(old.end).since(offsets.start.max(old.start));
-            let old_bytes = share(*count, n_old, offsets.end.since(offsets.start));
-            *count -=
-                old_bytes.saturating_sub(share(allowed_bytes, n_old, old.end.since(old.start)));
+            *count = self.baseline.lower(offsets, *count, floor_bytes);
         }
     }
 

@@ -3,6 +3,7 @@
 mod bucket;
 mod catalog;
 mod groups;
+mod restore;
 mod transactions;
 
 use std::time::Duration;

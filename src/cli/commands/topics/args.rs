@@ -3,6 +3,8 @@
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Subcommand, ValueEnum};
 
+#[cfg(feature = "program")]
+use super::restore::RestoreArgs;
 use crate::cli::parsing::name_pattern::NamePattern;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::SettingsArgs;
@@ -70,6 +72,8 @@ pub(super) enum TopicsCommand {
         #[command(flatten)]
         server: ServerArgs,
     },
+    #[cfg(feature = "program")]
+    Restore(RestoreArgs),
 }
 
 #[derive(ValueEnum, Clone, Copy, Debug)]
@@ -105,17 +109,26 @@ pub(super) struct ShapeArgs {
 
 impl TopicsArgs {
     pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
-        let (TopicsCommand::List { server, .. }
-        | TopicsCommand::Describe { server, .. }
-        | TopicsCommand::Create(ShapeArgs { server, .. })
-        | TopicsCommand::Set(ShapeArgs { server, .. })
-        | TopicsCommand::Delete { server, .. }) = &mut self.command;
-        server
+        match &mut self.command {
+            TopicsCommand::List { server, .. }
+            | TopicsCommand::Describe { server, .. }
+            | TopicsCommand::Create(ShapeArgs { server, .. })
+            | TopicsCommand::Set(ShapeArgs { server, .. })
+            | TopicsCommand::Delete { server, .. } => server,
+            #[cfg(feature = "program")]
+            TopicsCommand::Restore(args) => &mut args.server,
+        }
     }
 
     /// Drops the values to store that come from a configuration file.
     pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
         let leaf = matches.subcommand().and_then(|(_, topics)| topics.subcommand());
+        #[cfg(feature = "program")]
+        if let TopicsCommand::Restore(args) = &mut self.command
+            && let Some((_, matches)) = leaf
+        {
+            args.keep_only_given(matches);
+        }
         if let TopicsCommand::Create(shape) | TopicsCommand::Set(shape) = &mut self.command
             && let Some((_, matches)) = leaf
         {

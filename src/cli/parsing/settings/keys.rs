@@ -29,6 +29,8 @@ pub(super) fn key_of(arg: &Arg) -> Option<&str> {
                 | "yes"
                 | "accept-loss"
                 | "force"
+                | "as"
+                | "skip-offsets"
                 | "kafka"
                 | "final"
         )

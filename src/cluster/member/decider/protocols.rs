@@ -70,6 +70,11 @@ impl Decider {
         )
     }
 
+    /// Whether logs may be staged, at which a node of protocol 8 would stop.
+    pub(super) fn may_stage(&mut self) -> bool {
+        self.do_all_speak(protocol_of(StoredFeature::STAGED_LOGS.since), "topics can't be restored")
+    }
+
     /// Whether all members have reported this protocol. If not, a warning says what is `waiting` for them.
     fn do_all_speak(&mut self, protocol: u32, waiting: &str) -> bool {
         let consensus = &self.consensus;

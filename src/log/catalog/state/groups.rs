@@ -116,7 +116,7 @@ impl Catalog {
         Ok(())
     }
 
-    fn check_inactive(&self, group: &str) -> Result<(), CatalogError> {
+    pub(super) fn check_inactive(&self, group: &str) -> Result<(), CatalogError> {
         match self.members(group).members.len() as u64 {
             0 => Ok(()),
             n_members => Err(CatalogError::GroupActive { name: group.to_owned(), n_members }),

@@ -26,6 +26,7 @@ mod node;
 mod packs;
 mod producers;
 mod snapshots;
+mod staging;
 #[cfg(feature = "directory")]
 mod topics;
 mod transactions;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 
 use super::respond;
+use crate::log::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogConfig, LogId, LogName, LogSettings, Offset,
     ProducerEpoch, TopicAction, TopicChange, TransactionChange,
@@ -76,6 +77,10 @@ impl Backend for Counting {
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
         self.backend.commit(change)
+    }
+
+    fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
+        self.backend.restore(step)
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {

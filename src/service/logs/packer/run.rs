@@ -113,7 +113,7 @@ impl PassControl for PassRun<'_> {
 
 /// Runs `work` at a low priority on a temporary thread. The packer's own thread can't be used, because a thread can't
 /// raise its priority again, and the threads that it starts would inherit the low one.
-fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+pub(super) fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     thread::scope(|scope| {
         let worker =
             thread::Builder::new().name("proglog-pass".to_owned()).spawn_scoped(scope, || {

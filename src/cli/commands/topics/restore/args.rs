@@ -1,0 +1,86 @@
+//! The flags and help of `topics restore`.
+
+use std::path::PathBuf;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
+
+use crate::cli::commands::restore::source::parse_id;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
+use crate::log::restore::source::Alterations;
+use crate::log::{LogId, LogName, SettingKey, SettingsChange};
+
+const DETAILS: &str = "\
+The topics appear together, with their offsets, timestamps, settings, cursors and groups' offsets.
+Until then they are hidden, and the server's other topics go on. Their names have to be free, and
+their consumers stopped. If the command is interrupted, run it again, or cancel the restore with
+`proglog topics delete`. Transactions that are open in the directory count as aborted.
+
+Examples:
+  proglog topics restore orders payments --from /backup/proglog --server log-a:8400
+  proglog topics restore orders --as orders-old --from /backup/proglog --server log-a:8400";
+
+/// Bring topics from a backup into a running server or cluster
+#[derive(Args, Clone, Debug)]
+#[command(after_long_help = DETAILS)]
+pub(crate) struct RestoreArgs {
+    /// The names of the topics in the backup
+    #[arg(value_name = "NAME", required = true, value_parser = LogName::parse_topic)]
+    pub(super) topics: Vec<LogName>,
+
+    /// The directory of a backup, or of a stopped standalone server
+    #[arg(long, value_name = "DIR")]
+    pub(super) from: PathBuf,
+
+    /// Give the topic this name on the server
+    #[arg(long = "as", value_name = "NAME", value_parser = LogName::parse_topic)]
+    pub(super) new_name: Option<LogName>,
+
+    /// Take the copy with this id, if the backup has several of a topic; can be repeated
+    #[arg(long = "id", value_name = "ID", value_parser = parse_id)]
+    pub(super) ids: Vec<LogId>,
+
+    /// Also bring back the records that a client has deleted with DeleteRecords
+    #[arg(long)]
+    pub(super) include_deleted: bool,
+
+    /// Leave this many offsets empty at the end of each partition, for consumers that store their own positions
+    #[arg(long, value_name = "N", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 60))]
+    skip_offsets: u64,
+
+    /// Give the topics this limit of age instead of their own; or `unlimited`, or `default`
+    #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = age)]
+    retain_age: Option<Setting>,
+
+    /// Give each partition this limit of size instead of its own; or `unlimited`, or `default`
+    #[arg(long, value_name = "SIZE", allow_negative_numbers = true, value_parser = retained_bytes)]
+    retain_bytes: Option<Setting>,
+
+    /// Go on although retention could remove records at once, or deleted keys could return
+    #[arg(long)]
+    pub(super) accept_loss: bool,
+
+    #[command(flatten)]
+    pub(crate) server: ServerArgs,
+}
+
+impl RestoreArgs {
+    pub(super) fn alterations(&self) -> Alterations {
+        let mut settings = SettingsChange::default();
+        settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
+        settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);
+        Alterations { new_name: self.new_name.clone(), settings, n_skipped: self.skip_offsets }
+    }
+
+    /// Drops limits that come from a configuration file, since they are a server's.
+    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
+        for (id, setting) in
+            [("retain_age", &mut self.retain_age), ("retain_bytes", &mut self.retain_bytes)]
+        {
+            if matches.value_source(id) != Some(ValueSource::CommandLine) {
+                *setting = None;
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The three steps of restoring topics, which `log/restore` explains. Each can safely be retried.
+
+use tonic::{Code, Status};
+
+use super::attempt::AttemptFailure;
+use super::connection::Connection;
+use super::{Client, ClientError};
+use crate::log::restore::RestoredLog;
+use crate::log::{LogId, Offset};
+use crate::service::UPGRADE_NEEDED;
+use crate::wire::status::with_code;
+use crate::wire::v1;
+
+impl Client {
+    /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
+    pub(crate) async fn begin_restore(
+        &self,
+        logs: &mut [RestoredLog],
+        accept_loss: bool,
+    ) -> Result<Option<u64>, ClientError> {
+        let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
+        let call = |mut connection: Connection| async move {
+            connection.logs.begin_restore(request.clone()).await.map_err(explain)
+        };
+        let begun = self.unbound().call_with_retries(call).await?;
+        let invalid = || self.error(AttemptFailure::Protocol("a log has no valid id".to_owned()));
+        for (number, log) in logs.iter_mut().enumerate() {
+            log.entry.id =
+                begun.log_ids.get(number).and_then(|id| LogId::parse(id)).ok_or_else(invalid)?;
+        }
+        Ok(begun.retain_bytes)
+    }
+
+    /// Sends a chunk, and returns where its log ends. That is before the chunk's end if a standalone server has lost
+    /// unsynced records.
+    pub(crate) async fn append_to_restore(
+        &self,
+        chunk: &v1::RestoreChunk,
+    ) -> Result<Offset, ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.logs.append_to_restore(chunk.clone()).await.map_err(explain)
+        };
+        match self.unbound().call_with_retries(call).await {
+            Ok(_) => Ok(Offset(chunk.end_offset)),
+            Err(ClientError::Refused(refusal)) if refusal.code == "offset_mismatch" => {
+                refusal.number("next").map(Offset).ok_or(ClientError::Refused(refusal))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    pub(crate) async fn publish_restore(&self, logs: &[RestoredLog]) -> Result<(), ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.logs.publish_restore(v1::RestoreRequest::of(logs)).await.map_err(explain)
+        };
+        self.unbound().call_with_retries(call).await.map(drop)
+    }
+}
+
+/// Says what it means if a server lacks these methods.
+fn explain(status: Status) -> Status {
+    if status.code() != Code::Unimplemented {
+        return status;
+    }
+    let message = "the server can't restore topics, which needs version 0.1.5";
+    with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
+}

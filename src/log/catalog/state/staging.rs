@@ -1,0 +1,182 @@
+//! Staged logs: those of a topic that is being restored, until it is published.
+//!
+//! They are kept apart from the other logs, so clients, retention, compaction, backups and the bucket don't find them.
+//! Only code that keeps files, such as a node's checkpoint, asks for the *stored* logs, which include them.
+//!
+//! Invariant: a topic's logs are either all staged or all published.
+
+use std::collections::BTreeSet;
+
+use super::{Catalog, MAX_BYTES, MAX_BYTES_FOR_NEW_NAMES, log_bytes};
+use crate::log::catalog::change::{Change, Edit};
+use crate::log::catalog::cursor::{Cursor, unix_micros};
+use crate::log::catalog::entry::LogEntry;
+use crate::log::types::{CatalogError, LogId, LogName};
+
+impl Catalog {
+    /// The staged logs, sorted by name.
+    pub(crate) fn staged_logs(&self) -> impl Iterator<Item = &LogEntry> {
+        self.staged.values()
+    }
+
+    /// All logs that have a directory.
+    pub(crate) fn stored_logs(&self) -> impl Iterator<Item = &LogEntry> {
+        self.logs().chain(self.staged_logs())
+    }
+
+    /// The number of logs that count towards `--max-logs`.
+    pub(in crate::log) fn n_stored(&self) -> u64 {
+        self.n_named() + self.staged.size() as u64
+    }
+
+    /// The staged logs of a topic, by partition.
+    pub(crate) fn staged_topic(&self, topic: &LogName) -> Vec<&LogEntry> {
+        (0..).map_while(|number| self.staged.get(&topic.partition(number)?)).collect()
+    }
+
+    /// Whether the topic of this log is being restored.
+    pub(crate) fn is_restoring(&self, log: &LogName) -> bool {
+        self.staged.contains_key(&log.topic_name())
+    }
+
+    pub(in crate::log) fn check_not_restoring(&self, log: &LogName) -> Result<(), CatalogError> {
+        if self.is_restoring(log) {
+            return Err(CatalogError::TopicRestoring { name: log.topic().to_owned() });
+        }
+        Ok(())
+    }
+
+    /// The error for a name that no published log has. During a restore it must not be `NoSuchLog`, or
+    /// `backup --prune` would delete the copy that is being restored.
+    pub(super) fn why_unlisted(&self, name: &LogName, id: Option<LogId>) -> CatalogError {
+        match self.check_not_restoring(name) {
+            Ok(()) => CatalogError::NoSuchLog { name: name.to_string() },
+            Err(restoring) => {
+                id.and_then(|id| self.find_staged(name, id).err()).unwrap_or(restoring)
+            }
+        }
+    }
+
+    /// Like [`Catalog::find`], but finds a staged log, too.
+    pub(crate) fn find_stored(
+        &self,
+        name: &LogName,
+        id: Option<LogId>,
+    ) -> Result<&LogEntry, CatalogError> {
+        match self.staged.get(name) {
+            Some(log) if id.is_none_or(|id| id == log.id) => Ok(log),
+            _ => self.find(name, id),
+        }
+    }
+
+    /// The staged log with this name and id. The id fences the delayed requests of an earlier restore.
+    pub(crate) fn find_staged(&self, name: &LogName, id: LogId) -> Result<&LogEntry, CatalogError> {
+        match self.staged.get(name) {
+            Some(log) if log.id == id => Ok(log),
+            _ if self.is_restoring(name) => {
+                Err(CatalogError::LogReplaced { name: name.to_string() })
+            }
+            _ => {
+                self.check_unpublished(&name.topic_name())?;
+                Err(CatalogError::NoSuchTopic { name: name.topic().to_owned() })
+            }
+        }
+    }
+
+    /// The changes that stage the logs of whole topics, in place of those of an earlier restore. It also fails for
+    /// what would prevent publishing them now, so that no records are sent in vain.
+    pub(crate) fn plan_staging(
+        &self,
+        logs: &[&LogEntry],
+        max_logs: u64,
+    ) -> Result<Vec<Change>, CatalogError> {
+        let topics = topics_of(logs);
+        topics.iter().try_for_each(|topic| self.check_unpublished(topic))?;
+        self.check_unconsumed(&topics)?;
+        let old = Vec::from_iter(topics.iter().flat_map(|topic| self.staged_topic(topic)));
+        let free = max_logs.saturating_sub(self.n_stored() - old.len() as u64);
+        if logs.len() as u64 > free {
+            return Err(CatalogError::TooManyPartitions { requested: logs.len() as u32, free });
+        }
+        let n_bytes = |logs: &[&LogEntry]| logs.iter().copied().map(log_bytes).sum();
+        self.check_size(n_bytes(logs), n_bytes(&old), MAX_BYTES_FOR_NEW_NAMES)?;
+        let deleted = old.iter().map(|log| Change::Delete { name: log.name.clone(), id: log.id });
+        Ok(deleted
+            .chain(logs.iter().map(|log| Change::Stage(Box::new(log.with_cursors([])))))
+            .collect())
+    }
+
+    /// Whether these very logs are published already. A repeated request must then change nothing, since it would
+    /// rewind their groups.
+    pub(crate) fn has_published(&self, logs: &[&LogEntry]) -> bool {
+        logs.iter().all(|log| self.find(&log.name, Some(log.id)).is_ok())
+    }
+
+    pub(super) fn edit_to_stage(&self, log: &LogEntry) -> Result<Edit, CatalogError> {
+        if self.find_stored(&log.name, None).is_ok() {
+            return Err(CatalogError::LogExists { name: log.name.to_string() });
+        }
+        Ok(Edit::Stage(Box::new(log.clone())))
+    }
+
+    pub(super) fn edits_to_publish(&self, logs: &[LogEntry]) -> Result<Vec<Edit>, CatalogError> {
+        let logs = Vec::from_iter(logs);
+        if self.has_published(&logs) {
+            return Ok(Vec::new());
+        }
+        // The cursors' idle times start again, or the groups of an old backup would expire at once.
+        let updated_us = unix_micros();
+        let mut edits = Vec::new();
+        let mut added_bytes = 0;
+        for log in &logs {
+            let staged = self.find_staged(&log.name, log.id)?;
+            let published =
+                staged.with_cursors(log.cursors().map(|it| Cursor { updated_us, ..it.clone() }));
+            added_bytes += log_bytes(&published).saturating_sub(log_bytes(staged));
+            edits.push(Edit::Publish(Box::new(published)));
+        }
+        let topics = topics_of(&logs);
+        if topics.iter().flat_map(|topic| self.staged_topic(topic)).count() > logs.len() {
+            return Err(CatalogError::bad_restore(
+                "it would publish only some partitions of a topic",
+            ));
+        }
+        self.check_unconsumed(&topics)?;
+        self.check_size(added_bytes, 0, MAX_BYTES)?;
+        Ok(edits)
+    }
+
+    fn check_unpublished(&self, topic: &LogName) -> Result<(), CatalogError> {
+        match self.logs_of_topic(topic).next() {
+            Some(_) => Err(CatalogError::TopicExists { name: topic.to_string() }),
+            None => Ok(()),
+        }
+    }
+
+    /// A member that has consumed the deleted topic may be beyond the restored end, and would skip new records.
+    fn check_unconsumed(&self, topics: &BTreeSet<LogName>) -> Result<(), CatalogError> {
+        for (group, _) in self.groups() {
+            let consumed = self.members(group).topics();
+            if topics.iter().any(|topic| consumed.contains(topic.as_str())) {
+                self.check_inactive(group)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::log) fn put_staged(&mut self, log: LogEntry) {
+        self.had_staged_logs = true;
+        self.n_bytes += log_bytes(&log);
+        self.unmark_deleted(log.id);
+        self.staged.insert_mut(log.name.clone(), log);
+    }
+
+    pub(super) fn unstage(&mut self, name: &LogName) {
+        self.n_bytes -= self.staged.get(name).map_or(0, log_bytes);
+        self.staged.remove_mut(name);
+    }
+}
+
+fn topics_of(logs: &[&LogEntry]) -> BTreeSet<LogName> {
+    logs.iter().map(|log| log.name.topic_name()).collect()
+}

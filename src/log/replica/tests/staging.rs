@@ -1,0 +1,63 @@
+//! The bytes of staged logs in a catalog, a checkpoint and a round.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::log::catalog::{
+    Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredLog, codec, tail,
+};
+use crate::log::member::Boundary;
+use crate::log::replica::{Command, Round};
+use crate::log::restore::ChunkHead;
+use crate::log::types::{LogId, LogName, Offset};
+
+fn assert_golden(name: &str, bytes: &[u8]) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
+    if std::env::var_os("PROGLOG_BLESS").is_some() && !path.exists() {
+        std::fs::write(&path, bytes).unwrap();
+    }
+    assert_eq!(bytes, std::fs::read(path).unwrap(), "{name}");
+}
+
+#[test]
+fn staged_logs_are_written_and_read_as_ever() {
+    let name = LogName::new("t").unwrap();
+    let log = |id| Box::new(LogEntry::new(name.clone(), LogId(id), LogSettings::default()));
+    let mut catalog = Catalog::default();
+    catalog.put(Edit::Stage(log(1)));
+    let mut checkpoint = Checkpoint {
+        catalog: Arc::new(catalog.clone()),
+        ..Checkpoint::of_boundary(Boundary::default())
+    };
+    checkpoint.logs.insert(LogId(1), StoredLog::empty_at(Offset(0)));
+    assert_golden("checkpoint-with-staged-log", &checkpoint.encode().unwrap());
+    assert_eq!(Checkpoint::decode(&checkpoint.encode().unwrap()), Some(checkpoint));
+
+    let published = log(2).with_cursors([Cursor {
+        name: "c".to_owned(),
+        offset: Offset(3),
+        ..Cursor::default()
+    }]);
+    let edits =
+        [Edit::Delete(name.clone()), Edit::Stage(log(2)), Edit::Publish(Box::new(published))];
+    let file = [codec::encode(&catalog).unwrap(), tail::encode(&edits).unwrap()].concat();
+    let mut round = Round::default();
+    for edit in edits {
+        round.push_edit(&catalog, edit.clone()).unwrap();
+        catalog.put(edit);
+    }
+    assert_golden("catalog-with-staged-log", &file);
+    assert_eq!(tail::replay(&file).unwrap().catalog, catalog);
+
+    let head = ChunkHead {
+        start: Offset(1),
+        end: Offset(5),
+        n_lost: 2,
+        count: Some(0),
+        is_compressed: true,
+    };
+    round.commands.insert(2, (LogId(2), Command::AppendPack(head, Vec::new().into())));
+    let bytes = round.encode();
+    assert_golden("round-with-staged-log", &bytes);
+    assert_eq!(Round::decode(&bytes).unwrap(), round);
+}

@@ -1,0 +1,300 @@
+//! Reads the logs of a directory as chunks.
+//!
+//! Aborted records become gaps. So do those of open transactions, which nobody could ever end.
+
+use std::ops::Range;
+
+use super::chunk::{ChunkHead, UNSYNCED};
+use super::step::RestoredLog;
+use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
+use crate::log::catalog_reader::CatalogReader;
+use crate::log::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
+use crate::log::format::pack::split_frame;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::reader::LogReader;
+use crate::log::reading::frames::Frames;
+use crate::log::reading::segment_size::share;
+use crate::log::system::fs::DirLock;
+use crate::log::system::writer_lock::{WriterLock, exclude_writers};
+use crate::log::transactions::Fate;
+use crate::log::types::{CatalogError, LogError, LogName, Offset};
+
+/// A chunk has at most this many bytes of frames, or one record. Every server accepts a message of that size.
+const MAX_CHUNK_BYTES: u64 = 3 << 20;
+
+/// How a restored topic differs from its source.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Alterations {
+    pub(crate) new_name: Option<LogName>,
+    pub(crate) settings: SettingsChange,
+    /// The number of offsets that stay empty after the end of each log.
+    pub(crate) n_skipped: u64,
+}
+
+/// A log to restore. It keeps no file open.
+#[derive(Clone, Debug)]
+pub(crate) struct SourceLog {
+    pub(crate) entry: LogEntry,
+    pub(crate) restored: RestoredLog,
+    /// Where the source ends, before any skipped offsets.
+    pub(crate) end: Offset,
+    baseline: Option<Baseline>,
+}
+
+/// The open files of a [`SourceLog`].
+pub(crate) struct ChunkReader<'a> {
+    log: &'a SourceLog,
+    reader: LogReader,
+    outcomes: SourceOutcomes,
+    /// Whether all chunks get a count, even those of plain frames.
+    counts_all: bool,
+    pub(crate) tally: Tally,
+}
+
+/// What the chunks so far have had. A chunk that is read again adds nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) n_records: u64,
+    pub(crate) n_lost: u64,
+    /// The records of open transactions, which were left out.
+    pub(crate) n_undecided: u64,
+    oldest_us: Option<u64>,
+    end: Offset,
+}
+
+impl CatalogReader {
+    /// Keeps a server or a backup from changing the directory. Rejects that of a node.
+    pub(crate) fn lock_as_source(&self) -> Result<DirLock, LogError> {
+        self.check_standalone()?;
+        let root = &self.file.folder.root;
+        match WriterLock::take(root) {
+            // On a network file system, a writer's lock needs the permission to write.
+            Err(LogError::Io { .. }) => exclude_writers(root),
+            lock => lock.map(DirLock::new),
+        }
+    }
+}
+
+impl SourceLog {
+    /// Examines a log, which is to be restored from `start` on.
+    pub(crate) fn new(
+        dir: &CatalogReader,
+        entry: &LogEntry,
+        start: Offset,
+        alterations: &Alterations,
+    ) -> Result<SourceLog, LogError> {
+        let catalog = dir.load()?;
+        let reader = dir.read(entry)?;
+        if reader.has_writer() {
+            return Err(LogError::InUse { dir: dir.path_of(entry) });
+        }
+        // A copy may end among the offsets that its source has deleted.
+        let stored_end = reader.append_offset();
+        let end = stored_end.max(entry.deleted_to);
+        let outcomes = SourceOutcomes::read(dir, entry, stored_end)?;
+        let start =
+            if start < stored_end { start.max(outcomes.complete_from()).min(end) } else { end };
+        let restored = RestoredLog {
+            entry: alterations.apply(&catalog, entry, end)?,
+            offsets: start..end.plus(alterations.n_skipped),
+            ..RestoredLog::default()
+        };
+        let baseline = baseline_of(&catalog, entry, &reader);
+        let mut log = SourceLog { entry: entry.clone(), restored, end: stored_end, baseline };
+        let sizes = reader.segment_sizes().into_iter().filter(|size| size.offsets.end > start);
+        log.restored.count = sizes.map(|size| log.count_of(&size.offsets, size.count)).sum();
+        let chunks =
+            ChunkReader { log: &log, reader, outcomes, counts_all: false, tally: Tally::default() };
+        log.restored.oldest_us = chunks.find_oldest()?;
+        Ok(log)
+    }
+
+    /// Opens the log for a server whose own size limit is `server_limit`.
+    pub(crate) fn open(
+        &self,
+        dir: &CatalogReader,
+        server_limit: Option<u64>,
+    ) -> Result<ChunkReader<'_>, LogError> {
+        // A server adds a few bytes to each plain frame. Near a size limit, that could remove records.
+        let limit = self.restored.entry.settings.size_limit(server_limit);
+        let counts_all = limit.is_some_and(|limit| self.restored.count > limit / 2);
+        let reader = dir.read(&self.entry)?;
+        let outcomes = SourceOutcomes::read(dir, &self.entry, self.end)?;
+        Ok(ChunkReader { log: self, reader, outcomes, counts_all, tally: Tally::default() })
+    }
+
+    /// Applies the source's baseline to a count, so that the restored log needs none.
+    fn count_of(&self, offsets: &Range<Offset>, count: u64) -> u64 {
+        let Some(baseline) = &self.baseline else { return count };
+        let limit = baseline.legacy_limit.unwrap_or(u64::MAX);
+        baseline.lower(offsets, count, limit - limit / 8)
+    }
+}
+
+/// The baseline of a log. For a directory from before packs had counts, it is the one that a server would take.
+fn baseline_of(catalog: &Catalog, entry: &LogEntry, reader: &LogReader) -> Option<Baseline> {
+    match &catalog.baselines {
+        Some(baselines) => baselines.get(entry.id).cloned(),
+        None if reader.pack_status().n_packs == 0 => None,
+        None => Some(Baseline {
+            offsets: reader.segments().first()?.base_offset..reader.append_offset(),
+            n_bytes: u64::MAX,
+            legacy_limit: entry.settings.size_limit(None),
+        }),
+    }
+}
+
+impl Alterations {
+    /// The entry that a log of the catalog gets on the server.
+    fn apply(
+        &self,
+        catalog: &Catalog,
+        log: &LogEntry,
+        end: Offset,
+    ) -> Result<LogEntry, CatalogError> {
+        let mut catalog = catalog.clone();
+        catalog.apply(&Change::Configure {
+            name: log.name.clone(),
+            id: log.id,
+            change: self.settings,
+        })?;
+        let log = catalog.get(&log.name)?;
+        let partition = log.name.partition_number().cast_signed();
+        let new_name = self.new_name.as_ref().and_then(|topic| topic.partition(partition));
+        let entry =
+            LogEntry::new(new_name.unwrap_or_else(|| log.name.clone()), log.id, log.settings);
+        // A cursor beyond the end would skip new records.
+        let cursors =
+            log.cursors().map(|cursor| Cursor { offset: cursor.offset.min(end), ..cursor.clone() });
+        Ok(entry.with_definition(log.definition.clone()).with_cursors(cursors))
+    }
+}
+
+impl ChunkReader<'_> {
+    /// The head and the frames of the chunk that begins at an offset. `None` at the end of the restored log.
+    pub(crate) fn chunk_at(
+        &mut self,
+        start: Offset,
+    ) -> Result<Option<(ChunkHead, Vec<u8>)>, LogError> {
+        let offsets = &self.log.restored.offsets;
+        let gap_to = |end| Ok(Some((ChunkHead { start, end, ..ChunkHead::default() }, Vec::new())));
+        if start < offsets.start {
+            gap_to(offsets.start)
+        } else if start < self.log.end {
+            self.read(start..self.log.end).map(Some)
+        } else if start < offsets.end {
+            gap_to(offsets.end)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// The timestamp of the first record. The reads begin small, since a topic may have thousands of logs.
+    fn find_oldest(mut self) -> Result<Option<u64>, LogError> {
+        let first = self.log.restored.offsets.start;
+        let mut start = first;
+        while start < self.log.end && self.tally.oldest_us.is_none() {
+            let end = start.plus(start.since(first) + 1).min(self.log.end);
+            start = self.read(start..end)?.0.end;
+        }
+        Ok(self.tally.oldest_us)
+    }
+
+    /// Reads the first chunk of a range.
+    fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
+        let frames = self.reader.frames(range.clone())?;
+        let is_compressed = frames.is_compressed || frames.has_batches;
+        let mut head = ChunkHead {
+            start: range.start,
+            end: frames.end(),
+            is_compressed,
+            ..ChunkHead::default()
+        };
+        let mut bytes = Vec::with_capacity(frames.bytes.len() / 4 * 5);
+        let kept_bytes = self.convert(&frames, &mut head, &mut bytes)?;
+        let count = frames
+            .count
+            .map_or(kept_bytes, |count| share(count, kept_bytes, frames.bytes.len() as u64));
+        let lowered = self.log.count_of(&(head.start..head.end), count);
+        if self.counts_all || frames.count.is_some() || lowered < count {
+            head.count = Some(lowered);
+        }
+        self.tally.n_lost += head.n_lost.min(head.end.since(self.tally.end));
+        self.tally.end = self.tally.end.max(head.end);
+        Ok((head, bytes))
+    }
+
+    /// Encodes the committed records into `bytes`, and returns the size that they have in the source. Ends the chunk
+    /// early if it is full, and after a run of lost records.
+    fn convert(
+        &mut self,
+        frames: &Frames,
+        head: &mut ChunkHead,
+        bytes: &mut Vec<u8>,
+    ) -> Result<u64, LogError> {
+        let mut kept_bytes = 0;
+        let mut lost: Option<Range<Offset>> = None;
+        let mut rest = &frames.bytes[..];
+        while !rest.is_empty() {
+            // The read has verified the checksums.
+            let decoded = split_frame(rest)
+                .and_then(|(it, after)| Ok((frame::decode_with(it, true)?, after)));
+            let (record, after) =
+                decoded.map_err(|reason| CatalogError::bad_restore(reason.to_string()))?;
+            rest = after;
+            let is_full =
+                !bytes.is_empty() && bytes.len() as u64 + record.frame_bytes > MAX_CHUNK_BYTES;
+            if record.record_type == TYPE_LOST
+                && lost.as_ref().is_none_or(|lost| lost.end == record.offset)
+            {
+                lost = Some(lost.map_or(record.offset, |lost| lost.start)..record.offset.next());
+            } else if lost.is_some() || is_full {
+                head.end = record.offset;
+                break;
+            } else if self.admit(&record) {
+                encode_bare(&record, bytes);
+                kept_bytes += record.frame_bytes;
+            }
+        }
+        let of_block = (head.end > frames.next).then_some(frames.next..frames.next);
+        if let Some(lost) = lost.or(of_block) {
+            head.end = if lost.end == frames.next { frames.end() } else { lost.end };
+            head.n_lost = head.end.since(lost.start);
+        }
+        Ok(kept_bytes)
+    }
+
+    /// Whether a record is restored. Adds it to the tally.
+    fn admit(&mut self, record: &RecordRef<'_>) -> bool {
+        let fate = match record.transaction() {
+            0 => Fate::Committed,
+            number => self.outcomes.fate_in_cut(number),
+        };
+        let tally = &mut self.tally;
+        match fate {
+            _ if record.offset < tally.end => {}
+            Fate::Committed => {
+                tally.n_records += 1;
+                tally.oldest_us = tally.oldest_us.or(record.timestamp_us);
+            }
+            Fate::Undecided => tally.n_undecided += 1,
+            Fate::Aborted => {}
+        }
+        fate == Fate::Committed
+    }
+}
+
+/// Appends the frame of a record without its transaction, producer and batch.
+fn encode_bare(record: &RecordRef<'_>, bytes: &mut Vec<u8>) {
+    let stamp = Stamp {
+        offset: record.offset,
+        timestamp_us: record.timestamp_us,
+        unsynced: UNSYNCED,
+        ..Stamp::default()
+    };
+    let start = bytes.len();
+    bytes.resize(start + (record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
+    let n_bytes = frame::encode_again(&mut bytes[start..], record, &stamp);
+    bytes.truncate(start + n_bytes);
+}

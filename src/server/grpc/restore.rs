@@ -1,0 +1,81 @@
+//! The methods that restore topics, and the permissions that they need.
+
+use tonic::{Request, Status};
+
+use super::status::status;
+use super::{access, target};
+use crate::log::restore::{RestoreStep, RestoredLog};
+use crate::log::{Cursor, LogError};
+use crate::server::admission::{Action, Admission, Caller};
+use crate::service::Logs;
+use crate::service::audit::Event;
+use crate::wire::v1;
+
+pub(super) async fn begin(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::RestoreRequest>,
+) -> Result<v1::BeginRestoreResponse, Status> {
+    let logs = permitted_logs(admission, &request)?;
+    let event = Event::restore_begun(&topic_names(&logs));
+    let begun = set.begin_restore(logs, request.get_ref().accept_loss);
+    let ids = target::actor(&request).record(event, begun).await.map_err(|error| status(&error))?;
+    Ok(v1::BeginRestoreResponse {
+        log_ids: ids.iter().map(ToString::to_string).collect(),
+        retain_bytes: set.backend.default_retention().max_bytes,
+    })
+}
+
+pub(super) async fn append(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::RestoreChunk>,
+) -> Result<v1::RestoreResponse, Status> {
+    require(admission, &target::caller(&request), &request.get_ref().log)?;
+    set.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
+    Ok(v1::RestoreResponse {})
+}
+
+pub(super) async fn publish(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::RestoreRequest>,
+) -> Result<v1::RestoreResponse, Status> {
+    let logs = permitted_logs(admission, &request)?;
+    let event = Event::topics_restored(&topic_names(&logs));
+    let published = set.backend.restore(RestoreStep::Publish(logs));
+    target::actor(&request).record(event, published).await.map_err(|error| status(&error))?;
+    Ok(v1::RestoreResponse {})
+}
+
+fn require(admission: &Admission, caller: &Caller, log: &str) -> Result<(), Status> {
+    target::named(admission, caller, (log, ""), Action::Admin)?;
+    target::named(admission, caller, (log, ""), Action::Produce).map(drop)
+}
+
+/// The logs of a request, if the caller may restore them and their groups' offsets.
+fn permitted_logs(
+    admission: &Admission,
+    request: &Request<v1::RestoreRequest>,
+) -> Result<Vec<RestoredLog>, Status> {
+    let caller = target::caller(request);
+    let mut logs =
+        request.get_ref().parse().map_err(|error| status(&LogError::from(error).into()))?;
+    for RestoredLog { entry, .. } in &mut logs {
+        require(admission, &caller, entry.name.as_str())?;
+        for cursor in entry.cursors().filter(|cursor| cursor.is_group) {
+            caller.require_group(&cursor.name).map_err(|refusal| access::status(&refusal))?;
+        }
+        // As in SetCursors, a group doesn't start from a cursor of somebody who may not use that group.
+        *entry = entry.with_cursors(entry.cursors().map(|cursor| Cursor {
+            is_foreign: cursor.is_foreign || !caller.may_see_group(&cursor.name),
+            ..cursor.clone()
+        }));
+    }
+    Ok(logs)
+}
+
+fn topic_names(logs: &[RestoredLog]) -> String {
+    let first = logs.iter().map(|log| &log.entry.name).filter(|name| name.partition_number() == 0);
+    Vec::from_iter(first.map(|name| name.as_str())).join(",")
+}

@@ -1,0 +1,68 @@
+//! The steps of a restore on a standalone server, which `log/restore` explains.
+//!
+//! Each step excludes all other changes of logs. So no chunk overlaps with its own retry, or arrives after publishing.
+
+use super::Direct;
+use crate::log::restore::{Chunk, RestoreStep, RestoredLog};
+use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
+use crate::service::local_set::slots::Slots;
+use crate::service::{Backend, ServiceError};
+
+impl Direct {
+    pub(super) async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
+        if !self.may_store(StoredFeature::STAGED_LOGS) {
+            return Err(LogError::UpgradeNeeded.into());
+        }
+        if !matches!(step, RestoreStep::Publish(_)) {
+            self.check_disk()?;
+        }
+        self.alter(move |slots| match step {
+            RestoreStep::Begin(logs) => begin(slots, &logs),
+            RestoreStep::Append(name, id, chunk) => append(slots, &name, id, chunk),
+            RestoreStep::Publish(logs) => publish(slots, &logs),
+        })
+        .await
+    }
+}
+
+fn begin(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    slots.execute(
+        &catalog.plan_staging(&RestoredLog::entries(logs), slots.directory.config.max_logs)?,
+    )
+}
+
+fn append(slots: &Slots, name: &LogName, id: LogId, chunk: Chunk) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    let entry = catalog.find_staged(name, id)?;
+    let max_record_bytes = slots.directory.log_config.max_record_bytes;
+    slots
+        .get(entry)?
+        .changing(|log| log.append_chunk(chunk, catalog.pack_layout(entry), max_record_bytes))
+}
+
+fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = slots.directory.catalog()?;
+    if !catalog.has_published(&RestoredLog::entries(logs)) {
+        for log in logs {
+            let slot = slots.get(catalog.find_staged(&log.entry.name, log.entry.id)?)?;
+            slot.changing(|files| finish(files, log))?;
+        }
+    }
+    slots.directory.commit(RestoredLog::change_to_publish(logs))
+}
+
+/// Makes a staged log durable, and removes the gap before its start.
+fn finish(files: &Log, log: &RestoredLog) -> Result<(), LogError> {
+    files.resume()?;
+    log.check_end(files.next_offset())?;
+    files.sync()?;
+    let start = log.offsets.start;
+    files.truncate_before(start)?;
+    if files.first_stored() != start {
+        let reason =
+            format!("the first chunk of {} doesn't end at its start, {start}", log.entry.name);
+        return Err(CatalogError::bad_restore(reason).into());
+    }
+    Ok(())
+}
