@@ -16,6 +16,7 @@ mod health;
 mod http;
 mod moving;
 mod released;
+mod restoring;
 mod security;
 mod telemetry;
 

@@ -23,5 +23,6 @@ mod kills;
 mod library;
 mod operations;
 mod outages;
+mod restored_topics;
 mod restores;
 mod support;

@@ -1,0 +1,215 @@
+//! The three methods one by one, with messages that are written from the manual.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use proglog::wire::v1::{BeginRestoreResponse, RestoreChunk, RestoreRequest, RestoredLog};
+use prost::Message;
+use tonic::client::Grpc;
+use tonic::transport::Endpoint;
+use tonic_types::StatusExt;
+
+use super::support::{Scene, document};
+use crate::broker::support::{block_on, until};
+use crate::raw::Raw;
+
+#[derive(Clone, PartialEq, Message)]
+struct Entry {
+    #[prost(fixed64, tag = "1")]
+    id: u64,
+    #[prost(string, tag = "2")]
+    name: String,
+    #[prost(message, optional, tag = "7")]
+    cursor: Option<Cursor>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Cursor {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(fixed64, tag = "4")]
+    updated_us: u64,
+    #[prost(bool, tag = "6")]
+    is_group: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Frame {
+    #[prost(string, tag = "1")]
+    value: String,
+    #[prost(uint64, tag = "2")]
+    offset: u64,
+    #[prost(fixed64, tag = "5")]
+    timestamp_us: u64,
+    #[prost(uint32, tag = "6")]
+    unsynced: u32,
+}
+
+fn frame(offset: u64, timestamp_us: u64) -> Frame {
+    Frame { value: offset.to_string(), offset, timestamp_us, unsynced: u32::MAX }
+}
+
+/// Adds the length and the checksum.
+fn encode(frame: &Frame) -> Vec<u8> {
+    let fields = frame.encode_to_vec();
+    let covered = [&(fields.len() as u64 + 5).to_be_bytes()[..], &fields, &[0x7D]].concat();
+    [&covered[..], &crc32c::crc32c(&covered).to_le_bytes()].concat()
+}
+
+/// Returns the response, or the code of the error.
+fn call(scene: &Scene, method: &str, message: &impl Message) -> Result<Bytes, String> {
+    let attempt = async || {
+        let endpoint = Endpoint::new(format!("http://{}", scene.servers.grpc[scene.entry]))
+            .expect("an address");
+        let mut client = Grpc::new(endpoint.connect().await.expect("connected"));
+        client.ready().await.expect("ready");
+        let path = format!("/log.v1.Logs/{method}").parse().expect("a path");
+        match client
+            .unary(tonic::Request::new(Bytes::from(message.encode_to_vec())), path, Raw)
+            .await
+        {
+            Ok(response) => Ok(response.into_inner()),
+            Err(status) => {
+                Err(status.get_details_error_info().expect("a code").reason.to_lowercase())
+            }
+        }
+    };
+    until("the cluster is ready", || match block_on(attempt()) {
+        Err(code) if code == "upgrade_needed" || code == "no_leader" => None,
+        response => Some(response),
+    })
+}
+
+/// A restore of the topic `t`, in which the group `g` is at offset 0.
+struct Run<'a> {
+    scene: &'a Scene,
+    id: u64,
+}
+
+fn request(id: u64, end_offset: u64) -> RestoreRequest {
+    let cursor = Some(Cursor { name: "g".to_owned(), updated_us: 1, is_group: true });
+    let entry = Entry { id, name: "t".to_owned(), cursor }.encode_to_vec().into();
+    RestoreRequest {
+        logs: vec![RestoredLog { entry, end_offset, ..RestoredLog::default() }],
+        accept_loss: false,
+    }
+}
+
+impl Run<'_> {
+    fn begin(scene: &Scene) -> Run<'_> {
+        let response = call(scene, "BeginRestore", &request(1, 0)).expect("begun");
+        let ids = BeginRestoreResponse::decode(response).expect("a response").log_ids;
+        Run { scene, id: u64::from_str_radix(&ids[0], 16).expect("an id") }
+    }
+
+    fn chunk(&self, offsets: Range<u64>, frames: &[Frame]) -> RestoreChunk {
+        RestoreChunk {
+            log: "t".to_owned(),
+            log_id: format!("{:016x}", self.id),
+            start_offset: offsets.start,
+            end_offset: offsets.end,
+            frames: frames.iter().flat_map(encode).collect(),
+            ..RestoreChunk::default()
+        }
+    }
+
+    /// Like the next two, this returns "ok" or the code of the error.
+    fn send(&self, chunk: &RestoreChunk) -> String {
+        call(self.scene, "AppendToRestore", chunk).err().unwrap_or("ok".to_owned())
+    }
+
+    /// Sends a chunk that has a record at its first offset.
+    fn append(&self, offsets: Range<u64>) -> String {
+        self.send(&self.chunk(offsets.clone(), &[frame(offsets.start, 100)]))
+    }
+
+    fn publish(&self, end: u64) -> String {
+        call(self.scene, "PublishRestore", &request(self.id, end)).err().unwrap_or("ok".to_owned())
+    }
+}
+
+/// The log ends at offset 5, with the timestamp 100.
+fn assert_malformed_chunks_are_rejected(run: &Run<'_>) {
+    let good = run.chunk(5..7, &[frame(5, 100), frame(6, 100)]);
+    let mut flipped = good.frames.to_vec();
+    flipped[10] ^= 1;
+    for chunk in [
+        RestoreChunk { frames: flipped.into(), ..good.clone() },
+        RestoreChunk { frames: good.frames.slice(..good.frames.len() - 1), ..good.clone() },
+        RestoreChunk { lost: 1, ..good },
+        RestoreChunk { lost: 3, ..run.chunk(5..7, &[]) },
+        run.chunk(5..5, &[]),
+        run.chunk(5..u64::MAX, &[]),
+        run.chunk(5..6, &[frame(4, 100)]),
+        run.chunk(5..6, &[frame(6, 100)]),
+        run.chunk(5..7, &[frame(5, 100), frame(5, 100)]),
+        run.chunk(5..7, &[frame(5, 102), frame(6, 101)]),
+        run.chunk(5..6, &[frame(5, 99)]),
+        run.chunk(5..9, &[frame(5, 99)]),
+        run.chunk(5..6, &[frame(5, 0)]),
+        run.chunk(5..6, &[Frame { unsynced: 0, ..frame(5, 100) }]),
+    ] {
+        assert_eq!(run.send(&chunk), "bad_restore", "{chunk:?}");
+    }
+}
+
+fn assert_only_timely_requests_count(scene: &Scene) {
+    let earlier = Run::begin(scene);
+    let run = Run::begin(scene);
+    assert_eq!([earlier.append(0..1), earlier.publish(0)], ["log_replaced"; 2], "NOT FENCED");
+    for offsets in [0..1, 1..5] {
+        assert_eq!(
+            [run.append(offsets.clone()), run.append(offsets)],
+            ["ok", "offset_mismatch"],
+            "TWICE"
+        );
+    }
+    assert_eq!(run.append(6..8), "offset_mismatch");
+    assert_malformed_chunks_are_rejected(&run);
+    assert_eq!(run.publish(6), "bad_restore");
+
+    let mut kafka = scene.kafka();
+    let member = kafka.join_alone("running", "t", &[]);
+    assert_eq!(run.publish(5), "group_active", "PUBLISHED UNDER A CONSUMER");
+    kafka.leave(&member).expect("left");
+    until("the group is empty", || (run.publish(5) == "ok").then_some(()));
+
+    scene.run("groups reset g --topic t --to 1 --yes").success();
+    assert_eq!(run.publish(5), "ok");
+    assert_eq!(
+        document(scene.run("groups describe g --output json"))["partitions"][0]["offset"],
+        1,
+        "REWOUND"
+    );
+    assert_eq!(run.append(5..6), "topic_exists");
+    assert_eq!(call(scene, "BeginRestore", &request(1, 0)), Err("topic_exists".to_owned()));
+    for node in scene.nodes.clone() {
+        assert_eq!(scene.run_at(node, "read --log t", "").success(), "0\n1\n");
+    }
+}
+
+#[test]
+fn a_standalone_server_rejects_delayed_and_malformed_requests() {
+    assert_only_timely_requests_count(&Scene::standalone(&[]));
+}
+
+#[test]
+fn a_leader_rejects_delayed_and_malformed_requests() {
+    assert_only_timely_requests_count(&Scene::cluster());
+}
+
+#[test]
+fn the_packs_of_many_chunks_are_merged() {
+    let scene = Scene::standalone(&["--scrub-interval", "1s"]);
+    let run = Run::begin(&scene);
+    let starts = (0..60).step_by(2);
+    starts.clone().for_each(|start| assert_eq!(run.append(start..start + 2), "ok"));
+    let folder = scene.servers.log_dir(0).join(format!("logs/t@{:016x}", run.id));
+    until("few files are left", || (folder.read_dir().ok()?.count() < 25).then_some(()));
+    assert_eq!(run.publish(60), "ok");
+    assert_eq!(
+        scene.run("read --log t").success(),
+        String::from_iter(starts.map(|start| format!("{start}\n")))
+    );
+    assert!(!scene.servers.said(0).contains("ERROR"), "{}", scene.servers.said(0));
+}

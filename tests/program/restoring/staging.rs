@@ -1,0 +1,114 @@
+//! A restore that damage in its source has stopped halfway.
+
+use super::support::{Scene, assert_rejected, flip_bit};
+use crate::broker::support::{block_on, until};
+use crate::kafka::{Batch, Commit, Member, Record, code};
+
+/// Deletes the topic `t` after a backup into the source, and restores only its first partition.
+fn interrupt(scene: &Scene) {
+    scene.run("topics create t --partitions 2").success();
+    scene.run("topics create other").success();
+    for log in ["t", "t~1"] {
+        scene.run_at(0, &format!("append --log {log}"), &"record\n".repeat(101)).success();
+    }
+    scene.run("backup log").success();
+    scene.run("topics delete t --yes").success();
+    flip_bit(&scene.source, "t~1");
+    assert_rejected(&scene.restore("t"), "corrupt");
+    flip_bit(&scene.source, "t~1");
+}
+
+fn assert_hidden(scene: &Scene) {
+    for words in [
+        "read --log t",
+        "read --topic t",
+        "append --log t~1",
+        "append --topic t",
+        "--log t info",
+        "--log t cursors set c 0",
+        "groups reset g --topic t --to end --yes",
+        "topics describe t",
+        "topics create t",
+        "topics set t --retain-age 1d",
+        "logs create t~2",
+        "logs delete t~1 --yes",
+        "backup new --log t",
+    ] {
+        assert_rejected(
+            &scene.run_at(scene.entry, &format!("{words} --output json"), "x"),
+            "topic_restoring",
+        );
+    }
+    for line in
+        ["GET /v1/logs/t/records/0", "GET /v1/topics/t/records", "POST /v1/topics/t/records"]
+    {
+        let (_, body) = block_on(scene.servers.call(0, line, "", "x")).expect("a response");
+        assert!(body.contains("topic_restoring"), "{line}: {body}");
+    }
+    let mut kafka = scene.kafka();
+    let errors = [
+        kafka.produce("t", &Batch::of(&[Record::of(b"x")]).encode()).err(),
+        kafka.fetch("t", 0).err(),
+        kafka.n_partitions("t").err(),
+        kafka.commit(&Member::outside("g"), Commit::new("t", 0, 0)).err(),
+    ];
+    assert_eq!(errors, [Some(code::UNKNOWN_TOPIC_OR_PARTITION); 4]);
+    assert_eq!(kafka.topics(), ["other"]);
+    assert!(scene.run("topics list").stderr.contains("hidden until `topics restore` has finished"));
+}
+
+fn assert_hidden_until_repeated(mut scene: Scene) {
+    interrupt(&scene);
+    scene.kill_and_restart();
+    assert_hidden(&scene);
+    scene.restore("t").success();
+    scene.assert_exact("t");
+    scene.assert_exact("t~1");
+    wait_for_folders(&scene, 2);
+}
+
+fn wait_for_folders(scene: &Scene, n_folders: usize) {
+    until("the folders of the first run are gone", || {
+        let entries = scene.servers.log_dir(0).join("logs").read_dir().ok()?.flatten();
+        (entries.filter(|it| it.file_name().to_string_lossy().starts_with('t')).count()
+            == n_folders)
+            .then_some(())
+    });
+}
+
+#[test]
+fn no_interface_of_a_standalone_server_reaches_a_staged_topic() {
+    assert_hidden_until_repeated(Scene::standalone(&[]));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn no_interface_of_a_cluster_reaches_a_staged_topic() {
+    assert_hidden_until_repeated(Scene::cluster());
+}
+
+#[test]
+fn a_backup_does_not_prune_the_source_of_a_restore() {
+    let scene = Scene::standalone(&[]);
+    interrupt(&scene);
+    let dir = scene.servers.log_dir(0).display().to_string();
+    let runs = [
+        scene.run("backup log --prune"),
+        scene.source.run_bare(&format!("--dir {dir} backup log --prune")),
+    ];
+    assert_eq!(scene.source.run("read --topic t").stdout.lines().count(), 202, "PRUNED");
+    assert!(runs.iter().all(|run| run.stderr.contains("being restored")), "{}", runs[0].stderr);
+    assert_rejected(
+        &scene.source.run_bare(&format!("--dir {dir} read --log t --output json")),
+        "topic_restoring",
+    );
+}
+
+#[test]
+fn deleting_a_staged_topic_cancels_its_restore() {
+    let scene = Scene::standalone(&[]);
+    interrupt(&scene);
+    scene.run("topics delete t --yes").success();
+    wait_for_folders(&scene, 0);
+    scene.run("topics create t").success();
+}
