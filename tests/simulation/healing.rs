@@ -66,11 +66,11 @@ impl Cluster {
         matches!(refusal, Some(ServiceError::Failed(LogError::Removed)))
     }
 
-    /// The id that a node has by its own disk, once it has started.
-    fn own_id(&self, name: &str) -> Option<u64> {
+    /// What a node is by its own disk, once it has started.
+    fn own_info(&self, name: &str) -> Option<ServerInfo> {
         let servers = self.log(name)?.cluster()?.servers;
         let is_own = |it: &&ServerInfo| it.name == name && it.silence == Some(Duration::ZERO);
-        servers.iter().find(is_own).map(|own| own.id)
+        servers.iter().find(is_own).cloned()
     }
 
     /// Whether one of the two steps of a membership change is done, as a node sees it.
@@ -108,13 +108,22 @@ impl Cluster {
                     .is_some_and(|it| it.contains("fenced") && it.contains("keep its directory"))
             };
             let learner = all.iter().find(|server| server.role == ServerRole::Learner);
+            let own = self.own_info(name);
+            // An old disk may be from before the node was replaced. The status then says that it has another id.
+            let is_predecessor = own.as_ref().is_some_and(|own| {
+                own.role != ServerRole::Learner && all.iter().all(|it| it.id != own.id)
+            }) && all.iter().any(|it| {
+                it.problem.as_ref().is_some_and(|problem| problem.contains("another node ID"))
+            });
             match (learner, all.len()) {
+                _ if is_predecessor => Some(Repair::EmptyDisk(name)),
                 (Some(_), 1) => Some(Repair::Vote(ClusterChange::Add((*name).to_owned()))),
                 (Some(_), _) => Some(Repair::Vote(ClusterChange::Replace((*name).to_owned()))),
                 // For some seconds the leader still lists a voter whose disk was lost, or replaced by an older one.
-                (None, 1) if !all.iter().any(is_fenced) => (self.own_id(name) != Some(all[0].id)
-                    || must_stay(all[0]))
-                .then_some(Repair::Wait),
+                (None, 1) if !all.iter().any(is_fenced) => {
+                    (own.map(|own| own.id) != Some(all[0].id) || must_stay(all[0]))
+                        .then_some(Repair::Wait)
+                }
                 (None, _) => Some(Repair::EmptyDisk(name)),
             }
         });
