@@ -46,7 +46,7 @@ impl Frontend {
         let deadline = Submission::deadline();
         let reply = router::Reply::Change(reply);
         let wait = self.state.vitals.waits.begin_request();
-        self.queue.send(Submission { request, deadline, reply, _wait: wait })?;
+        self.queue.send(Submission { request, deadline, reply, wait })?;
         Ok(outcome.await.unwrap_or(Outcome::Unknown))
     }
 

@@ -136,7 +136,7 @@ impl LocalCopy for ClusterLog {
         let request = Arc::new(Request::Append { log, append });
         let reply = Reply::Append(ticket, self.meter.clone());
         let wait = self.frontend.state.vitals.waits.begin_request();
-        queue.send(Submission { request, deadline, reply, _wait: wait })?;
+        queue.send(Submission { request, deadline, reply, wait })?;
         Ok(pending)
     }
 

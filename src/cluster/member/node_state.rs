@@ -173,7 +173,8 @@ impl NodeState {
         spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;
         let max_record_bytes = self.config.log.max_record_bytes;
         let sequencer =
-            Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk));
+            Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk))
+                .with_waits(Arc::clone(&self.vitals.waits));
         let receiving = Arc::default();
         let lags = Arc::default();
         let member = Member { consensus, links, sequencer, receiving, disk, lags };

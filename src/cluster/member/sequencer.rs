@@ -30,6 +30,7 @@ use crate::cluster::raft::{Consensus, ProposeError};
 use crate::log::replica::Growth;
 use crate::log::restore::RestoreStep;
 use crate::log::{Change, GroupChange, TransactionChange};
+use crate::service::vitals::{RequestWait, Waits};
 use crate::service::{Records, ServiceError};
 
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full
@@ -67,6 +68,7 @@ pub(crate) struct Sequencer {
     waiting: mpsc::UnboundedSender<Proposal>,
     pending_bytes: Arc<AtomicU64>,
     is_busy: Arc<AtomicBool>,
+    waits: Arc<Waits>,
 }
 
 /// A request, and the channel for its outcome.
@@ -76,6 +78,8 @@ struct Proposal {
     n_bytes: u64,
     outcome: oneshot::Sender<Outcome>,
     _pending: PendingBytes,
+    /// Outlasts the timeout of the request's client, so that the status shows a round that hangs.
+    _wait: RequestWait,
     reservation: Option<Reservation>,
 }
 
@@ -100,7 +104,12 @@ impl Sequencer {
         let rounds = Rounds::new(consensus.clone(), limits, max_record_bytes);
         let is_busy = Arc::clone(&rounds.is_busy);
         consensus.spawn(rounds.run(proposals, Arc::clone(&disk)));
-        Sequencer { disk, waiting, pending_bytes: Arc::default(), is_busy }
+        Sequencer { disk, waiting, pending_bytes: Arc::default(), is_busy, waits: Arc::default() }
+    }
+
+    /// Counts each request among these waits until it has its outcome.
+    pub(crate) fn with_waits(self, waits: Arc<Waits>) -> Sequencer {
+        Sequencer { waits, ..self }
     }
 
     /// Whether so many rounds are in flight that requests accumulate.
@@ -132,6 +141,7 @@ impl Sequencer {
                 n_bytes,
                 outcome,
                 _pending: pending,
+                _wait: self.waits.begin_request(),
                 reservation: None,
             });
         });
@@ -415,6 +425,24 @@ mod tests {
     use crate::cluster::raft::tests::alone::stalled;
     use crate::service::{Append, Batch, NewRecord, Producer};
 
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_is_never_decided_stays_a_problem_after_its_client_has_given_up() {
+        let waits = Arc::<Waits>::default();
+        tokio::spawn(Arc::clone(&waits).probe_runtime());
+        yield_now().await;
+        let (waiting, undecided) = mpsc::unbounded_channel();
+        let (disk, pending_bytes, is_busy) = Default::default();
+        let sequencer =
+            Sequencer { disk, waiting, pending_bytes, is_busy, waits: Arc::clone(&waits) };
+        let append = Append::new(Records::Plain(Batch::of(NewRecord::new("paid"))), None);
+        let outcome =
+            sequencer.submit(Arc::new(Request::Append { log: Default::default(), append }));
+        assert!(timeout(Duration::from_secs(31), outcome).await.is_err());
+        assert!(waits.problem().is_some());
+        drop(undecided);
+        assert_eq!(waits.problem(), None);
+    }
+
     #[tokio::test]
     async fn a_duplicate_waits_until_the_first_attempt_is_committed() {
         let dir = tempfile::tempdir().expect("a directory");
@@ -445,6 +473,7 @@ mod tests {
         let (waiting, proposals) = mpsc::unbounded_channel();
         let running = tokio::spawn(rounds.run(proposals, Arc::default()));
         let sequencer = Sequencer {
+            waits: Arc::default(),
             disk: Arc::default(),
             waiting,
             pending_bytes: Arc::default(),

@@ -44,8 +44,8 @@ pub(crate) struct Submission {
     /// When it stops waiting for a leader.
     pub(crate) deadline: Instant,
     pub(crate) reply: Reply,
-    /// Shows the request in the status if it hangs in spite of all deadlines.
-    pub(crate) _wait: RequestWait,
+    /// Counts the request as waiting until the router takes it. From then on, the leader's sequencer does.
+    pub(crate) wait: RequestWait,
 }
 
 /// Where an outcome goes.
@@ -128,7 +128,8 @@ impl Router {
         self.to_retry.is_empty() && self.in_flight.len() < MAX_IN_FLIGHT && !may_sleep
     }
 
-    fn admit(&mut self, submission: Submission) -> Routed {
+    fn admit(&mut self, mut submission: Submission) -> Routed {
+        drop(mem::take(&mut submission.wait));
         self.n_requests += 1;
         Routed { number: self.n_requests, submission, span: Span::none() }
     }
@@ -293,7 +294,7 @@ mod tests {
             let deadline = Submission::deadline();
             let reply = Reply::Append(ticket, Meter::default());
             queue
-                .send(Submission { request, deadline, reply, _wait: <_>::default() })
+                .send(Submission { request, deadline, reply, wait: <_>::default() })
                 .expect("an open queue");
             responses.push(pending);
         }
