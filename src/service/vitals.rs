@@ -44,8 +44,9 @@ impl Vitals {
     pub(crate) fn problems(&self) -> Vec<String> {
         // A process may embed several servers, and the failure doesn't say whose it is.
         let removal = UnsafeRemoval::first_reported().filter(|_| self.scrub.is_some());
-        let removal =
-            removal.map(|failure| format!("{failure}: please report it with this node's log"));
+        let removal = removal.map(|failure| {
+            format!("{failure}: please report it with this node's log. A restart clears it")
+        });
         let certificate = self.certificate_problem.lock().clone();
         [self.waits.problem(), certificate, removal].into_iter().flatten().collect()
     }
@@ -100,5 +101,25 @@ impl Vitals {
             n_damaged_files: scrub.n_findings(),
             damage: scrub.findings().into_iter().take(MAX_LISTED_FINDINGS).map(damage).collect(),
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::check_removal;
+    use crate::telemetry::ExpositionFormat;
+
+    #[test]
+    fn a_failed_safety_check_shows_in_the_status_and_the_metrics() {
+        let dir = tempfile::tempdir().unwrap();
+        let scrub = Some(Arc::new(ScrubState::load(dir.path(), None, true)));
+        let vitals = Arc::new(Vitals { scrub, ..Vitals::default() });
+        check_removal(false, "this is a test").unwrap_err().report();
+        assert!(vitals.problems().concat().contains("a safety check has kept the records"));
+        let metrics = Metrics::new();
+        vitals.export(&metrics);
+        let text = metrics.render(ExpositionFormat::for_accept(""));
+        assert!(text.contains("proglog_safety_check_failed 1"), "{text}");
     }
 }

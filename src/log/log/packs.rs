@@ -286,8 +286,6 @@ mod tests {
         let pack = new.finish().unwrap();
         let error = log.swap(&inputs, &new, &pack).unwrap_err().to_string();
         assert!(error.contains("a safety check has kept the records"), "{error}");
-        #[cfg(feature = "program")]
-        assert!(crate::log::UnsafeRemoval::first_reported().is_some());
         log.append(&Append::new(&[NewRecord::new(b"c")])).unwrap();
         drop((new, log));
         let log = Log::open(dir.path(), LogConfig::default()).unwrap();

@@ -176,7 +176,11 @@ impl RetentionEnforcer {
         let failure = new_start.and_then(|start| check(start).err());
         self.n_failed_checks = if failure.is_some() { self.n_failed_checks + 1 } else { 0 };
         if let Some(failure) = failure {
-            if self.n_failed_checks == N_FAILURES_TO_REPORT {
+            if self.n_failed_checks < N_FAILURES_TO_REPORT {
+                tracing::warn!(
+                    "retention keeps some records for now, since the log's files don't exceed its limits"
+                );
+            } else if self.n_failed_checks == N_FAILURES_TO_REPORT {
                 failure.report();
                 tracing::error!("retention is held up: {failure}");
             }
