@@ -118,7 +118,10 @@ fn wrong_node(address: &str, found: &NodeInfo, cluster: u64) -> CallFailure {
             "{} at {address} belongs to another cluster, {:016x}",
             found.name, found.cluster
         ),
-        false => format!("{} at {address} has another node ID", found.name),
+        false => format!(
+            "{} at {address} has another node ID, so its directory is new, or is that of a former node",
+            found.name
+        ),
     };
     CallFailure { error, is_other_cluster }
 }
