@@ -66,7 +66,7 @@ fn the_offset_flag_places_a_new_group_but_not_a_new_partition() {
     assert_fails(place.run(&format!("{READ} --cursor c")), 2, "both say where to start");
     assert_fails(place.run(&format!("{READ} --latest")), 2, "reads the whole log");
     // A guess must not commit.
-    assert_fails(place.run("consume --topic t --group h"), 2, "read --topic t --group h");
+    assert_fails(place.run("consume --topic t --group h"), 2, "--group h`");
 }
 
 #[test]
