@@ -54,6 +54,8 @@ class DevServer(Server):
     def __init__(self, *flags: str | os.PathLike[str]) -> None:
         super().__init__(kafka="", http="", grpc="")
         self._given_flags = [os.fspath(flag) for flag in flags]
+        # The paths in flags keep their meaning, even if a test changes its directory before a restart.
+        self._working_directory = os.getcwd()
         self._next_flags: list[str] = []
         self._directory: str | None = None
         self._process: subprocess.Popen[bytes] | None = None
@@ -82,11 +84,15 @@ class DevServer(Server):
         self.start()
 
     def stop(self) -> None:
-        """Stops the server until `start` is called, as in an outage."""
-        if self._process is not None:
-            # Closing the pipe wouldn't be enough, since a process that the test has forked may hold it, too.
-            self._process.communicate(b".")
-            self._process = None
+        """Stops the server until `start` is called, as in an outage. Raises `ServerError` if it has failed."""
+        process = self._process
+        if process is None:
+            return
+        self._process = None
+        # Closing the pipe wouldn't be enough, since a process that the test has forked may hold it, too.
+        process.communicate(b".")
+        if process.returncode != 0:
+            raise ServerError(f"proglog dev exited with code {process.returncode}; see its stderr")
 
     def start(self) -> None:
         """Starts the server after `stop`, and returns when it is ready."""
@@ -98,6 +104,7 @@ class DevServer(Server):
             [program(), "dev", *flags, "--", sys.executable, "-S", "-c", WATCHER, self._directory],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
+            cwd=self._working_directory,
             env={**os.environ, "TMPDIR": self._directory},
             # In a session of its own, the server outlasts a Ctrl-C, so that a test can still use it to clean up.
             start_new_session=True,
@@ -106,7 +113,7 @@ class DevServer(Server):
         line = process.stdout.readline()
         if not line:
             self.stop()
-            raise ServerError(f"proglog dev exited with code {process.returncode}; see its stderr")
+            raise ServerError("proglog dev ended before it was ready")
         addresses = json.loads(line)
         super().__init__(kafka=addresses["kafka"], http=addresses["http"], grpc=addresses["grpc"])
         ports = [f"--{name.replace('_', '-')}-addr={addresses[name]}" for name in LISTENERS if addresses.get(name)]
