@@ -189,3 +189,15 @@ fn it_needs_the_permission_for_the_group_and_ignores_a_foreign_cursor() {
     place.run(&format!("--log t~2 cursors set g end {bob}")).success();
     assert_eq!(place.run(&format!("{READ} {ann}")).success(), "a\nb\nc\nd\ne\n");
 }
+
+#[test]
+fn a_run_without_new_records_renews_the_time_from_which_the_group_expires() {
+    let place = Place::new();
+    fill(&place, "");
+    let cursor_after_a_run = || {
+        place.run(READ).success();
+        place.run("--log t cursors list --output json").success()
+    };
+    let first = cursor_after_a_run();
+    until("a newer time", || (cursor_after_a_run() != first).then_some(()));
+}

@@ -92,9 +92,9 @@ impl<'a> Consumer<'a> {
                 );
             }
         }
-        offsets.claim_topic(&partitions[0])?;
         // After a failure the next run has to start here, too, wherever `--offset` points by then.
         offsets.commit(&partitions)?;
+        offsets.claim_topic(&partitions[0])?;
         Ok(Consumer { args, offsets, topic, partitions, remaining: args.count.unwrap_or(u64::MAX) })
     }
 

@@ -4,6 +4,7 @@
 //! catalog rejects it once the group has members.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use super::merge::Partition;
 use crate::cli::reporting::context::Context;
@@ -17,6 +18,9 @@ use crate::log::{
 };
 use crate::text::offset_spec::OffsetSpec;
 
+/// How often an idle reader commits one offset again, which keeps the whole group from expiring.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
+
 pub(super) struct GroupOffsets<'a> {
     group: &'a str,
     topic: &'a LogName,
@@ -24,6 +28,7 @@ pub(super) struct GroupOffsets<'a> {
     context: &'a Context,
     /// The committed offset of each partition that has one.
     committed: BTreeMap<u32, Offset>,
+    last_commit: Option<Instant>,
 }
 
 impl<'a> GroupOffsets<'a> {
@@ -34,8 +39,14 @@ impl<'a> GroupOffsets<'a> {
         target: &'a Target,
         context: &'a Context,
     ) -> Result<GroupOffsets<'a>, Failure> {
-        let mut offsets =
-            GroupOffsets { group, topic, target, context, committed: BTreeMap::new() };
+        let mut offsets = GroupOffsets {
+            group,
+            topic,
+            target,
+            context,
+            committed: BTreeMap::new(),
+            last_commit: None,
+        };
         let partitions = offsets.look_up(None)?.partitions.into_iter();
         offsets.committed.extend(partitions.filter_map(|it| Some((it.partition, it.previous?))));
         Ok(offsets)
@@ -84,8 +95,8 @@ impl<'a> GroupOffsets<'a> {
         }
     }
 
-    /// Makes the topic one of the group's. Only a reset does that; until then, its offsets would be plain cursors.
-    pub(super) fn claim_topic(&mut self, first: &Partition) -> Result<(), Failure> {
+    /// Makes the topic one of the group's. Only a reset does that; until then, its offsets are plain cursors.
+    pub(super) fn claim_topic(&self, first: &Partition) -> Result<(), Failure> {
         let topics = match self.target.group(self.group) {
             Err(failure) if failure.code == "no_such_group" => Vec::new(),
             group => group?.summary.topics,
@@ -93,27 +104,30 @@ impl<'a> GroupOffsets<'a> {
         if topics.iter().any(|it| it.topic == self.topic.as_str()) {
             return Ok(());
         }
-        let to = ResetTo::Offset(first.position());
+        let to = ResetTo::Shift(0);
         let options =
             ResetOptions { to, partition: Some(first.number()), dry_run: false, force: false };
-        let reset = self.target.reset_group(self.group, self.topic, options)?;
-        self.committed.extend(reset.partitions.iter().map(|it| (it.partition, it.offset)));
-        Ok(())
+        self.target.reset_group(self.group, self.topic, options).map(drop)
     }
 
     /// Commits the position of each partition that has moved, or that has no offset yet.
     pub(super) fn commit(&mut self, partitions: &[Partition]) -> Result<(), Failure> {
+        let is_renewal_due = self.last_commit.is_none_or(|last| last.elapsed() >= RENEWAL_INTERVAL);
         let mut updates = Vec::new();
         for partition in partitions {
             let old = self.committed.get(&partition.number()).copied();
-            if old != Some(partition.position()) {
+            if old != Some(partition.position()) || (is_renewal_due && updates.is_empty()) {
                 // Where the group has no offset, there may be a foreign cursor, which a commit replaces.
                 let expected = old.map_or(Expected::Any, Expected::At);
                 let update = CursorUpdate::new(self.group, partition.position());
                 updates.push((&partition.log, update.expecting(expected)));
             }
         }
+        if updates.is_empty() {
+            return Ok(());
+        }
         self.target.set_cursors(&updates).map_err(not_committed)?;
+        self.last_commit = Some(Instant::now());
         self.committed.extend(
             updates.iter().map(|(log, update)| (log.name.partition_number(), update.offset)),
         );
