@@ -326,7 +326,7 @@ fn run(mut cli: Cli, words: &[OsString]) -> Exit {
     // Whoever creates a topic may well have meant a server that runs in another terminal.
     if may_create_default && exit == Exit::Done && context.root.exists() {
         context.note(&format!(
-            "created the directory {DEFAULT_DIR}; to reach a running server instead, add --server localhost:8400"
+            "created the directory {DEFAULT_DIR}; to reach a running server instead, add --server and its gRPC address"
         ));
     }
     if let Some(traces) = traces {

@@ -265,3 +265,20 @@ fn a_topic_that_starts_the_default_directory_is_not_mistaken_for_one_of_a_server
         assert_eq!(place.run(&format!("{create} t")).stderr, "");
     }
 }
+
+#[test]
+fn it_serves_tls_and_checks_passwords() {
+    let place = Place::new();
+    place.write("right", "tea with two sugars", 0o600);
+    place.write("wrong", "coffee without milk", 0o600);
+    for words in [
+        "certs init",
+        "certs server --name 127.0.0.1",
+        "users add ann --users-file users --password-file right",
+    ] {
+        place.run_bare(words).success();
+    }
+    let flags = "--tls-cert certs/server.pem --tls-key certs/server-key.pem --users-file users";
+    let info = r#""$0" info --tls-ca certs/ca.pem --user ann --password-file"#;
+    run(dev(&place, flags, &format!("{info} right && ! {info} wrong"))).success();
+}

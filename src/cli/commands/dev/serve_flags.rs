@@ -129,3 +129,18 @@ impl FromArgMatches for ServeFlags {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_default_ports_of_http_and_grpc_are_movable() {
+        let movable = |flag: &str| {
+            let flags = ServeFlags([(flag.to_owned(), vec!["127.0.0.1:8080".into()])].into());
+            flags.to_serve(false).expect("valid").dev.expect("the mode").movable_ports
+        };
+        assert_eq!(movable("--health-addr"), ["--http-addr", "--grpc-addr"]);
+        assert_eq!(movable("--http-addr"), ["--grpc-addr"]);
+    }
+}

@@ -8,8 +8,8 @@ use crate::cli::commands::serve::ReadyAddresses;
 use crate::cli::reporting::failure::Failure;
 
 /// The variables that could lead a `proglog` in the command to a real directory, server, bucket or cluster, or to a
-/// real server's users.
-const REMOVED_VARIABLES: [&str; 7] = [
+/// real server's users or certificates.
+const REMOVED_VARIABLES: [&str; 8] = [
     "PROGLOG_CONFIG",
     "PROGLOG_HTTP",
     "PROGLOG_BUCKET",
@@ -17,6 +17,7 @@ const REMOVED_VARIABLES: [&str; 7] = [
     "PROGLOG_INITIAL_NODES",
     "PROGLOG_KAFKA_CONFIG",
     "PROGLOG_USERS_FILE",
+    "PROGLOG_OUT",
 ];
 
 pub(super) struct WrappedCommand {

@@ -32,8 +32,12 @@ impl<'a> Binder<'a> {
             {
                 return Ok(listener);
             }
-            self.warnings.push(format!("the port of {name} is taken, so {flag} gets a free one"));
             bound = listen_on((Ipv4Addr::LOCALHOST, 0).into());
+            if let Ok(listener) = &bound
+                && let Ok(free) = listener.local_addr()
+            {
+                self.warnings.push(format!("the port of {name} is taken, so {flag} is {free}"));
+            }
         }
         let listener = bound.map_err(|error| interface.failure(&error))?;
         if let Err(taken) = self.add_other_loopback(&listener) {
@@ -44,11 +48,13 @@ impl<'a> Binder<'a> {
         Ok(listener)
     }
 
-    /// Adds a listener on `::1` to one on `127.0.0.1`, or the reverse. The error is its address, if that is taken.
+    /// Adds a listener on `::1` to one for `127.0.0.1`, or the reverse. The error is its address, if that is taken.
     fn add_other_loopback(&mut self, listener: &TcpListener) -> Result<(), SocketAddr> {
         let Ok(address) = listener.local_addr() else { return Ok(()) };
         let other = match address.ip() {
-            IpAddr::V4(Ipv4Addr::LOCALHOST) => (Ipv6Addr::LOCALHOST, address.port()).into(),
+            IpAddr::V4(Ipv4Addr::LOCALHOST | Ipv4Addr::UNSPECIFIED) => {
+                (Ipv6Addr::LOCALHOST, address.port()).into()
+            }
             IpAddr::V6(Ipv6Addr::LOCALHOST) => (Ipv4Addr::LOCALHOST, address.port()).into(),
             _ => return Ok(()),
         };
