@@ -203,13 +203,15 @@ impl Root {
     }
 }
 
-/// The extra states that are neither among the first of their hour, nor among the newest.
+/// The extra states that are neither among the first of their hour, nor the first of their minute, nor among the newest.
 fn surplus_of(saved: &[Committed]) -> Vec<ObjectId> {
     let newest = saved.iter().rev().filter(|it| it.is_extra()).take(N_NEWEST_EXTRA_STATES);
     let newest = Vec::from_iter(newest);
     let hours = saved.split(|it| !it.is_extra());
-    let late = hours.flat_map(|extras| extras.iter().skip(N_FIRST_EXTRA_STATES));
-    late.filter(|it| !newest.contains(it)).map(|it| it.id).collect()
+    let late = hours.flat_map(|extras| extras.windows(2).skip(N_FIRST_EXTRA_STATES - 1));
+    let minute = |state: &Committed| state.saved_us / (60 * SECOND_US);
+    let repeated = late.filter(|pair| minute(&pair[0]) == minute(&pair[1])).map(|pair| &pair[1]);
+    repeated.filter(|it| !newest.contains(it)).map(|it| it.id).collect()
 }
 
 fn decode(bytes: &[u8]) -> Result<Root, DecodeError> {

@@ -89,7 +89,10 @@ fn a_burst_of_extra_states_keeps_its_first_and_its_newest_and_displaces_no_other
         root = root.followed_by(of_minute(cycle), Save::Extra, KEEP, now_us);
         root = Root::decode("", &root.encode().unwrap()).unwrap();
     }
-    assert_eq!(cycles(&root), Vec::from_iter([1, 5].into_iter().chain(6..66).chain(276..=300)));
+    assert_eq!(
+        cycles(&root),
+        Vec::from_iter([1, 5].into_iter().chain(6..66).chain([119, 179, 239]).chain(276..=300))
+    );
 }
 
 #[test]
