@@ -13,7 +13,7 @@ mod cut;
 mod deletion;
 mod history;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::mem;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -253,8 +253,11 @@ impl<'a> BackupPass<'a> {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
             self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
         }
-        let deleted = self.set_aside_recreated(deleted, catalog, &mut checked, outcome)?;
-        self.prune_logs(deleted, is_first, outcome).map(|()| checked)
+        let (replaced, deleted) = find_replaced(catalog, &logs, &checked, deleted);
+        // Pruning comes first, since it may have to free a full disk.
+        self.prune_logs(deleted, is_first, outcome)?;
+        self.set_aside(replaced, &mut checked, outcome)?;
+        Ok(checked)
     }
 
     fn copy_all(
@@ -352,35 +355,27 @@ impl<'a> BackupPass<'a> {
         self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < lowest)
     }
 
-    /// Sets aside the logs that the source has created again, together with the `deleted` partitions of a topic that
-    /// it has created again. Returns the other deleted logs.
-    fn set_aside_recreated(
+    /// Sets logs of the backup aside, those of each topic in one step.
+    fn set_aside(
         &self,
-        deleted: Vec<LogName>,
-        catalog: &Catalog,
+        mut logs: Vec<LogEntry>,
         checked: &mut [Checked],
         outcome: &mut Outcome,
-    ) -> Result<Vec<LogName>, BackupError> {
-        let mut old = BTreeMap::<LogName, Vec<LogEntry>>::new();
-        let mut recreated = BTreeSet::new();
-        for log in checked {
-            if let Ok(own) = catalog.get(&log.entry.name)
-                && own.id != log.entry.id
-            {
-                log.set_aside = Some(self.backup.path_of(own));
-                old.entry(own.name.topic_name()).or_default().push(own.clone());
-                recreated.insert(&own.name);
+    ) -> Result<(), BackupError> {
+        logs.sort_by_cached_key(|log| log.name.topic_name());
+        for of_topic in logs.chunk_by(|one, next| one.name.topic() == next.name.topic()) {
+            self.session().set_aside(of_topic, RECREATED)?;
+        }
+        for old in logs {
+            let set_aside = Some(self.backup.path_of(&old));
+            match checked.iter_mut().find(|new| new.entry.name == old.name) {
+                Some(new) => new.set_aside = set_aside,
+                None => {
+                    outcome.logs.push(Copied { name: old.name, set_aside, ..Copied::default() })
+                }
             }
         }
-        let (surplus, others): (Vec<_>, Vec<_>) =
-            deleted.into_iter().partition(|name| recreated.contains(&name.topic_name()));
-        for own in surplus.iter().filter_map(|name| catalog.get(name).ok()) {
-            old.entry(own.name.topic_name()).or_default().push(own.clone());
-            let set_aside = Some(self.backup.path_of(own));
-            outcome.logs.push(Copied { name: own.name.clone(), set_aside, ..Copied::default() });
-        }
-        old.values().try_for_each(|logs| self.session().set_aside(logs, RECREATED))?;
-        Ok(others)
+        Ok(())
     }
 
     /// With `--prune`, deletes the copies of the logs that the source has deleted. Otherwise the first pass prints a
@@ -405,4 +400,25 @@ impl<'a> BackupPass<'a> {
         }
         Ok(())
     }
+}
+
+/// Finds the logs of the backup that the source has created again, and the `deleted` partitions of the topics that it
+/// has created again. Also returns the other deleted logs.
+///
+/// Once one new partition has passed its check, all old ones go, so that no copy mixes two topics.
+fn find_replaced(
+    own: &Catalog,
+    listed: &[LogEntry],
+    checked: &[Checked],
+    deleted: Vec<LogName>,
+) -> (Vec<LogEntry>, Vec<LogName>) {
+    let is_new = |log: &&LogEntry| own.get(&log.name).is_ok_and(|old| old.id != log.id);
+    let passed = checked.iter().map(|log| &log.entry).filter(is_new);
+    let topics = BTreeSet::from_iter(passed.map(|log| log.name.topic()));
+    let new = listed.iter().filter(is_new).filter(|log| topics.contains(log.name.topic()));
+    let names = BTreeSet::from_iter(new.map(|log| log.name.clone()));
+    let (surplus, others): (Vec<_>, Vec<_>) =
+        deleted.into_iter().partition(|name| names.contains(&name.topic_name()));
+    let replaced = names.iter().chain(&surplus).filter_map(|name| own.get(name).ok());
+    (replaced.cloned().collect(), others)
 }

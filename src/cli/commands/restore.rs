@@ -50,8 +50,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     include_deleted: bool,
 
-    /// Succeed although --include-deleted could bring back deleted keys, a log wasn't uploaded whole to the bucket, or
-    /// --take-over finds that packs are lost
+    /// Succeed although --include-deleted could bring back deleted keys or aborted records, a log wasn't uploaded whole
+    /// to the bucket, or --take-over finds that packs are lost
     #[arg(long)]
     accept_loss: bool,
 

@@ -4,11 +4,14 @@
 //! saved as a catalog of their own, in the file `set-aside`. That file is in the folder of the first partition that is
 //! set aside, and the id of that folder names the copy.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::BackupDir;
 use crate::log::catalog::{Catalog, CatalogFile, LogEntry};
 use crate::log::catalog_reader::CatalogReader;
+use crate::log::reader::LogReader;
 use crate::log::system::dir::{LogDir, SET_ASIDE_FILE};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, LogName};
@@ -110,6 +113,23 @@ impl CatalogReader {
             copies.push(TopicCopy { id: first.id, is_set_aside: false, logs: listed });
         }
         Ok(copies)
+    }
+
+    /// The folders with records of a topic that belong to none of its `copies`. Version 0.1.4 set logs aside like that.
+    pub(crate) fn folders_without_entries(
+        &self,
+        topic: &LogName,
+        copies: &[TopicCopy],
+    ) -> Result<Vec<PathBuf>, LogError> {
+        let catalog = self.load()?;
+        let known = copies.iter().flat_map(|copy| &copy.logs).chain(catalog.logs());
+        let known = BTreeSet::from_iter(known.map(|log| log.id).chain(catalog.deleted()));
+        let is_empty = |dir: &LogDir| {
+            LogReader::open_in(dir, Some(&self.shared)).is_ok_and(|log| log.size_bytes() == 0)
+        };
+        let mut dirs = self.file.folder.dirs_of_topic(topic)?;
+        dirs.retain(|(id, dir)| !known.contains(id) && !is_empty(dir));
+        Ok(dirs.into_iter().map(|(_, dir)| dir.path).collect())
     }
 
     /// A reader whose catalog has this copy in place of the topic's listed one. It sees no later change of the catalog.

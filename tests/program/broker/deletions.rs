@@ -334,6 +334,26 @@ fn a_restore_brings_deleted_records_back_on_request_and_names_those_that_were_ne
 }
 
 #[test]
+fn deleted_records_need_consent_if_the_backup_has_missed_an_abort() {
+    let (mut broker, mut kafka) = filled(&[]);
+    let dir = broker.0.log_dir(0);
+    let copy = dir.with_extension("copy");
+    let mut producer = Transactional::start(broker.address(), "app");
+    producer.send(TOPIC, 0, &["aborted"]).expect("stored");
+    back_up(&dir, &copy).success();
+    producer.abort().expect("aborted");
+    // The first deletion saves the abort, and the source drops it once its records are gone.
+    assert_eq!(kafka.delete_records(TOPIC, 1), Ok(1));
+    fill(&mut kafka, TOPIC, 11..20);
+    assert_eq!(kafka.delete_records(TOPIC, 20), Ok(20));
+    block_on(broker.0.run(0, "--log t truncate --before end")).expect("truncated");
+    assert!(broker.0.end(0, Signal::TERM));
+    back_up(&dir, &copy).success();
+    let output = undelete(&copy, "--output json");
+    assert!(output.exit == Some(5) && output.stderr.contains("missed_aborts"), "{}", output.stderr);
+}
+
+#[test]
 fn deleted_records_of_a_compacted_topic_need_consent_only_if_some_were_never_copied() {
     for (before, exit) in [(10, 0), (11, 5)] {
         let (broker, mut kafka) = filled(&[]);

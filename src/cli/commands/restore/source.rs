@@ -1,7 +1,7 @@
 //! Opens a directory as the source of a restore: chooses among its copies of a topic, and tells of deleted records.
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ use crate::cli::target::Target;
 use crate::log::backup::set_aside::TopicCopy;
 use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::display_time;
-use crate::text::words::{counted, named, offset_range};
+use crate::text::words::{counted, named, offset_range, quoted};
 
 /// What a restore takes from a directory.
 pub(crate) struct Choice<'a> {
@@ -78,9 +78,12 @@ fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<Catal
         return Err(failure.hint("leave out --id; if a topic has several copies, they are listed"));
     }
     for (topic, copies) in choice.topics.iter().zip(&copies) {
-        if copies.iter().any(|copy| copy.is_set_aside) {
+        let folders = reader.folders_without_entries(topic, copies)?;
+        if !folders.is_empty() || copies.iter().any(|copy| copy.is_set_aside) {
             let chosen = Vec::from_iter(copies.iter().filter(|it| choice.ids.contains(&it.id)));
-            let [copy] = chosen[..] else { return Err(ask_for_id(&reader, topic, copies)) };
+            let [copy] = chosen[..] else {
+                return Err(ask_for_id(&reader, topic, copies, &folders));
+            };
             reader = reader.with_copy(copy)?;
         }
     }
@@ -105,7 +108,12 @@ fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<Content, LogEr
     Ok(content)
 }
 
-fn ask_for_id(reader: &CatalogReader, topic: &LogName, copies: &[TopicCopy]) -> Failure {
+fn ask_for_id(
+    reader: &CatalogReader,
+    topic: &LogName,
+    copies: &[TopicCopy],
+    folders: &[PathBuf],
+) -> Failure {
     let mut copies = Vec::from_iter(copies.iter().map(|it| (it, content_of(reader, it).ok())));
     copies.sort_by_key(|(copy, content)| (!copy.is_set_aside, content.map(|it| it.newest_us)));
     let mut lines = vec!["choose one of them:".to_owned()];
@@ -125,6 +133,10 @@ fn ask_for_id(reader: &CatalogReader, topic: &LogName, copies: &[TopicCopy]) -> 
             "last_time": newest,
         }));
     }
+    lines.extend(folders.iter().map(|dir| {
+        let dir = quoted(dir.as_os_str());
+        format!("proglog -d {dir} read  # set aside without its settings, so it can only be read")
+    }));
     let message = format!(
         "the backup has set aside a copy of {topic}, so --id has to name one of its copies"
     );
@@ -153,7 +165,7 @@ fn logs_that(deleted: &[Deleted], holds: fn(&DeletedRecords) -> bool) -> Option<
     named("log", &Vec::from_iter(logs.map(|it| it.log.name.as_str())))
 }
 
-/// Warns of all that the deleted records lack, and fails if that could bring deleted keys back.
+/// Warns of all that the deleted records lack, and fails if that could bring back what should stay hidden.
 fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure> {
     if !deleted.iter().any(|it| it.records.has_records()) {
         tracing::warn!("the backup hides no deleted records, so --include-deleted adds none");
@@ -163,20 +175,20 @@ fn check_deleted(deleted: &[Deleted], accepts_loss: bool) -> Result<(), Failure>
         let offsets = Vec::from_iter(records.never_copied.iter().map(offset_range)).join(", ");
         tracing::warn!("the backup never copied {offsets} of {}, which stay empty", log.name);
     }
-    if let Some(logs) = logs_that(deleted, |it| it.may_lack_aborts) {
-        tracing::warn!(
-            "{logs}: a transaction that ended among the offsets that were never copied counts as committed, even \
-             if it was aborted"
-        );
-    }
-    let Some(logs) = logs_that(deleted, |it| it.may_revive_keys) else { return Ok(()) };
-    let message = format!(
-        "{logs}: the backup may lack delete markers or newer values, so deleted keys and outdated values could return"
-    );
-    if !accepts_loss {
-        let failure = Failure::new(Exit::Precondition, "deleted_keys", message);
+    let of_keys = logs_that(deleted, |it| it.may_revive_keys).map(|logs| {
+        format!("{logs}: the backup may lack delete markers, so deleted keys could return")
+    });
+    let of_aborts = logs_that(deleted, |it| it.may_lack_aborts).map(|logs| {
+        format!("{logs}: the backup may have missed an abort, so aborted records could return")
+    });
+    let code = if of_keys.is_some() { "deleted_keys" } else { "missed_aborts" };
+    let risks = Vec::from_iter(of_keys.into_iter().chain(of_aborts));
+    if !risks.is_empty() && !accepts_loss {
+        let failure = Failure::new(Exit::Precondition, code, risks.join("; "));
         return Err(failure.hint("add --accept-loss to restore the deleted records even so"));
     }
-    tracing::warn!("{message}");
+    for risk in risks {
+        tracing::warn!("{risk}");
+    }
     Ok(())
 }
