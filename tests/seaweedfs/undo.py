@@ -102,6 +102,21 @@ class Drill:
         self.undo(mistake)
         self.check(old, 0 if mistake == "deleted" else N_NEW)
         self.back_up()
+        if mistake == "recreated" and not self.url:
+            self.undo_another_deletion()
+
+    def undo_another_deletion(self) -> None:
+        """The backup now has several copies, and only the current one has all records."""
+        records = self.records()
+        self.make_mistake("deleted")
+        restore = self.commands("The topic was deleted")[0].strip()
+        [choice] = re.findall(r"(--id \w+) +# current", run(f"! {restore} 2>&1"))
+        run(f"{restore} {choice}")
+        assert self.records() == records
+        # Version 0.1.4 set copies aside without these files.
+        run("rm copy/logs/*/set-aside")
+        listed = run(f"! {restore} --as unused 2>&1")
+        assert run("\n".join(re.findall(r"^  (proglog .*)", listed, re.M))).count("old") == N_OLD, listed
 
     def check(self, old: list[dict[str, object]], n_new: int) -> None:
         records = self.records()
