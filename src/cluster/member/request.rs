@@ -249,6 +249,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::Stage(_)
         | Change::Publish(_)
         | Change::SetGroup(..)
+        | Change::UpdateGroup(..)
         | Change::All(_)
         | Change::Transaction(..)
         | Change::SetBucket(_)

@@ -169,9 +169,10 @@ impl Sequencer {
                 Records::Compressed(_) => append.size.memory_bytes,
             },
             Request::Change(Change::SetCursors(updates)) => CURSOR_BYTES * updates.len() as u64,
-            Request::AsLeader { change: Change::SetGroup(_, Some(state)), .. } => {
-                state.len() as u64
-            }
+            Request::AsLeader {
+                change: Change::SetGroup(_, Some(state)) | Change::UpdateGroup(_, state),
+                ..
+            } => state.len() as u64,
             Request::AsLeader {
                 change: Change::Group(_, GroupChange::Commit { updates, .. }),
                 ..

@@ -54,6 +54,8 @@ pub(crate) enum Change {
     },
     /// Stores the state of a consumer group, or removes it.
     SetGroup(String, Option<Arc<[u8]>>),
+    /// Replaces the state of a group. It gets `NoSuchGroup` if a forced reset or deletion has overtaken it.
+    UpdateGroup(String, Arc<[u8]>),
     /// Applies changes in order: all or none.
     All(Vec<Change>),
     /// Changes the offsets of the group of this name: all or none.
@@ -225,7 +227,7 @@ impl Change {
             Change::DeleteCursor { cursor: name, .. } | Change::SetGroup(name, _) => {
                 Cursor::check_name(name)
             }
-            Change::Group(name, _) => GroupChange::check_name(name),
+            Change::UpdateGroup(name, _) | Change::Group(name, _) => GroupChange::check_name(name),
         }
     }
 }

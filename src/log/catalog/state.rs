@@ -252,6 +252,7 @@ impl Catalog {
                 self.check_movable(name, cursor)?;
                 Edit::DeleteCursor(name.clone(), cursor.clone())
             }
+            Change::UpdateGroup(name, state) => return self.edits_of_group_update(name, state),
             Change::SetGroup(name, state) => {
                 let old_bytes = group_bytes(name, self.groups.get(name));
                 let new_bytes = group_bytes(name, state.as_ref());

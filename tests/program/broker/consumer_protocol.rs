@@ -153,6 +153,9 @@ fn operators_see_each_protocol_and_a_forced_reset_removes_all_members() {
     run("groups reset g --topic t --to start --yes --force").expect("reset");
     assert_eq!(commit(&broker, &worker.member, 0), Err(code::UNKNOWN_MEMBER_ID));
     assert_eq!(worker.list(&[]), Err(code::UNKNOWN_MEMBER_ID));
+    // Java's consumer forgets its epoch before it gives up its partitions.
+    worker.member.generation = -1;
+    assert_eq!(commit(&broker, &worker.member, 0), Err(code::UNKNOWN_MEMBER_ID));
     assert!(!run("info").expect("printed").contains("group.protocol=consumer"));
 }
 

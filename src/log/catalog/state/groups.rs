@@ -7,9 +7,10 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::Arc;
 
 use super::{Catalog, MAX_BYTES, cursor_bytes, group_bytes};
-use crate::log::catalog::change::{Edit, GroupChange, OffsetUpdate};
+use crate::log::catalog::change::{Change, Edit, GroupChange, OffsetUpdate};
 use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::members::{GENERATION_FLOOR, StoredGroup};
@@ -121,6 +122,17 @@ impl Catalog {
             0 => Ok(()),
             n_members => Err(CatalogError::GroupActive { name: group.to_owned(), n_members }),
         }
+    }
+
+    pub(super) fn edits_of_group_update(
+        &self,
+        group: &str,
+        state: &Arc<[u8]>,
+    ) -> Result<Vec<Edit>, CatalogError> {
+        if !self.has_members(group) {
+            return Err(CatalogError::NoSuchGroup { name: group.to_owned() });
+        }
+        self.edits_of(&Change::SetGroup(group.to_owned(), Some(Arc::clone(state))))
     }
 
     /// The results of a change of a group. Only `may_mark` allows new marks.

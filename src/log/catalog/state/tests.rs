@@ -38,6 +38,7 @@ fn a_catalog_reserves_its_end_for_known_names_and_fits_its_limit() {
     catalog.apply(&members("new")).expect_err("a new group takes the reserve");
     catalog.apply(&members(&long(0).name)).expect("a group with a cursor has members");
     catalog.apply(&Change::SetGroup(long(0).name, None)).expect("no members");
+    catalog.apply(&Change::UpdateGroup(long(0).name, [0].into())).expect_err("they stay removed");
     let name = LogName::new("new").expect("a name");
     let settings = LogSettings::default();
     let create = Change::Create { name: name.clone(), id: LogId(1), settings, max_logs: 1 };

@@ -40,7 +40,12 @@ pub(super) async fn heartbeat(
         request.member.id = new_member_id(call.client_id);
     }
     let id = request.member.id.clone();
+    let has_joined = request.epoch > 0;
     let reply = send(call, group, request).await;
+    let is_unknown = reply.as_ref().is_err_and(|failure| failure.code == code::UNKNOWN_MEMBER_ID);
+    if is_unknown || reply.is_ok() {
+        call.broker.groups.note_heartbeat(group, &id, has_joined && is_unknown);
+    }
     out.throttle(0).outcome(Resource::Group(group), &reply).message(&reply);
     let Ok(Reply::Progress(Progress { epoch, assignment, has_target })) = reply else {
         out.nullable_string(None).i32(0).i32(0).i8(NULL);

@@ -19,6 +19,7 @@
 
 mod expiry;
 mod recent;
+mod removed;
 mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::time::{Instant, timeout};
 
 use self::recent::RecentGroups;
+use self::removed::RemovedMembers;
 use super::any::{AnyGroup, Listing};
 use super::consumer::{CommitKind, HeldTopics};
 use super::state::{Reply, Room};
@@ -76,6 +78,7 @@ struct State {
     /// The groups whose last members couldn't be removed from the catalog.
     unvacated: BTreeSet<String>,
     recent: RecentGroups,
+    removed: RemovedMembers,
     /// The generation floor. No forgotten group has had a higher generation, and new groups count from here.
     floor: i32,
     size: Size,
@@ -317,6 +320,9 @@ impl Coordinator {
             }
             None => Ok(HeldTopics::default()),
         };
+        if let Some((claim, _)) = claim {
+            self.check_not_removed(claim)?;
+        }
         let (term, held, _writing) = self.begin_commit(group, check).await?;
         let updates = updates(held).await?;
         if updates.is_empty() {
@@ -333,9 +339,11 @@ impl Coordinator {
     /// until the returned guard is dropped.
     pub(in crate::server::kafka) async fn begin_transactional_commit(
         self: &Arc<Self>,
-        Membership { group, member, generation }: &Membership,
+        claim: &Membership,
         offsets: &Topics<Commit>,
     ) -> Result<(HeldTopics, OwnedRwLockReadGuard<()>), Failure> {
+        self.check_not_removed(claim)?;
+        let Membership { group, member, generation } = claim;
         let check = |group: &mut AnyGroup<_>| {
             group.check_commit(
                 member,

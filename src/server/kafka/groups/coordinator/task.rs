@@ -11,17 +11,8 @@ use crate::server::kafka::groups::state::{Group, Reply};
 use crate::wire::kafka::error_code::{self as code, Failure};
 
 impl Coordinator {
-    /// Stores the state of a group. An empty state removes the group.
-    async fn store_group(
-        &self,
-        term: u64,
-        name: &str,
-        bytes: Vec<u8>,
-        generation: i32,
-    ) -> Result<(), Failure> {
-        if !bytes.is_empty() {
-            return self.store(term, Change::SetGroup(name.to_owned(), Some(bytes.into()))).await;
-        }
+    /// Removes a group's last members from the catalog.
+    async fn vacate(&self, term: u64, name: &str, generation: i32) -> Result<(), Failure> {
         self.note_use(name);
         self.raise_floor(term, generation).await?;
         self.store(term, Change::Group(name.to_owned(), GroupChange::Vacate)).await
@@ -158,10 +149,15 @@ impl Task {
     async fn store(&self, bytes: Vec<u8>, generation: i32, memory_bytes: usize) -> Option<bool> {
         let Task { coordinator, name, signals, term } = self;
         let _writing = signals.writing.write().await;
-        // A forced reset may have removed the members during the wait, and this write would bring them back.
-        self.with_own(|_| Some(()))?;
         let has_members = !bytes.is_empty();
-        if let Err(failure) = coordinator.store_group(*term, name, bytes, generation).await {
+        let stored = if !has_members {
+            coordinator.vacate(*term, name, generation).await
+        } else if self.with_own(|entry| Some(entry.is_stored))? {
+            coordinator.store(*term, Change::UpdateGroup(name.clone(), bytes.into())).await
+        } else {
+            coordinator.store(*term, Change::SetGroup(name.clone(), Some(bytes.into()))).await
+        };
+        if let Err(failure) = stored {
             coordinator.note_failure(*term, name, has_members, &failure);
             return Some(false);
         }
