@@ -217,3 +217,15 @@ fn no_pattern_or_description_reveals_a_forbidden_topic() {
     assert_eq!(shown_to("root"), ["open", TOPIC]);
     assert_eq!(shown_to("ann"), ["open"]);
 }
+
+#[test]
+fn members_with_equal_subscriptions_fit_as_in_a_classic_group() {
+    let broker = Broker::start();
+    let worker = Worker::join(&broker, "first");
+    let names = (0..10_000).map(|number| text(&format!("t{number}"))).collect();
+    let join = worker.request(&[]).with_member_epoch(0).with_subscribed_topic_names(Some(names));
+    for id in "abcdefgh".chars() {
+        let join = join.clone().with_member_id(text(&id.to_string()));
+        assert_eq!(worker.wire.call(&join).error_code, 0);
+    }
+}

@@ -103,7 +103,11 @@ async fn send(call: &Call<'_>, group: &str, request: ConsumerHeartbeat) -> Resul
 }
 
 fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
-    if ApiKey::ConsumerGroupHeartbeat.versions_in(call.broker.offered_protocol()).is_none() {
+    let is_join = request.epoch == ConsumerHeartbeat::JOIN;
+    // Members that have joined before an older node appeared may still commit and leave in order.
+    if is_join
+        && ApiKey::ConsumerGroupHeartbeat.versions_in(call.broker.offered_protocol()).is_none()
+    {
         return Err(code::UNSUPPORTED_VERSION.because(
             "group.protocol=consumer needs proglog 0.1.5 on all servers, without --compatible-with: \
              until then, set group.protocol=classic in the client",
@@ -112,7 +116,6 @@ fn check(call: &Call<'_>, request: &ConsumerHeartbeat) -> Result<(), Failure> {
     if request.assignor.as_deref().is_some_and(|name| ![UNIFORM, RANGE].contains(&name)) {
         return Err(code::UNSUPPORTED_ASSIGNOR.into());
     }
-    let is_join = request.epoch == ConsumerHeartbeat::JOIN;
     let problem = if request.member.id.is_empty() || request.member.instance.as_deref() == Some("")
     {
         "neither the member id nor the instance id may be empty"

@@ -112,6 +112,9 @@ impl Balance<'_> {
         let share = &self.shares[donor];
         let mut receivers = self.by_load.iter().take_while(|(load, _)| load + 2 <= share.len());
         receivers.find_map(|&(_, receiver)| {
+            if self.members[receiver].topics.is_disjoint(&self.members[donor].topics) {
+                return None;
+            }
             let position = share.iter().rposition(|it| self.members[receiver].wants(&it.topic))?;
             Some((position, receiver))
         })

@@ -39,7 +39,7 @@ use tokio::time::Instant;
 pub(in crate::server::kafka) use self::commits::{CommitKind, HeldTopics};
 pub(in crate::server::kafka) use self::description::{DescribedMember, Description};
 pub(in crate::server::kafka) use self::heartbeat::Heartbeat;
-use self::member::{Consumer, Holders};
+use self::member::{Consumer, Holders, Subscription};
 use super::assignors::{RANGE, UNIFORM};
 use super::member::OVERHEAD_BYTES;
 use super::state::{Reply, Room};
@@ -77,8 +77,6 @@ pub(in crate::server::kafka) struct ConsumerGroup<T> {
 #[derive(Debug)]
 enum Waiting {
     Heartbeat {
-        /// Whether the request lists the member's partitions.
-        has_list: bool,
         /// Whether the client may not know its assignment, even if it has acknowledged it.
         needs_assignment: bool,
     },
@@ -124,8 +122,18 @@ impl<T> ConsumerGroup<T> {
         self.members.get(&member.id).ok_or(code::UNKNOWN_MEMBER_ID)
     }
 
+    /// Returns an equal subscription of a member in place of this one, if there is one.
+    fn share(&self, subscription: Arc<Subscription>) -> Arc<Subscription> {
+        let mut known = self.members.values().map(|member| &member.subscription);
+        known.find(|it| **it == subscription).cloned().unwrap_or(subscription)
+    }
+
     /// Adds a member that holds nothing. It replaces the members with its id or its instance id, and inherits the target.
     fn admit(&mut self, id: &str, mut member: Consumer, room: Room) -> Result<(), Failure> {
+        // The client might never learn its id, and each of its retries would leave another member behind.
+        if self.retry_at.is_some() {
+            return Err(code::COORDINATOR_NOT_AVAILABLE.into());
+        }
         let of_instance = self.id_of(member.metadata.instance.as_deref());
         let replaced = of_instance.map_or(id, String::as_str).to_owned();
         let old_bytes = self.members.get(&replaced).map(Consumer::memory_bytes);
@@ -204,8 +212,8 @@ impl<T> ConsumerGroup<T> {
     fn reply_to_waiting(&mut self, now: Instant) {
         for (request, id, waiting) in mem::take(&mut self.waiting) {
             let reply = match waiting {
-                Waiting::Heartbeat { has_list, needs_assignment } => {
-                    self.finish_heartbeat(&id, has_list, needs_assignment, now)
+                Waiting::Heartbeat { needs_assignment } => {
+                    self.finish_heartbeat(&id, needs_assignment, now)
                 }
                 Waiting::JoinGroup => self.finish_join(&id),
             };

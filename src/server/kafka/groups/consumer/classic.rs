@@ -53,7 +53,7 @@ impl Consumer {
         }
         let named = subscription_of(metadata, assignor)?.topics.into_iter().map(str::to_owned);
         let subscription = Subscription::new(named.collect(), String::new(), TopicNames::new());
-        let member = Consumer::new(metadata.clone(), subscription, now);
+        let member = Consumer::new(metadata.clone(), subscription.into(), now);
         Some(Consumer { assignor: assignor.to_owned(), ..member })
     }
 
@@ -63,7 +63,7 @@ impl Consumer {
     }
 }
 
-/// A topic that doesn't exist gets an id that no topic has, so its partitions are revoked.
+/// A topic that doesn't exist gets an id that no topic of its name has, so its partitions are revoked.
 fn resolve(topics: &NumbersByTopic<'_>, source: &impl TopicSource) -> Partitions {
     let mut partitions = Partitions::new();
     for (name, numbers) in topics {
@@ -90,11 +90,12 @@ impl<T> ConsumerGroup<T> {
             let member =
                 Consumer::classic(&classic.protocol_type, &classic.protocol, &old.metadata, now);
             let mut member = member.ok_or_else(|| code::GROUP_ID_NOT_FOUND.because(NOT_MIXABLE))?;
+            member.subscription = group.share(member.subscription);
             let assigned = decode_assignment(&old.assignment);
             // The member may still be revoking what it owned before this generation.
             let held = [member.owned(), assigned.clone()].concat();
             let n_held: usize = held.iter().map(|(_, numbers)| numbers.len()).sum();
-            room.take(member.subscription.memory_bytes + n_held * BYTES_PER_PARTITION)?;
+            room.take(member.subscription.memory_bytes() + n_held * BYTES_PER_PARTITION)?;
             member.held = resolve(&held, source).into_iter().map(|it| (it, group.epoch)).collect();
             member.assignment = resolve(&assigned, source);
             member.set_target(member.assignment.clone());
@@ -175,7 +176,9 @@ impl<T> ConsumerGroup<T> {
         let assignor = shared.next().ok_or(code::INCONSISTENT_GROUP_PROTOCOL)?;
         let mut assignors = [assignor].into_iter().chain(shared);
         let member = assignors.find_map(|it| Consumer::classic(protocol_type, it, metadata, now));
-        member.ok_or_else(|| code::INCONSISTENT_GROUP_PROTOCOL.because(NOT_MIXABLE))
+        let member =
+            member.ok_or_else(|| code::INCONSISTENT_GROUP_PROTOCOL.because(NOT_MIXABLE))?;
+        Ok(Consumer { subscription: self.share(member.subscription), ..member })
     }
 
     /// Takes a member one step towards its target. Returns `None` if it has gone while its JoinGroup waited.

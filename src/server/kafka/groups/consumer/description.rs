@@ -50,7 +50,7 @@ impl<T> ConsumerGroup<T> {
             host: member.metadata.host.clone(),
             is_classic: member.is_classic(),
             epoch: if member.has_left { ConsumerHeartbeat::RESTART } else { member.epoch },
-            named: member.subscription.named.clone(),
+            named: TopicNames::clone(&member.subscription.named),
             pattern: member.subscription.pattern.clone(),
             assignment: member.assignment.clone(),
             target: Partitions::clone(&member.target),

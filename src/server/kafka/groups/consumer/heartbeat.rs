@@ -1,6 +1,7 @@
 //! The one request of the consumer protocol, with which a member joins, subscribes, acknowledges and leaves.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -37,15 +38,15 @@ pub(in crate::server::kafka) struct Heartbeat {
 
 impl Heartbeat {
     /// Takes the subscription, if it differs from `old`.
-    fn take_subscription(&mut self, old: &Subscription) -> Option<Subscription> {
+    fn take_subscription(&mut self, old: &Subscription) -> Option<Arc<Subscription>> {
         if self.named.is_none() && self.matched.is_none() {
             return None;
         }
-        let named = self.named.take().unwrap_or_else(|| old.named.clone());
+        let named = self.named.take().unwrap_or_else(|| TopicNames::clone(&old.named));
         let (pattern, matched) = self.matched.take().unwrap_or_else(|| {
             (old.pattern.clone(), old.topics.difference(&old.named).cloned().collect())
         });
-        Some(Subscription::new(named, pattern, matched)).filter(|new| new != old)
+        Some(Subscription::new(named, pattern, matched)).filter(|new| new != old).map(Arc::new)
     }
 }
 
@@ -108,10 +109,10 @@ impl<T> ConsumerGroup<T> {
             matched_at: Some(now),
             assignor: heartbeat.assignor.unwrap_or_default(),
             connection: heartbeat.connection,
-            ..Consumer::new(heartbeat.metadata, subscription.unwrap_or_default(), now)
+            ..Consumer::new(heartbeat.metadata, self.share(subscription.unwrap_or_default()), now)
         };
         self.admit(&heartbeat.id, member, room)?;
-        Ok(Waiting::Heartbeat { has_list: false, needs_assignment: true })
+        Ok(Waiting::Heartbeat { needs_assignment: true })
     }
 
     fn update_consumer(
@@ -120,6 +121,9 @@ impl<T> ConsumerGroup<T> {
         room: Room,
         now: Instant,
     ) -> Result<Waiting, Failure> {
+        let old = self.members.get(&heartbeat.id).map(|member| &member.subscription);
+        let subscription =
+            old.and_then(|old| heartbeat.take_subscription(old)).map(|it| self.share(it));
         let member = self.members.get_mut(&heartbeat.id).ok_or(code::UNKNOWN_MEMBER_ID)?;
         if !member.may_have_epoch(heartbeat.epoch) {
             return Err(code::FENCED_MEMBER_EPOCH.into());
@@ -130,8 +134,8 @@ impl<T> ConsumerGroup<T> {
             member.matched_at = Some(now);
         }
         let mut has_changed = false;
-        if let Some(subscription) = heartbeat.take_subscription(&member.subscription) {
-            room.check(Some(member.subscription.memory_bytes), subscription.memory_bytes)?;
+        if let Some(subscription) = subscription {
+            room.check(Some(member.subscription.memory_bytes()), subscription.memory_bytes())?;
             member.subscribe(subscription);
             has_changed = true;
         }
@@ -144,7 +148,7 @@ impl<T> ConsumerGroup<T> {
             self.note_change();
         }
         let needs_assignment = heartbeat.is_full || differs;
-        Ok(Waiting::Heartbeat { has_list: heartbeat.listed.is_some(), needs_assignment })
+        Ok(Waiting::Heartbeat { needs_assignment })
     }
 
     /// A static member that will be restarted keeps its place for one session.
@@ -166,13 +170,12 @@ impl<T> ConsumerGroup<T> {
     pub(super) fn finish_heartbeat(
         &mut self,
         id: &str,
-        has_list: bool,
         needs_assignment: bool,
         now: Instant,
     ) -> Option<Reply> {
         let member = self.members.get_mut(id).filter(|member| !member.has_left)?;
         let mut has_assignment = needs_assignment;
-        if let Some(listed) = member.take_acknowledgement(&self.topics, has_list) {
+        if let Some(listed) = member.take_acknowledgement(&self.topics) {
             has_assignment |= listed != member.assignment;
             if !member.release(&mut self.holders, |it| !listed.contains(it)).is_empty() {
                 member.epoch = raise(&mut self.epoch);
@@ -209,13 +212,13 @@ impl Consumer {
     /// Takes the member's last list, if that acknowledges its assignment.
     ///
     /// A client can't look up the id of a topic that is deleted, or to which it no longer subscribes, so the list may
-    /// omit those. Clients send a list only when it changes. An earlier list therefore counts once all that it lacks is
-    /// deleted, or the member would wait for its rebalance timeout.
-    fn take_acknowledgement(&mut self, topics: &KnownTopics, is_fresh: bool) -> Option<Partitions> {
+    /// omit those. Clients send a list only when it changes. An earlier list therefore counts once it lacks only such
+    /// topics, or the member would wait for its rebalance timeout.
+    fn take_acknowledgement(&mut self, topics: &KnownTopics) -> Option<Partitions> {
         let may_omit = |Partition { topic, .. }: &Partition| {
             let known = topics.get(&*topic.name);
             let is_deleted = known.is_some_and(|it| it.is_none_or(|(id, _)| id != topic.id));
-            is_deleted || (is_fresh && !self.subscribes_to(&topic.name))
+            is_deleted || !self.subscribes_to(&topic.name)
         };
         let is_complete = self.assignment.difference(self.listed.as_ref()?).all(may_omit);
         if is_complete { self.listed.take() } else { None }

@@ -42,23 +42,31 @@ impl Holders {
     }
 }
 
-/// The topics that a member wants to read.
+/// The topics that a member wants to read. Members with equal subscriptions share one.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Subscription {
-    pub(super) named: TopicNames,
+    pub(super) named: Arc<TopicNames>,
     /// A regular expression, or empty if there is none.
     pub(super) pattern: String,
     /// The named topics, and those that the pattern has matched.
     pub(super) topics: Arc<TopicNames>,
-    pub(super) memory_bytes: usize,
+    /// The bytes of the pattern and of the names in `topics`, as they are stored.
+    encoded_bytes: usize,
 }
 
 impl Subscription {
     pub(super) fn new(named: TopicNames, pattern: String, mut topics: TopicNames) -> Subscription {
         topics.extend(named.iter().cloned());
-        let names = named.iter().chain(&topics).map(|name| BYTES_PER_TOPIC + name.len());
-        let memory_bytes = pattern.len() + names.sum::<usize>();
-        Subscription { named, pattern, topics: Arc::new(topics), memory_bytes }
+        let encoded_bytes = pattern.len() + topics.iter().map(|it| 2 + it.len()).sum::<usize>();
+        let topics = Arc::new(topics);
+        let named = if named == *topics { Arc::clone(&topics) } else { Arc::new(named) };
+        Subscription { named, pattern, topics, encoded_bytes }
+    }
+
+    /// One member's part of the memory, and the copy in that member's stored extension.
+    pub(super) fn memory_bytes(self: &Arc<Self>) -> usize {
+        let shared = self.encoded_bytes + BYTES_PER_TOPIC * (self.named.len() + self.topics.len());
+        shared / Arc::strong_count(self) + self.encoded_bytes
     }
 }
 
@@ -66,7 +74,7 @@ impl Subscription {
 pub(super) struct Consumer {
     /// Only a classic member has `protocols`.
     pub(super) metadata: MemberMetadata,
-    pub(super) subscription: Subscription,
+    pub(super) subscription: Arc<Subscription>,
     /// When the pattern was last matched against the topics.
     pub(super) matched_at: Option<Instant>,
     /// The assignor that the member asks for, or empty. For a classic member, it is one of its `protocols`.
@@ -94,7 +102,7 @@ pub(super) struct Consumer {
 impl Consumer {
     pub(super) fn new(
         metadata: MemberMetadata,
-        subscription: Subscription,
+        subscription: Arc<Subscription>,
         now: Instant,
     ) -> Consumer {
         Consumer {
@@ -145,7 +153,7 @@ impl Consumer {
         self.subscription.topics.contains(topic)
     }
 
-    pub(super) fn subscribe(&mut self, subscription: Subscription) {
+    pub(super) fn subscribe(&mut self, subscription: Arc<Subscription>) {
         self.subscription = subscription;
         self.set_target(Partitions::clone(&self.target));
     }
@@ -200,9 +208,12 @@ impl Consumer {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
+        // Every member is stored with a classic subscription, which only a classic one has in its metadata.
+        let classic_bytes = if self.is_classic() { 0 } else { self.subscription.encoded_bytes };
         OVERHEAD_BYTES
+            + classic_bytes
             + self.metadata.memory_bytes()
-            + self.subscription.memory_bytes
+            + self.subscription.memory_bytes()
             + BYTES_PER_PARTITION * self.held.len()
     }
 }

@@ -39,7 +39,9 @@ impl<T> ConsumerGroup<T> {
     ) -> Option<ConsumerGroup<T>> {
         let mut group = ConsumerGroup::after(stored.generation);
         for (member, extension) in stored.members.iter().zip(stored.consumers()?) {
-            group.insert(member.id, Consumer::decode(stored, member, extension, now));
+            let mut decoded = Consumer::decode(stored, member, extension, now);
+            decoded.subscription = group.share(decoded.subscription);
+            group.insert(member.id, decoded);
         }
         Some(group)
     }
@@ -50,7 +52,7 @@ impl Consumer {
         out.bool(self.is_classic()).bool(self.has_acknowledged).bool(self.has_left);
         out.i32(self.first_epoch).i32(self.epoch).string(&self.assignor);
         out.string(&self.subscription.pattern);
-        out.values(&self.subscription.named, |out, name| out.string(name));
+        out.values(&*self.subscription.named, |out, name| out.string(name));
         out.array(by_topic(self.held.keys()), |out, (topic, numbers)| {
             out.string(&topic.name).i64(topic.id.0.cast_signed());
             out.array(numbers, |out, it| out.i32(it).i32(self.held[&topic.partition(it)]))
@@ -91,7 +93,7 @@ impl Consumer {
             assignment: assignment.cloned().collect(),
             has_acknowledged: extension.has_acknowledged,
             has_left: extension.has_left,
-            ..Consumer::new(metadata, subscription, now)
+            ..Consumer::new(metadata, subscription.into(), now)
         };
         member.held = held;
         member.set_target(member.assignment.clone());

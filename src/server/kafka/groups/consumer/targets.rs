@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{ConsumerGroup, KnownTopics};
 use crate::server::kafka::groups::assignors::{Subscriber, assign};
-use crate::server::kafka::groups::partitions::{Partitions, Topic, TopicSource, by_topic};
+use crate::server::kafka::groups::partitions::{Partitions, Topic, TopicSource};
 
 /// The shortest time between two searches for topics that were created, deleted or given more partitions.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
@@ -16,8 +16,6 @@ const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 pub(in crate::server::kafka::groups) struct Plan {
     assignor: &'static str,
     members: Vec<Subscriber>,
-    /// The topics of unacknowledged assignments, whose deletion matters even if nobody subscribes to them any more.
-    unacknowledged: Vec<Arc<Topic>>,
     /// The topics for which the current targets are right. `None` if the members have changed.
     planned_for: Option<Arc<KnownTopics>>,
 }
@@ -35,7 +33,7 @@ impl Plan {
     ) -> Option<Targets> {
         let subscribed = self.members.iter().flat_map(|it| it.topics.iter().map(String::as_str));
         let mut topics = KnownTopics::new();
-        for name in subscribed.chain(self.unacknowledged.iter().map(|topic| &*topic.name)) {
+        for name in subscribed {
             if !topics.contains_key(name) {
                 let found = source.topic_id(name).map(|id| (id, source.n_partitions(name)));
                 topics.insert(name.to_owned(), found);
@@ -65,12 +63,9 @@ impl<T> ConsumerGroup<T> {
             topics: Arc::clone(&member.subscription.topics),
             previous: Arc::clone(&member.target),
         });
-        let waiting = self.members.values().filter(|member| !member.has_acknowledged);
-        let unacknowledged = waiting.flat_map(|member| by_topic(&member.assignment));
         Some(Plan {
             assignor: self.assignor(),
             members: members.collect(),
-            unacknowledged: unacknowledged.map(|(topic, _)| Arc::clone(topic)).collect(),
             planned_for: self.planned_at.replace(now).map(|_| Arc::clone(&self.topics)),
         })
     }

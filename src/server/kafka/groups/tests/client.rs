@@ -67,6 +67,7 @@ pub(super) struct Client {
     /// An assignment on which the application hasn't acted yet.
     pub(super) received: Option<Partitions>,
     pub(super) has_to_list: bool,
+    pub(super) has_new_topics: bool,
     pub(super) has_to_send_all: bool,
     /// Whether a classic client has been told its id.
     pub(super) knows_id: bool,
@@ -95,7 +96,7 @@ impl Client {
             connection: self.connection,
             metadata: self.metadata(),
             is_full,
-            named: is_full.then(|| self.topics.clone()),
+            named: (mem::take(&mut self.has_new_topics) || is_full).then(|| self.topics.clone()),
             listed: has_list
                 .then(|| self.reading.iter().map(|it| (it.topic.id, it.number)).collect()),
             ..Heartbeat::default()

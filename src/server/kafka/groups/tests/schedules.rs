@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::client::{Kind, REBALANCE, SESSION};
-use super::world::{Transaction, World, Write, key};
+use super::client::{Kind, Next, REBALANCE, SESSION};
+use super::world::{Transaction, World, Write, key, offsets};
 use crate::log::LogId;
+use crate::server::kafka::groups::consumer::CommitKind;
 
 const N_SCHEDULES: u64 = 150;
 
@@ -75,7 +76,7 @@ fn disturb(world: &mut World, random: &mut Rng, index: usize) {
                 client.topics.insert("b".to_owned());
             }
             client.drop_unsubscribed();
-            client.has_to_send_all = true;
+            client.has_new_topics = true;
             world.delayed.clear();
         }
         5..8 if client.kind == Kind::Consumer && client.epoch > 0 => {
@@ -149,6 +150,34 @@ fn a_member_that_keeps_a_revoked_partition_is_removed_after_its_rebalance_timeou
     world.clients.pop();
     run_calmly(world, 2 * HEARTBEAT_INTERVAL, 1);
     assert_eq!(world.clients[0].reading.len(), 6);
+}
+
+#[test]
+fn classic_members_commit_before_each_rejoin_while_their_group_changes_and_changes_back() {
+    let world = &mut World::new();
+    world.start(Kind::Eager, None);
+    world.start(Kind::Cooperative, None);
+    settle(world);
+    for step in 0..40 {
+        match step {
+            0 => world.start(Kind::Consumer, None),
+            20 => world.stop(2),
+            _ => run_calmly(world, HEARTBEAT_INTERVAL, usize::MAX),
+        }
+        for client in world.clients.iter().filter(|it| matches!(it.next, Next::Join)) {
+            for offsets in client.reading.iter().map(offsets) {
+                let checked = world.group.check_commit(
+                    &client.member,
+                    client.epoch,
+                    &offsets,
+                    CommitKind::Plain,
+                    world.now,
+                );
+                assert_eq!(checked.err(), None, "step {step}: {client:?}");
+            }
+        }
+    }
+    assert!(world.group.as_consumer().is_none());
 }
 
 #[test]

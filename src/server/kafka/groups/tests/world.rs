@@ -200,10 +200,13 @@ impl World {
     pub(super) fn commit(&mut self, transaction: &Transaction) -> bool {
         let Transaction { member, epoch, partition, n_readers } = transaction;
         let name = &*partition.topic.name;
-        let commit = Commit { index: partition.number, offset: 1, note: String::new() };
-        let offsets = vec![(name.to_owned(), vec![commit])];
-        let held =
-            self.group.check_commit(member, *epoch, &offsets, CommitKind::Transactional, self.now);
+        let held = self.group.check_commit(
+            member,
+            *epoch,
+            &offsets(partition),
+            CommitKind::Transactional,
+            self.now,
+        );
         let is_accepted = held.is_ok_and(|held| held.check(name, &self.topics).is_ok());
         if is_accepted {
             assert_eq!(self.readers[&key(partition)].len(), *n_readers, "a STALE COMMIT");
@@ -215,6 +218,11 @@ impl World {
         }
         is_accepted
     }
+}
+
+pub(super) fn offsets(partition: &Partition) -> Vec<(String, Vec<Commit>)> {
+    let commit = Commit { index: partition.number, offset: 1, note: String::new() };
+    vec![(partition.topic.name.to_string(), vec![commit])]
 }
 
 pub(super) fn key(partition: &Partition) -> (Arc<str>, i32) {
