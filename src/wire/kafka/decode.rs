@@ -6,8 +6,8 @@ use super::api_key::ApiKey;
 use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
     Commit, ConfigChange, ConfigResource, ConsumerHeartbeat, Fetch, FetchPartition, GroupFilter,
-    Header, Join, ListOffsets, MemberId, Membership, NewTopic, OffsetFetch, Other, Produce,
-    Request, Software, TopicRef,
+    GroupsToDescribe, Header, Join, ListOffsets, MemberId, Membership, NewTopic, OffsetFetch,
+    Other, Produce, Request, Software, TopicRef,
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
@@ -75,11 +75,11 @@ impl Request {
             ApiKey::Heartbeat => Other::Heartbeat(membership(r, 3)?),
             ApiKey::LeaveGroup => Other::LeaveGroup(r.string()?, leaving_members(r)?),
             ApiKey::ConsumerGroupHeartbeat => consumer_heartbeat(r)?,
-            ApiKey::ConsumerGroupDescribe => Other::ConsumerGroupDescribe(names(r)?),
+            ApiKey::ConsumerGroupDescribe => Other::ConsumerGroupDescribe(to_describe(r, 0)?),
             ApiKey::OffsetCommit => offset_commit(r)?,
             ApiKey::OffsetFetch => offset_fetch(r)?,
             ApiKey::OffsetDelete => Other::OffsetDelete(r.string()?, r.topics(Reader::i32)?),
-            ApiKey::DescribeGroups => Other::DescribeGroups(names(r)?),
+            ApiKey::DescribeGroups => Other::DescribeGroups(to_describe(r, 3)?),
             ApiKey::ListGroups => Other::ListGroups(GroupFilter {
                 states: r.since(4, strings)?,
                 types: r.since(5, strings)?,
@@ -238,6 +238,13 @@ fn consumer_heartbeat(r: &mut Reader) -> Decoded<Other> {
         partitions: r.nullable_array(|r| Ok((r.uuid()?, r.values(Reader::i32)?)))?,
     };
     Ok(Other::ConsumerGroupHeartbeat(group, Box::new(request)))
+}
+
+fn to_describe(r: &mut Reader, operations_since: i16) -> Decoded<GroupsToDescribe> {
+    Ok(GroupsToDescribe {
+        names: names(r)?,
+        with_operations: r.since(operations_since, Reader::bool)?,
+    })
 }
 
 fn leaving_members(r: &mut Reader) -> Decoded<Vec<MemberId>> {

@@ -71,11 +71,11 @@ pub(crate) enum Other {
     Heartbeat(Membership),
     LeaveGroup(String, Vec<MemberId>),
     ConsumerGroupHeartbeat(String, Box<ConsumerHeartbeat>),
-    ConsumerGroupDescribe(BTreeSet<String>),
+    ConsumerGroupDescribe(GroupsToDescribe),
     OffsetCommit(Membership, Topics<Commit>),
     OffsetFetch(OffsetFetch),
     OffsetDelete(String, Topics<i32>),
-    DescribeGroups(BTreeSet<String>),
+    DescribeGroups(GroupsToDescribe),
     ListGroups(GroupFilter),
     DeleteGroups(BTreeSet<String>),
     CreateTopics {
@@ -228,6 +228,13 @@ pub(crate) type Reassignment = (i32, Option<Vec<i32>>);
 pub(crate) struct TopicRef {
     pub(crate) name: String,
     pub(crate) id: u128,
+}
+
+#[derive(Debug)]
+pub(crate) struct GroupsToDescribe {
+    pub(crate) names: BTreeSet<String>,
+    /// Whether the response lists what the caller may do with each group.
+    pub(crate) with_operations: bool,
 }
 
 /// The states and types of the groups that ListGroups asks for. An empty list matches all groups.

@@ -203,3 +203,12 @@ fn a_member_that_misses_a_rebalance_is_removed() {
     assert_eq!((joined.leader, joined.members.len()), (other.member.id, 1));
     assert_eq!(late.heartbeat(), Err(code::UNKNOWN_MEMBER_ID));
 }
+
+#[test]
+fn a_static_member_changes_the_assignor_by_a_restart() {
+    let broker = Broker::start();
+    Consumer::with_instance(broker.address(), "worker").settle_alone();
+    let mut restarted = Consumer::with_instance(broker.address(), "worker");
+    restarted.settings.assignors = &["sticky", "range"];
+    assert_eq!(restarted.join().assignor, "sticky");
+}

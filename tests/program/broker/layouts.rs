@@ -51,7 +51,7 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
         "group:string=g generation:i32=1 member:string=other instance:string@3=worker type:string@5=consumer
          protocol:string@5=range assignments:[ id:string=other assignment:bytes=all ]",
     ),
-    (DescribeGroups, "groups:( name:string=g ) | operations:i8@3"),
+    (DescribeGroups, "groups:( name:string=g ) operations:i8@3"),
     (ListGroups, "states:(@4 state:string=Stable ) types:(@5 type:string=classic )"),
     (SaslHandshake, "mechanism:string=PLAIN"),
     (ApiVersions, "| software:string@3=test version:string@3=1"),
@@ -128,5 +128,5 @@ pub(crate) const REQUESTS: &[(ApiKey, &str)] = &[
         "group:string=g member:string=m epoch:i32=1 instance:string=null rack:string=null timeout:i32=30000
          topics:( name:string=t ) pattern:string@1=t.* assignor:string=range owned:[ id:uuid partitions:( index:i32 ) ]",
     ),
-    (ConsumerGroupDescribe, "groups:( name:string=g ) | operations:i8"),
+    (ConsumerGroupDescribe, "groups:( name:string=g ) operations:i8"),
 ];

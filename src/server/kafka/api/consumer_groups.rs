@@ -1,6 +1,5 @@
 //! ConsumerGroupHeartbeat and ConsumerGroupDescribe, the requests of the consumer protocol (KIP-848).
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -19,7 +18,7 @@ use crate::server::kafka::groups::partitions::{TopicNames, by_topic};
 use crate::server::kafka::groups::state::{Progress, Reply};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::ConsumerHeartbeat;
+use crate::wire::kafka::request::{ConsumerHeartbeat, GroupsToDescribe};
 use crate::wire::kafka::writer::Writer;
 
 /// The time between the heartbeats of a member that has its target, and of one that doesn't.
@@ -139,15 +138,22 @@ fn permitted(call: &Call<'_>, mut names: Vec<String>) -> Result<TopicNames, Fail
     names.into_iter().map(|name| call.topic(&name, Action::Consume).map(|_| name)).collect()
 }
 
+/// A group's "authorized operations". One permission allows reading, deleting and describing it.
+pub(super) fn operations(call: &Call<'_>, group: &str, is_wanted: bool) -> i32 {
+    const READ_DELETE_DESCRIBE: i32 = 1 << 3 | 1 << 6 | 1 << 8;
+    if is_wanted && call.caller.may_see_group(group) { READ_DELETE_DESCRIBE } else { NO_OPERATIONS }
+}
+
 /// Removes the topics that the caller may not know of.
 pub(super) fn visible_part(call: &Call<'_>, mut group: Description) -> Description {
     group.retain_topics(|name| call.topic_name(name).is_ok_and(|it| call.caller.may_see(&it)));
     group
 }
 
-pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
-    out.throttle(0).count(groups.len());
-    for name in groups {
+pub(super) async fn describe(call: &Call<'_>, groups: GroupsToDescribe, out: &mut Writer) {
+    out.throttle(0).count(groups.names.len());
+    for name in groups.names {
+        let operations = operations(call, &name, groups.with_operations);
         let described = async {
             catalog_for(call, &name).await?;
             let found = call.broker.groups.with(&name, |it| Some(it.as_consumer()?.describe()));
@@ -165,7 +171,7 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
                 .array(members, write_member),
             Err(_) => out.string("").i32(0).i32(0).string("").count(0),
         };
-        out.i32(NO_OPERATIONS).end();
+        out.i32(operations).end();
     }
 }
 

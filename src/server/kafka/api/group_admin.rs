@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::consumer_groups::visible_part;
-use super::metadata::NO_OPERATIONS;
+use super::consumer_groups::{operations, visible_part};
 use super::offsets::{catalog_for, check_none_pending};
 use crate::log::{CONSUMER, GroupProtocol, OffsetUpdate};
 use crate::server::admission::Action;
@@ -16,15 +15,16 @@ use crate::server::kafka::groups::partitions::{encode_assignment, encode_subscri
 use crate::server::kafka::groups::state::{Group, Phase};
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::{GroupFilter, Membership};
+use crate::wire::kafka::request::{GroupFilter, GroupsToDescribe, Membership};
 use crate::wire::kafka::writer::Writer;
 
 /// The state of a group without members.
 const EMPTY: &str = "Empty";
 
-pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mut Writer) {
-    out.throttle(1).count(groups.len());
-    for name in groups {
+pub(super) async fn describe(call: &Call<'_>, groups: GroupsToDescribe, out: &mut Writer) {
+    out.throttle(1).count(groups.names.len());
+    for name in groups.names {
+        let operations = operations(call, &name, groups.with_operations);
         let described = async {
             let catalog = catalog_for(call, &name).await?;
             let exists = catalog.logs_with_cursor(&name).next().is_some()
@@ -50,7 +50,7 @@ pub(super) async fn describe(call: &Call<'_>, groups: BTreeSet<String>, out: &mu
                 .string("")
                 .count(0);
         }
-        out.since(3, |out| out.i32(NO_OPERATIONS)).end();
+        out.since(3, |out| out.i32(operations)).end();
     }
 }
 

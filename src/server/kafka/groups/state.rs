@@ -189,7 +189,8 @@ impl<T> Group<T> {
         });
         let assignment = old.map(|old| old.assignment).unwrap_or_default();
         self.members.insert(id.clone(), Member { assignment, ..Member::new(metadata, now) });
-        if keeps_generation {
+        // A restarted member may prefer another assignor, which takes effect only in a rebalance.
+        if keeps_generation && (replaced.is_none() || self.elect_protocol() == self.protocol) {
             // If a restarted static leader doesn't know `skips_assignment`, the reply names its old id as the leader,
             // so that it computes no assignments. The drawback is that no member then watches for new partitions.
             let mut joined = self.joined(&id);

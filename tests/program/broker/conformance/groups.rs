@@ -196,6 +196,8 @@ pub(super) fn describe_groups(&Case { name, wire, .. }: &Case, client: &mut Conn
     let group = named(name);
     assert_eq!((group.error_code, &*group.group_state), (0, "Stable"));
     assert_eq!((&*group.protocol_type, &*group.protocol_data), ("consumer", "range"));
+    // These are the bits for reading, deleting and describing.
+    assert_eq!(group.authorized_operations, if wire.version >= 3 { 328 } else { i32::MIN });
     let shown = only(&group.members);
     assert_eq!((&*shown.member_id, &*shown.client_id), (&*member.id, "test"));
     assert_eq!(shown.group_instance_id.as_deref(), (wire.version >= 4).then_some(INSTANCE));
