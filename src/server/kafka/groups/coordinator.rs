@@ -18,6 +18,7 @@
 //!   generation.
 
 mod expiry;
+mod history;
 mod recent;
 mod removed;
 mod task;
@@ -30,8 +31,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::time::{Instant, timeout};
 
-use self::recent::RecentGroups;
-use self::removed::RemovedMembers;
+use self::history::History;
 use super::any::{AnyGroup, Listing};
 use super::consumer::{CommitKind, HeldTopics};
 use super::state::{Reply, Room};
@@ -77,8 +77,7 @@ struct State {
     groups: BTreeMap<String, Entry>,
     /// The groups whose last members couldn't be removed from the catalog.
     unvacated: BTreeSet<String>,
-    recent: RecentGroups,
-    removed: RemovedMembers,
+    history: History,
     /// The generation floor. No forgotten group has had a higher generation, and new groups count from here.
     floor: i32,
     size: Size,

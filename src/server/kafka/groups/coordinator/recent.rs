@@ -5,34 +5,14 @@
 
 use std::time::Duration;
 
-use lru::LruCache;
 use tokio::time::Instant;
 
 use super::Coordinator;
+use super::history::{LastUse, remember};
 use crate::log::{Catalog, LogId, LogName};
 
 /// How long a group is remembered, unless `--group-retention` is shorter. This is the interval of Kafka's clean-up.
 const LIFETIME: Duration = Duration::from_secs(600);
-
-/// Beyond this many groups, the one that was used least recently is forgotten.
-const MAX_GROUPS: usize = 10_000;
-
-#[derive(Debug)]
-pub(super) struct RecentGroups(LruCache<String, LastUse>);
-
-#[derive(Debug)]
-struct LastUse {
-    expires_at: Instant,
-    /// A log in which the group had an offset. If that log outlives the group's offsets, the group was deleted through
-    /// another interface, which doesn't tell the coordinator.
-    log: Option<(LogName, LogId)>,
-}
-
-impl Default for RecentGroups {
-    fn default() -> RecentGroups {
-        RecentGroups(LruCache::unbounded())
-    }
-}
 
 impl LastUse {
     fn keeps_group(&self, catalog: &Catalog) -> bool {
@@ -47,26 +27,22 @@ impl Coordinator {
         let Some(catalog) = self.cached_catalog() else { return };
         let log = catalog.logs_with_cursor(group).next().map(|log| (log.name.clone(), log.id));
         let expires_at = Instant::now() + self.retention.unwrap_or(LIFETIME).min(LIFETIME);
-        let RecentGroups(groups) = &mut self.state().recent;
-        groups.put(group.to_owned(), LastUse { expires_at, log });
-        if groups.len() > MAX_GROUPS {
-            groups.pop_lru();
-        }
+        remember(&mut self.state().history.groups, group.to_owned(), LastUse { expires_at, log });
     }
 
     pub(in crate::server::kafka) fn note_deletion(&self, group: &str) {
-        self.state().recent.0.pop(group);
+        self.state().history.groups.pop(group);
     }
 
     /// Whether a group exists even if it has neither members nor offsets.
     pub(in crate::server::kafka) fn is_recent(&self, group: &str, catalog: &Catalog) -> bool {
-        self.state().recent.0.peek(group).is_some_and(|last| last.keeps_group(catalog))
+        self.state().history.groups.peek(group).is_some_and(|last| last.keeps_group(catalog))
     }
 
     /// The groups for which [`Coordinator::is_recent`] is true.
     pub(in crate::server::kafka) fn recent(&self, catalog: &Catalog) -> Vec<String> {
         let state = self.state();
-        let kept = state.recent.0.iter().filter(|(_, last)| last.keeps_group(catalog));
+        let kept = state.history.groups.iter().filter(|(_, last)| last.keeps_group(catalog));
         kept.map(|(name, _)| name.clone()).collect()
     }
 }
