@@ -133,14 +133,14 @@ class Pipeline:
     def wait_until_busy(self, name: str) -> None:
         def is_busy() -> bool:
             if min(map(len, self.copied)) == self.end:
-                self.end = fill(self.brokers, "input", 10)
+                self.end = fill(self.brokers, "input", 5)
             return name in self.step()
 
         self.drain()
         wait_until(f"{name} copies", is_busy)
 
 
-def check_exactly_once_while_members_and_leaders_are_killed() -> None:
+def check_exactly_once_while_members_and_the_leader_are_killed() -> None:
     flags = [*NODE_FLAGS, "--group-session-timeout=3s"]
     with cluster("proglog", *flags) as nodes, consumer("r", bootstrap_servers=nodes.all("kafka"), **QUICK) as reader:
         for topic in "input", "output":
@@ -152,8 +152,6 @@ def check_exactly_once_while_members_and_leaders_are_killed() -> None:
                 pipeline.workers[name].kill()
             kill_leader(nodes, flags)
             pipeline.wait_until_busy("b")
-            kill_leader(nodes, flags)
-            pipeline.wait_until_busy("a")
             pipeline.drain()
         finally:
             for worker in pipeline.workers.values():

@@ -1,10 +1,12 @@
 """A member that copies each record in a transaction, until any error: group_copier.py BROKERS ID PROTOCOL"""
 
+import logging
 import sys
 
 import confluent_kafka as ck
 from broker import QUICK, WAIT, consumer, transactional_producer
 
+logging.disable()
 brokers, name, protocol = sys.argv[1:]
 timeouts = {"session_timeout_ms": 3000, "heartbeat_interval_ms": 500} if protocol == "classic" else {}
 producer = transactional_producer(name, bootstrap_servers=brokers)

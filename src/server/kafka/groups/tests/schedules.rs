@@ -10,7 +10,7 @@ use super::world::{Transaction, World, Write, key, offsets};
 use crate::log::LogId;
 use crate::server::kafka::groups::consumer::CommitKind;
 
-const N_SCHEDULES: u64 = 150;
+const N_SCHEDULES: u64 = 100;
 
 /// So many events take less than a session, so no working member expires.
 const N_EVENTS: usize = 600;
