@@ -205,8 +205,11 @@ impl Consumer {
         let known = self.assignment.iter().filter(|it| listed.contains(&(it.topic.id, it.number)));
         let known = Partitions::from_iter(known.cloned());
         let is_subset = known.len() == listed.len();
-        self.listed = (is_subset && !self.has_acknowledged).then_some(known);
-        is_subset && listed.len() == self.assignment.len()
+        let is_assignment = is_subset && listed.len() == self.assignment.len();
+        // A client may give up a topic by itself. It wouldn't send the same list again after a revocation.
+        let is_news = !self.has_acknowledged || !is_assignment;
+        self.listed = (is_subset && is_news).then_some(known);
+        is_assignment
     }
 
     /// Takes the member's last list, if that acknowledges its assignment.

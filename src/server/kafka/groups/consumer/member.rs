@@ -88,7 +88,7 @@ pub(super) struct Consumer {
     pub(super) target: Arc<Partitions>,
     /// Whether the member has acknowledged its assignment. A classic member does so with SyncGroup.
     pub(super) has_acknowledged: bool,
-    /// The partitions that the member has last listed, if all of them are in an assignment that is unacknowledged.
+    /// The partitions that the member has last listed, while that list may still become an acknowledgement.
     pub(super) listed: Option<Partitions>,
     /// True for a static member that has stopped, and whose partitions wait for its successor.
     pub(super) has_left: bool,

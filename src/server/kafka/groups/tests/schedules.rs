@@ -181,6 +181,21 @@ fn classic_members_commit_before_each_rejoin_while_their_group_changes_and_chang
 }
 
 #[test]
+fn a_topic_that_a_client_gives_up_by_itself_needs_no_revocation() {
+    let world = &mut World::new();
+    world.start(Kind::Consumer, None);
+    settle(world);
+    let client = &mut world.clients[0];
+    client.topics.remove("b");
+    client.reading.retain(|partition| &*partition.topic.name == "a");
+    client.has_to_send_all = true;
+    run_calmly(world, HEARTBEAT_INTERVAL, 1);
+    world.start(Kind::Consumer, None);
+    run_calmly(world, SESSION, 2);
+    assert_eq!(world.clients[1].reading.len(), 3);
+}
+
+#[test]
 fn a_stored_group_has_the_golden_bytes() {
     let world = &mut World::new();
     world.topics.0.remove("a");
