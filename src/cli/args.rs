@@ -266,6 +266,10 @@ mod tests {
                     .contains(&command.get_name())
                     && ["topic", "partition", "key-hex", "key-separator", "timestamp"]
                         .contains(&long);
+                // These flags of `topics restore` describe one run, and the variables of the limits are a server's.
+                let is_of_restore = command.get_name() == "restore"
+                    && (["from", "as", "id", "skip-offsets"].contains(&long)
+                        || long.starts_with("retain-"));
                 // A new user mustn't get the password with which the caller logs in.
                 let is_new_password = long == "password-file"
                     && command.get_name() == "add"
@@ -283,6 +287,7 @@ mod tests {
                     || long == "kafka"
                     || is_of_one_run
                     || is_reset
+                    || is_of_restore
                     || long == "sort"
                     || is_new_password
                     || ["create", "set", "delete"].contains(&command.get_name()) && is_stored(long)

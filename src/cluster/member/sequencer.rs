@@ -313,9 +313,12 @@ impl Rounds {
             Request::Restore(RestoreStep::Begin(ref logs)) => {
                 Growth { n_logs: logs.len() as u64, ..Growth::default() }
             }
-            Request::Append { .. } | Request::Restore(RestoreStep::Append(..)) => {
-                Growth { frame_bytes: proposal.n_bytes, ..Growth::default() }
-            }
+            Request::Restore(RestoreStep::Append(.., ref chunk)) => Growth {
+                frame_bytes: proposal.n_bytes,
+                n_logs: (!chunk.is_plain()).into(),
+                ..Growth::default()
+            },
+            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, ..Growth::default() },
             Request::Change(Change::Create { .. }) => Growth { n_logs: 1, ..Growth::default() },
             Request::Topic(ref change) => {
                 let catalog = self.consensus.replica().whole_catalog();

@@ -112,7 +112,11 @@ impl<'a> WalEntry<'a> {
                     growth.frame_bytes += frames.len() as u64;
                     growth.index_bytes += count_compressed(&frames) * ENTRY_BYTES;
                 }
-                Command::AppendPack(_, frames) => growth.frame_bytes += frames.len() as u64,
+                // A pack needs new files, as a log does.
+                Command::AppendPack(_, frames) => {
+                    growth.frame_bytes += frames.len() as u64;
+                    growth.n_logs += 1;
+                }
                 Command::Create(..) | Command::Stage(_) => growth.n_logs += 1,
                 _ => {}
             }

@@ -171,7 +171,8 @@ fn is_bare(record: &RecordRef<'_>) -> bool {
 }
 
 impl Log {
-    /// Appends a chunk that continues the log. After a full disk, the call can be repeated. Calls must not overlap.
+    /// Appends a chunk that continues the log. Calls must not overlap. After a full disk the call can be repeated,
+    /// unless the disk had no room for the two empty files that follow a pack: the log has to be opened again then.
     pub(crate) fn append_chunk(
         &self,
         chunk: Chunk,
@@ -197,7 +198,10 @@ impl Log {
             ..Frames::default()
         };
         let mut pack = self.begin_pack(head.is_compressed, compacted_to, layout)?;
+        // The frames are verified already, but the finished pack is still read back.
+        pack.source = FrameSource::Own;
         pack.put_copied(&frames, true)?;
+        pack.source = FrameSource::Foreign;
         self.append_pack(pack)
     }
 }

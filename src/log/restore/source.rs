@@ -164,9 +164,11 @@ impl Alterations {
         let new_name = self.new_name.as_ref().and_then(|topic| topic.partition(partition));
         let entry =
             LogEntry::new(new_name.unwrap_or_else(|| log.name.clone()), log.id, log.settings);
-        // A cursor beyond the end would skip new records.
+        // A cursor beyond the new end would skip new records. One at the old end would be out of range once retention
+        // has removed the skipped offsets.
+        let moved = |offset: Offset| if offset < end { offset } else { end.plus(self.n_skipped) };
         let cursors =
-            log.cursors().map(|cursor| Cursor { offset: cursor.offset.min(end), ..cursor.clone() });
+            log.cursors().map(|cursor| Cursor { offset: moved(cursor.offset), ..cursor.clone() });
         Ok(entry.with_definition(log.definition.clone()).with_cursors(cursors))
     }
 }

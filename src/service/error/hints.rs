@@ -102,7 +102,7 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::TopicRestoring { .. } => {
             "wait for `proglog topics restore`; if it was interrupted, repeat it, or cancel it by deleting the topic"
         }
-        CatalogError::BadRestore { .. } => "use `proglog topics restore` of the server's version",
+        CatalogError::BadRestore { .. } => "begin the restore again",
         CatalogError::BeyondRetention { .. } => {
             "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss"
         }

@@ -40,14 +40,18 @@ fn check_retention(log: &RestoredLog, of_server: Retention) -> Result<(), LogErr
     let age = Duration::from_micros(
         log.oldest_us.map_or(0, |oldest_us| now_us().saturating_sub(oldest_us)),
     );
+    let settings = &log.entry.settings;
+    let whose = |is_own: bool| if is_own { "topic's" } else { "server's" };
     let reason = if let Some(max) = max_age.filter(|max| age > *max) {
+        let whose = whose(settings.retain_age.is_some());
         format!(
-            "the oldest one is {} seconds old, and the limit is {}",
+            "the oldest one is {} seconds old, and the {whose} limit is {}",
             age.as_secs(),
             max.as_secs()
         )
     } else if let Some(max) = max_bytes.filter(|max| log.count > *max) {
-        format!("they count up to {} bytes, and the limit is {max}", log.count)
+        let whose = whose(settings.retain_bytes.is_some());
+        format!("they count up to {} bytes, and the {whose} limit is {max}", log.count)
     } else {
         return Ok(());
     };

@@ -30,7 +30,8 @@ use crate::log::restore::source::{ChunkReader, SourceLog};
 use crate::log::{CatalogReader, LogEntry, LogError, LogName, Offset};
 use crate::wire::v1::RestoreChunk;
 
-const STAYS_HIDDEN: &str = "the topics stay hidden until you repeat this command, or cancel it with `proglog topics delete`";
+const STAYS_HIDDEN: &str =
+    "unfinished topics stay hidden until you repeat this command, or run `proglog topics delete`";
 
 pub(super) fn run(
     args: &RestoreArgs,
@@ -125,7 +126,14 @@ impl Run<'_> {
     fn restore(&self, sources: &[SourceLog], accepts_loss: bool) -> Result<Vec<Sent>, Failure> {
         let Run { server, context, .. } = *self;
         let mut logs = restored(sources);
-        let begun = server.call(server.client.begin_restore(&mut logs, accepts_loss));
+        let begun = match server.call(server.client.begin_restore(&mut logs, false)) {
+            // The flag may have been given for another reason, so the loss is never silent.
+            Err(failure) if accepts_loss && failure.code == "beyond_retention" => {
+                tracing::warn!("{}; other partitions may lose records, too", failure.message);
+                server.call(server.client.begin_restore(&mut logs, true))
+            }
+            begun => begun,
+        };
         let server_limit = begun.map_err(explain_server)?;
         let n_before =
             |log: &SourceLog, offset: Offset| offset.min(log.end).since(log.restored.offsets.start);
@@ -146,7 +154,7 @@ impl Run<'_> {
         bar.finish_and_clear();
         let unknown = "`proglog topics list` shows whether the topics are restored";
         let published = server.call(server.client.publish_restore(&logs));
-        published.map_err(|failure| explain_server(failure).warn_if_unknown(unknown))?;
+        published.map_err(|failure| explain_unfinished(failure).warn_if_unknown(unknown))?;
         Ok(logs.into_iter().zip(tallies).collect())
     }
 
@@ -163,12 +171,7 @@ impl Run<'_> {
             let sending = self.server.client.append_to_restore(&chunk);
             let (sent, ahead) =
                 self.server.block_on(join(sending, async { reader.chunk_at(head.end) }));
-            let end = sent.map_err(|error| match error.code() {
-                "log_replaced" | "no_such_topic" | "topic_exists" => {
-                    explain_server(Failure::from(&error))
-                }
-                _ => add_hint(explain_server(Failure::from(&error)), STAYS_HIDDEN),
-            })?;
+            let end = sent.map_err(|error| explain_unfinished(Failure::from(&error)))?;
             show(end);
             next = if end == head.end { ahead } else { reader.chunk_at(end) };
         }
@@ -195,9 +198,11 @@ fn explain_source(failure: Failure, from: &Path) -> Failure {
         "topic_has_hole" => {
             format!("`proglog -d {dir} logs create NAME~N` adds the missing partition, empty")
         }
-        "in_use" | "cluster_member" => format!(
-            "restore from a directory that no server or backup uses: `proglog -d {dir} backup DEST --log NAME` \
-             copies a topic into one"
+        "in_use" => {
+            "stop the backup or the server that uses it, or wait for the other restore".to_owned()
+        }
+        "cluster_member" => format!(
+            "`proglog -d {dir} backup DEST --log NAME` copies a topic out of a node's directory"
         ),
         "incomplete_copy" => return failure,
         _ if failure.exit == Exit::Damaged => {
@@ -208,6 +213,13 @@ fn explain_source(failure: Failure, from: &Path) -> Failure {
     failure.hint(hint)
 }
 
+/// Explains the failure of a request after the first one.
+fn explain_unfinished(failure: Failure) -> Failure {
+    let is_superseded = ["log_replaced", "no_such_topic", "topic_exists"].contains(&&*failure.code);
+    let failure = explain_server(failure);
+    if is_superseded { failure } else { add_hint(failure, STAYS_HIDDEN) }
+}
+
 fn explain_server(failure: Failure) -> Failure {
     let hint = match &*failure.code {
         "topic_exists" => {
@@ -215,9 +227,7 @@ fn explain_server(failure: Failure) -> Failure {
              DEST --log NAME --server HOST:PORT`, delete it, repeat this command, and append the saved records again, \
              as docs/undo.md shows"
         }
-        "group_active" => {
-            "stop the group's consumers, which could skip records, and repeat this command"
-        }
+        "group_active" => "stop the group's consumers, since they could skip records",
         "log_replaced" => "another `topics restore` of this topic has begun meanwhile",
         "no_such_topic" => "somebody has cancelled the restore by deleting the topic",
         "record_too_large" => "start the server with a greater --max-record-bytes",

@@ -82,7 +82,7 @@ fn describe_topic(logs: &[Sent]) -> (String, Value) {
 fn describe_log((log, tally): &Sent) -> Value {
     json!({
         "name": log.entry.name.as_str(),
-        "id": log.entry.id.to_string(),
+        "log_id": log.entry.id.to_string(),
         "lowest_offset": log.offsets.start.0,
         "next_offset": log.offsets.end.0,
         "records": tally.n_records,
