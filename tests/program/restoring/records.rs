@@ -47,11 +47,11 @@ fn assert_exact_for_good(mut scene: Scene) {
         json!([[FAR_START, FAR_START + 1050], [0, 1050], [0, 1000], [FAR_START, FAR_START + 1000]]);
     assert_eq!(offsets(&new), expected);
     assert_eq!(new["settings"], old["settings"]);
-    assert_ne!(new["logs"][0]["id"], old["logs"][0]["id"]);
+    assert_ne!(new["logs"][0]["log_id"], old["logs"][0]["log_id"]);
     let cursors = records(scene.run("--log t~1 cursors list --output json"));
     assert_eq!(
         Value::from_iter(cursors.iter().map(|it| json!([it["offset"], it["hold"]]))),
-        json!([[50, false], [7, true]])
+        json!([[1050, false], [7, true]])
     );
 
     scene.run("backup copy").success();
@@ -66,8 +66,12 @@ fn assert_exact_for_good(mut scene: Scene) {
     let appended = scene.run_at(0, "append --log t --print-offsets", "new").success();
     assert_eq!(appended.trim(), (FAR_START + 1050).to_string());
     let mut kafka = scene.kafka();
-    let committed = kafka.committed("g", "t", 0).expect("an offset").offset;
-    assert_eq!(kafka.fetch("t", committed).expect("fetched")[0].0, FAR_START.cast_signed() + 1050);
+    assert_eq!(
+        kafka.committed("g", "t", 0).expect("an offset").offset,
+        FAR_START.cast_signed() + 1050
+    );
+    let in_gap = FAR_START.cast_signed() + 70;
+    assert_eq!(kafka.fetch("t", in_gap).expect("fetched")[0].0, FAR_START.cast_signed() + 1050);
 }
 
 #[test]

@@ -41,7 +41,9 @@ fn records_beyond_a_retention_need_another_limit_or_consent() {
         assert_rejected(&scene.restore(topic), "beyond_retention");
         scene.restore(&format!("{topic} {flag}")).success();
         scene.assert_exact(topic);
-        scene.restore(&format!("{topic} --as {topic}-as-it-is --accept-loss")).success();
+        let accepted = scene.restore(&format!("{topic} --as {topic}-as-it-is --accept-loss"));
+        assert!(accepted.stderr.contains("retention could remove"), "{}", accepted.stderr);
+        accepted.success();
     }
     assert_eq!(
         document(scene.run("topics describe large --output json"))["settings"]["retain_bytes"],

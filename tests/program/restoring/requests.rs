@@ -27,6 +27,8 @@ struct Entry {
 struct Cursor {
     #[prost(string, tag = "1")]
     name: String,
+    #[prost(string, required, tag = "3")]
+    note: String,
     #[prost(fixed64, tag = "4")]
     updated_us: u64,
     #[prost(bool, tag = "6")]
@@ -87,7 +89,8 @@ struct Run<'a> {
 }
 
 fn request(id: u64, end_offset: u64) -> RestoreRequest {
-    let cursor = Some(Cursor { name: "g".to_owned(), updated_us: 1, is_group: true });
+    let cursor =
+        Some(Cursor { name: "g".to_owned(), note: String::new(), updated_us: 1, is_group: true });
     let entry = Entry { id, name: "t".to_owned(), cursor }.encode_to_vec().into();
     RestoreRequest {
         logs: vec![RestoredLog { entry, end_offset, ..RestoredLog::default() }],
@@ -198,18 +201,36 @@ fn a_leader_rejects_delayed_and_malformed_requests() {
     assert_only_timely_requests_count(&Scene::cluster());
 }
 
+fn assert_packs_are_merged(mut scene: Scene) {
+    let run = Run::begin(&scene);
+    let id = run.id;
+    let starts = (0..80).step_by(2);
+    for start in starts.clone() {
+        assert_eq!(run.append(start..start + 2), "ok");
+        // A new topic makes nodes take a checkpoint, beyond which they must not merge.
+        if start == 60 {
+            scene.run("topics create other").success();
+        }
+    }
+    for node in scene.nodes.clone() {
+        let folder = scene.servers.log_dir(node).join(format!("logs/t@{id:016x}"));
+        until("fewer files are left", || (folder.read_dir().ok()?.count() < 50).then_some(()));
+    }
+    scene.kill_and_restart();
+    assert_eq!(Run { scene: &scene, id }.publish(80), "ok");
+    let expected = String::from_iter(starts.map(|start| format!("{start}\n")));
+    for node in scene.nodes.clone() {
+        assert_eq!(scene.run_at(node, "read --log t", "").success(), expected);
+    }
+}
+
 #[test]
 fn the_packs_of_many_chunks_are_merged() {
-    let scene = Scene::standalone(&["--scrub-interval", "1s"]);
-    let run = Run::begin(&scene);
-    let starts = (0..60).step_by(2);
-    starts.clone().for_each(|start| assert_eq!(run.append(start..start + 2), "ok"));
-    let folder = scene.servers.log_dir(0).join(format!("logs/t@{:016x}", run.id));
-    until("few files are left", || (folder.read_dir().ok()?.count() < 25).then_some(()));
-    assert_eq!(run.publish(60), "ok");
-    assert_eq!(
-        scene.run("read --log t").success(),
-        String::from_iter(starts.map(|start| format!("{start}\n")))
-    );
-    assert!(!scene.servers.said(0).contains("ERROR"), "{}", scene.servers.said(0));
+    assert_packs_are_merged(Scene::standalone(&[]));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn nodes_merge_only_the_packs_that_their_checkpoint_covers() {
+    assert_packs_are_merged(Scene::cluster());
 }

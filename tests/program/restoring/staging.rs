@@ -1,7 +1,14 @@
-//! A restore that damage in its source has stopped halfway.
+//! A restore that stops halfway, at damage in its source or at a crash of the server.
+
+use std::fs;
+use std::path::Path;
+
+use proglog::log::{Append, LogSet, NewRecord};
+use rustix::process::Signal;
 
 use super::support::{Scene, assert_rejected, flip_bit};
 use crate::broker::support::{block_on, until};
+use crate::cli::support::{RunOutput, signal};
 use crate::kafka::{Batch, Commit, Member, Record, code};
 
 /// Deletes the topic `t` after a backup into the source, and restores only its first partition.
@@ -111,4 +118,48 @@ fn deleting_a_staged_topic_cancels_its_restore() {
     scene.run("topics delete t --yes").success();
     wait_for_folders(&scene, 0);
     scene.run("topics create t").success();
+}
+
+#[test]
+fn the_command_sends_again_what_a_crashed_server_has_lost() {
+    let mut scene = Scene::standalone(&[]);
+    scene.source.run("topics create t").success();
+    let logs = LogSet::open(&scene.source.log(), Default::default()).expect("opened");
+    let log = logs.get(&"t".parse().expect("a name")).expect("a log");
+    // Each segment becomes a chunk.
+    for value in ["early"; 199].into_iter().chain(["final"]) {
+        log.append(&Append::new(&[NewRecord::new(value.as_bytes())])).expect("appended");
+        log.seal().expect("sealed");
+    }
+    drop((log, logs));
+    let command = scene.source.start(&format!(
+        "topics restore t --from log --retry-for 1m --server {}",
+        scene.servers.grpc[0]
+    ));
+    let store = until("the second chunk has arrived", || {
+        let folders = scene.servers.log_dir(0).join("logs").read_dir().ok()?.flatten();
+        folders
+            .map(|folder| folder.path().join("0.store"))
+            .find(|store| count_in(store, "early") > 1)
+    });
+    signal(&command, Signal::STOP);
+    scene.servers.end(0, Signal::KILL);
+    // On a busy machine, the command may have sent all chunks by now.
+    if count_in(&store, "final") == 0 {
+        for path in [store.with_extension("index"), store] {
+            fs::write(path, "").expect("emptied, as by a power cut");
+        }
+    }
+    scene.servers.start_one(0);
+    signal(&command, Signal::CONT);
+    assert!(
+        RunOutput::of(command.wait_with_output().expect("its end"))
+            .success()
+            .contains(" 200 records")
+    );
+    scene.assert_exact("t");
+}
+
+fn count_in(file: &Path, text: &str) -> usize {
+    String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).matches(text).count()
 }
