@@ -36,6 +36,11 @@ impl Config {
         Config { name, kind, value: value.to_string(), source, is_read_only: true, fallback: None }
     }
 
+    /// A topic's default that comes from no setting of the broker. Tools wouldn't let users set a read-only one.
+    fn settable(name: &'static str, kind: Kind, value: impl ToString) -> Config {
+        Config { is_read_only: false, ..Config::fixed(name, kind, value, true) }
+    }
+
     /// The topic's setting `name`, which takes its value from this setting of the broker.
     fn inherited_as(self, name: &'static str) -> Config {
         Config { name, is_read_only: false, fallback: Some(Box::new(self.clone())), ..self }
@@ -94,12 +99,12 @@ impl TopicSettings {
                 let name = "log.message.timestamp.after.max.ms";
                 Config::fixed(name, kind, self.max_ahead_ms(), is_default)
             }
-            Only(value, _) => return Some(Config::fixed(name, kind, value, true)),
+            Only(value, _) => return Some(Config::settable(name, kind, value)),
             Evicts => return Some(Config::fixed(name, kind, self.evicts, !self.evicts)),
             UpToQuorum => {
                 // Tools raise an alarm if a partition has fewer replicas in sync than this.
                 let n_replicas = n_replicas.map_or(self.quorum, usize::from);
-                return Some(Config::fixed(name, kind, self.quorum.min(n_replicas), true));
+                return Some(Config::settable(name, kind, self.quorum.min(n_replicas)));
             }
             Harmless | IfSynced => return None,
         };

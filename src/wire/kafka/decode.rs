@@ -7,7 +7,7 @@ use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
     Commit, ConfigChange, ConfigResource, ConsumerHeartbeat, Fetch, FetchPartition, GroupFilter,
     GroupsToDescribe, Header, Join, ListOffsets, MemberId, Membership, NewTopic, OffsetFetch,
-    Other, Produce, Request, Software, TopicRef,
+    Other, Produce, Request, Software, TopicRef, WantedOperations,
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
@@ -142,6 +142,11 @@ fn metadata(r: &mut Reader) -> Decoded<Other> {
     Ok(Other::Metadata {
         topics: topics.map(BTreeSet::from_iter),
         may_create: r.version < 4 || r.bool()?,
+        // The server can respond without these fields, so a request may end before them.
+        operations: WantedOperations {
+            of_cluster: (8..=10).contains(&r.version) && r.bool().unwrap_or(false),
+            of_topics: r.since(8, Reader::bool).unwrap_or(false),
+        },
     })
 }
 
@@ -374,6 +379,9 @@ fn reassignments(r: &mut Reader) -> Decoded<Other> {
 }
 
 fn describe_cluster(r: &mut Reader) -> Decoded<Other> {
-    let _with_operations = r.bool()?;
-    Ok(Other::DescribeCluster { endpoint_type: if r.version == 0 { 1 } else { r.i8()? } })
+    let with_operations = r.bool()?;
+    Ok(Other::DescribeCluster {
+        with_operations,
+        endpoint_type: if r.version == 0 { 1 } else { r.i8()? },
+    })
 }

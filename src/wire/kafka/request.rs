@@ -46,6 +46,7 @@ pub(crate) enum Other {
     Metadata {
         topics: Option<BTreeSet<TopicRef>>,
         may_create: bool,
+        operations: WantedOperations,
     },
     InitProducerId(InitProducerId),
     AddPartitionsToTxn(ProducerClaim, Topics<i32>),
@@ -110,10 +111,18 @@ pub(crate) enum Other {
     AlterPartitionReassignments(Topics<Reassignment>),
     ListPartitionReassignments,
     DescribeCluster {
+        with_operations: bool,
         endpoint_type: i8,
     },
     /// `None` asks for all topics.
     DescribeLogDirs(Option<Topics<i32>>),
+}
+
+/// Which "authorized operations" Metadata is to list.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WantedOperations {
+    pub(crate) of_cluster: bool,
+    pub(crate) of_topics: bool,
 }
 
 #[derive(Debug)]

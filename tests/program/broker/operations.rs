@@ -84,6 +84,19 @@ fn changing_settings_needs_the_permission_admin_on_the_topic() {
 }
 
 #[test]
+fn the_authorized_operations_of_a_topic_follow_the_acl() {
+    const DELETE: i32 = 1 << 6;
+    const DESCRIBE: i32 = 1 << 8;
+    let server = guarded();
+    let request =
+        MetadataRequest::default().with_topics(None).with_include_topic_authorized_operations(true);
+    for (who, expected) in [("bob", DESCRIBE), ("ann", DESCRIBE | DELETE)] {
+        let topics = Wire::new(server.login(who), 12).call(&request).topics;
+        assert_eq!(only(&topics).topic_authorized_operations & (DESCRIBE | DELETE), expected);
+    }
+}
+
+#[test]
 fn a_reassignment_needs_the_permission_admin_on_the_topic() {
     let server = guarded();
     let denied = code::TOPIC_AUTHORIZATION_FAILED;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::metadata::NO_OPERATIONS;
 use super::nodes::Nodes;
+use super::operations;
 use crate::log::LogName;
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, partition_entry, partitions, topics};
@@ -21,7 +22,12 @@ const DIRECTORY: &str = "/proglog";
 /// The sizes of partitions in bytes, by topic and partition number.
 type Sizes = BTreeMap<String, BTreeMap<u32, u64>>;
 
-pub(super) fn describe(call: &Call<'_>, endpoint_type: i8, out: &mut Writer) {
+pub(super) fn describe(
+    call: &Call<'_>,
+    with_operations: bool,
+    endpoint_type: i8,
+    out: &mut Writer,
+) {
     let nodes = match endpoint_type {
         BROKERS => Ok(Nodes::of(call)),
         _ => Err(code::MISMATCHED_ENDPOINT_TYPE.into()),
@@ -29,7 +35,8 @@ pub(super) fn describe(call: &Call<'_>, endpoint_type: i8, out: &mut Writer) {
     out.throttle(0).outcome("the cluster", &nodes).message(&nodes).since(1, |out| out.i8(BROKERS));
     let nodes = nodes.unwrap_or_default();
     out.string(&nodes.cluster_id).i32(nodes.leader.unwrap_or(-1));
-    nodes.write_all(out, 0).i32(NO_OPERATIONS);
+    nodes.write_all(out, 0);
+    out.i32(if with_operations { operations::of_cluster(call) } else { NO_OPERATIONS });
 }
 
 /// Describes the partitions as they are stored on this node. As in Kafka, those that don't exist are left out.

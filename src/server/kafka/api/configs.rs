@@ -49,6 +49,7 @@ pub(super) async fn describe(
         write_result(out, (kind, &name), &configs);
         let mut configs = configs.unwrap_or_default();
         configs.retain(|config| wanted.is_empty() || wanted.iter().any(|it| it == config.name));
+        configs.sort_by_key(|config| config.name);
         out.array(&configs, |out, config| write_config(out, config, with_synonyms))
     });
 }

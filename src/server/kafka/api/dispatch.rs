@@ -26,8 +26,8 @@ pub(in crate::server::kafka) async fn respond(
             watched.keep_within(&call.broker.watch_budget);
             return memory;
         }
-        Other::Metadata { topics, may_create } => {
-            metadata::describe(call, topics, may_create, out).await?
+        Other::Metadata { topics, may_create, operations } => {
+            metadata::describe(call, topics, may_create, operations, out).await?
         }
         Other::FindCoordinator { keys, key_type } => {
             metadata::find_coordinator(call, &keys, key_type, out)
@@ -84,7 +84,9 @@ pub(in crate::server::kafka) async fn respond(
             reassignments::reassign(call, topics, out).await
         }
         Other::ListPartitionReassignments => reassignments::list(out),
-        Other::DescribeCluster { endpoint_type } => cluster::describe(call, endpoint_type, out),
+        Other::DescribeCluster { with_operations, endpoint_type } => {
+            cluster::describe(call, with_operations, endpoint_type, out)
+        }
         Other::DescribeLogDirs(topics) => cluster::describe_log_dirs(call, topics, out).await,
     }
     Some(ResponseReservation::default())

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::nodes::Nodes;
+use super::operations;
 use super::topic_ids::{TopicIds, topic_id};
 use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource, partitions, topics};
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::TopicRef;
+use crate::wire::kafka::request::{TopicRef, WantedOperations};
 use crate::wire::kafka::writer::Writer;
 
 /// The value of an "authorized operations" field which means that the operations aren't listed.
@@ -47,6 +48,7 @@ pub(super) async fn describe(
     call: &Call<'_>,
     wanted: Option<BTreeSet<TopicRef>>,
     may_create: bool,
+    listed: WantedOperations,
     out: &mut Writer,
 ) -> Option<()> {
     let catalog = call.catalog().await.ok()?;
@@ -80,10 +82,16 @@ pub(super) async fn describe(
             out.values(&replicas, |out, id| out.i32(*id)).values(&in_sync, |out, id| out.i32(*id));
             out.since(5, |out| out.values(&offline, |out, id| out.i32(*id)))
         });
-        out.since(8, |out| out.i32(NO_OPERATIONS))
+        out.since(8, |out| {
+            out.i32(if listed.of_topics {
+                operations::of_topic(call, &name)
+            } else {
+                NO_OPERATIONS
+            })
+        })
     });
     if (8..=10).contains(&out.version) {
-        out.i32(NO_OPERATIONS);
+        out.i32(if listed.of_cluster { operations::of_cluster(call) } else { NO_OPERATIONS });
     }
     Some(())
 }

@@ -13,6 +13,7 @@ mod membership;
 mod metadata;
 mod nodes;
 mod offsets;
+mod operations;
 mod patterns;
 pub(super) mod produce;
 mod reassignments;

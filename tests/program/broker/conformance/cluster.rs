@@ -63,6 +63,7 @@ pub(crate) fn describe_cluster(wire: &Wire) -> (String, String, Vec<String>) {
         DescribeClusterRequest { include_cluster_authorized_operations: true }
     ));
     assert_eq!((response.error_code, response.endpoint_type), (0, BROKERS));
+    assert!(response.cluster_authorized_operations > 0);
     let brokers = response.brokers.iter();
     let brokers =
         BTreeMap::from_iter(brokers.map(|it| (it.broker_id, format!("{}:{}", it.host, it.port))));

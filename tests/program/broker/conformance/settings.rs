@@ -177,6 +177,7 @@ pub(super) fn describe_configs(&Case { name, wire, .. }: &Case, client: &mut Con
     let named = |name: &str| find(&response.results, |result| result.resource_name == *name);
     assert_eq!(named("absent").error_code, code::UNKNOWN_TOPIC_OR_PARTITION);
     assert_eq!(named(own).configs.len(), 2);
+    assert!(named(name).configs.is_sorted_by_key(|config| &config.name));
     assert_eq!(named("").error_code, 0);
     for unknown in ["2", "01"].map(named) {
         assert_eq!((unknown.error_code, unknown.configs.len()), (code::INVALID_REQUEST, 0));
@@ -185,6 +186,7 @@ pub(super) fn describe_configs(&Case { name, wire, .. }: &Case, client: &mut Con
         (&**own, "retention.ms", "86400000", SET_FOR_TOPIC, LONG, false),
         (name, "retention.ms", "-1", DEFAULT, LONG, false),
         (name, "cleanup.policy", "delete", DEFAULT, LIST, false),
+        (name, "message.timestamp.before.max.ms", "9223372036854775807", DEFAULT, LONG, false),
         ("1", "log.retention.ms", "-1", DEFAULT, LONG, true),
     ] {
         let config = find(&named(resource).configs, |config| config.name == *key);

@@ -53,6 +53,11 @@ pub(super) fn metadata(&Case { broker, name, wire }: &Case, client: &mut Connect
     assert_eq!(response.cluster_id.is_some(), wire.version >= 2);
     let topic = named(&response, name);
     assert_eq!((topic.error_code, topic.is_internal, topic.partitions.len()), (0, false, 2));
+    // These are the operations that Kafka lists without an ACL.
+    assert_eq!(topic.topic_authorized_operations, if wire.version >= 8 { 3576 } else { i32::MIN });
+    if (8..=10).contains(&wire.version) {
+        assert_eq!(response.cluster_authorized_operations, 8096);
+    }
     for (index, partition) in (0..).zip(&topic.partitions) {
         assert_eq!((partition.error_code, partition.partition_index), (0, index));
         let replicas = [&partition.replica_nodes, &partition.isr_nodes].map(|nodes| *only(nodes));
