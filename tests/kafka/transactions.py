@@ -143,6 +143,26 @@ def check_kcat_beside_an_open_transaction() -> None:
         assert run(kcat("orders")) == "before\nbehind\n"
 
 
+def check_kafka_python_learns_of_a_timeout_and_goes_on() -> None:
+    with server():
+        create("totals")
+        producer = kafka.KafkaProducer(bootstrap_servers=KAFKA, transactional_id="slow", transaction_timeout_ms=6000)
+        producer.init_transactions()
+        producer.begin_transaction()
+        producer.send("totals", b"early").get(WAIT)
+        wait_until("the transaction has timed out", lambda: end_of_totals("read_committed") == 1)
+        with contextlib.suppress(kafka.errors.KafkaError):
+            producer.send("totals", b"late")
+            producer.commit_transaction()
+            raise AssertionError("a lost transaction is reported as committed")
+        producer.abort_transaction()
+        producer.begin_transaction()
+        producer.send("totals", b"next")
+        producer.commit_transaction()
+        producer.close()
+        assert run(kcat("totals")) == "next\n"
+
+
 def end_of_totals(isolation: str) -> int:
     """For `read_committed`, this is the stable offset."""
     with consumer("ends", isolation_level=isolation) as reader:

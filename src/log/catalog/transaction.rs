@@ -13,10 +13,6 @@ const MAX_EPOCH: u16 = i16::MAX as u16 - 1;
 /// The epoch of an id that comes from a backup. No producer ever gets it. `backup/kept_ids.rs` says why.
 const RETIRED_EPOCH: u16 = MAX_EPOCH + 1;
 
-/// In [`TransactionState::previous`], this epoch says that a timeout has raised the current one. No producer ever gets
-/// it, so a release that doesn't know the mark keeps the producer fenced.
-const TIMEOUT_MARK_EPOCH: u16 = MAX_EPOCH + 2;
-
 /// One instance of a transactional producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerEpoch {
@@ -125,29 +121,40 @@ impl ProducerEpoch {
 impl TransactionState {
     /// The instance that stands for the id's producers from before a restore.
     pub(super) fn retired_producer(&self) -> Option<ProducerEpoch> {
-        match self.previous {
-            Some(ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }) if id != self.producer.id => {
-                Some(ProducerEpoch::retired(id))
-            }
-            previous => [self.producer].into_iter().chain(previous).find(|it| it.is_retired()),
+        match self.mark() {
+            Some(mark) => (mark.id != self.producer.id).then(|| ProducerEpoch::retired(mark.id)),
+            None => [self.producer].into_iter().chain(self.previous).find(|it| it.is_retired()),
         }
     }
 
-    /// The value of `previous` after a timeout. It keeps the producer id that would otherwise be forgotten: the current
-    /// one if that has no epochs left, or else the retired one.
-    pub(super) fn timeout_mark(&self) -> ProducerEpoch {
+    /// The mark that timeouts leave in `previous`. Its epoch counts upwards from [`RETIRED_EPOCH`]: by one for each
+    /// timeout, and by one for each abort with which the producer has resumed. No producer has such an epoch, so a
+    /// release that doesn't know the mark ignores it.
+    fn mark(&self) -> Option<ProducerEpoch> {
+        self.previous.filter(|previous| previous.epoch > RETIRED_EPOCH)
+    }
+
+    /// The value of `previous` after a timeout or a resumption. It keeps the producer id that would otherwise be
+    /// forgotten: the current one if that has no epochs left, or else the retired one.
+    pub(super) fn next_mark(&self) -> ProducerEpoch {
         let id = match self.retired_producer() {
             Some(retired) if self.producer.epoch < MAX_EPOCH => retired.id,
             _ => self.producer.id,
         };
-        ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }
+        // The highest count is even, so a producer that has reached it stays fenced after its next timeout.
+        let epoch = self.mark().map_or(RETIRED_EPOCH, |mark| mark.epoch).saturating_add(1);
+        ProducerEpoch { id, epoch }
+    }
+
+    /// How often the producer has resumed in its epoch after a timeout.
+    pub(crate) fn n_resumptions(&self) -> u16 {
+        self.mark().map_or(0, |mark| (mark.epoch - RETIRED_EPOCH) / 2)
     }
 
     /// Whether a timeout has fenced this instance, and no other one has started since.
     pub(crate) fn has_timed_out(&self, producer: ProducerEpoch) -> bool {
-        let Some(ProducerEpoch { id, epoch: TIMEOUT_MARK_EPOCH }) = self.previous else {
-            return false;
-        };
+        let of_timeout = self.mark().filter(|mark| (mark.epoch - RETIRED_EPOCH) % 2 == 1);
+        let Some(ProducerEpoch { id, .. }) = of_timeout else { return false };
         let fenced = match self.producer.epoch.checked_sub(1) {
             Some(epoch) => ProducerEpoch { epoch, ..self.producer },
             None => ProducerEpoch { id, epoch: MAX_EPOCH },

@@ -37,6 +37,8 @@ pub(super) struct Call<'a> {
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
     pub(super) codecs: ClientCodecs,
+    /// Whether the client has named that library in ApiVersions. This is set only for Produce.
+    pub(super) is_kafka_python: bool,
     /// The catalog as of this request. It is read when [`Call::catalog`] is first called.
     pub(super) confirmed: OnceCell<Result<Arc<Catalog>, Box<ServiceError>>>,
 }

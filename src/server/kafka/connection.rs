@@ -123,6 +123,7 @@ struct Connection<'a, S> {
     /// The cluster protocol whose API versions were offered to this client. `None` until it sends ApiVersions.
     offered_protocol: Option<u32>,
     codecs: ClientCodecs,
+    is_kafka_python: bool,
 }
 
 /// Serves until the client closes the connection, a timeout expires, the server stops, or it becomes the leader (see
@@ -146,6 +147,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         is_redirected: false,
         offered_protocol: None,
         codecs: ClientCodecs::default(),
+        is_kafka_python: false,
         opened: broker.open_connection(),
         broker,
         client,
@@ -325,7 +327,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 let call =
                     call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
                 let request = produce::submit(
-                    &call,
+                    &Call { is_kafka_python: self.is_kafka_python, ..call },
                     request,
                     &self.unacknowledged,
                     &mut self.is_redirected,
@@ -349,11 +351,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         if is_last { Err(End::Quiet) } else { Ok(()) }
     }
 
-    /// Responds to ApiVersions, and notes which codecs the client has.
+    /// Responds to ApiVersions, and notes what follows from the name of the client's library.
     fn offer_versions(&mut self, software: &Software, out: &mut Writer) {
         if self.broker.topics.compresses_fetches {
             self.codecs = ClientCodecs::of(&software.name);
         }
+        self.is_kafka_python = software.name == "kafka-python";
         let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
         api::versions(
             self.header.version,
@@ -467,6 +470,7 @@ fn call<'a>(
         caller,
         client_id: &header.client_id,
         codecs: ClientCodecs::default(),
+        is_kafka_python: false,
         confirmed: <_>::default(),
     })
 }

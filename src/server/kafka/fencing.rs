@@ -10,10 +10,12 @@
 //! check of the term in this file is for the requests that arrive in that very moment.
 
 use super::call::Call;
-use crate::log::{LogError, LogName, ProducerEpoch, TransactionError};
+use crate::log::{LogError, LogName, ProducerEpoch, Release, TransactionError, TransactionState};
 use crate::service::{IdLock, LogHandle, ServiceError};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
+
+pub(super) const TIMED_OUT: &str = "the transaction has timed out: abort it, and begin a new one";
 
 /// Who a request says that its producer is.
 #[derive(Clone, Copy)]
@@ -44,10 +46,10 @@ pub(super) async fn lock(
     }
     let mut lock = call.set.lock_transaction(id).await.map_err(to_failure)?;
     // This check comes first, so that a zombie can't make its connection the newest, and close its successor's.
-    if check_epoch(&lock, id, sender).is_err() {
+    if check_epoch(call, &lock, id, sender).is_err() {
         // A rejection is final, so a read barrier has to confirm that this catalog isn't a deposed leader's.
         call.catalog().await.map_err(to_failure)?;
-        check_epoch(&lock, id, sender).map_err(|error| to_failure(error.into()))?;
+        check_epoch(call, &lock, id, sender).map_err(|error| to_failure(error.into()))?;
     }
     if call.connection.term != Some(lock.term()) {
         return Err(code::NETWORK_EXCEPTION.unlogged());
@@ -60,11 +62,13 @@ pub(super) async fn lock(
     Ok(lock)
 }
 
-fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
+fn check_epoch(call: &Call<'_>, lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> {
     let catalog = lock.catalog();
+    // An older release wouldn't recognize the retried batches of a producer that has resumed.
+    let may_resume = || call.set.backend.table().may_write_formats_of(Release::V0_1_5);
     match (sender, catalog.transaction(id)) {
         (Sender::MaybeTimedOut(producer) | Sender::Starting(Some(producer)), Some(state))
-            if state.has_timed_out(producer) =>
+            if state.has_timed_out(producer) && may_resume() =>
         {
             Ok(())
         }
@@ -80,20 +84,38 @@ fn check_epoch(lock: &IdLock, id: &str, sender: Sender) -> Result<(), LogError> 
     }
 }
 
-/// Returns the number that a producer's open transaction has in a log, for a batch. The id is locked only meanwhile,
-/// because the log checks again during the append that the number is open.
-pub(super) async fn number_for_batch(
+/// What a batch's log has to know about its transaction. The default stands for no transaction.
+#[derive(Clone, Copy, Default)]
+pub(super) struct BatchTransaction {
+    /// The number that the transaction has in the log.
+    pub(super) number: u64,
+    /// How often the producer has resumed in its epoch after a timeout.
+    pub(super) n_resumptions: u16,
+}
+
+/// Finds a producer's open transaction, for a batch. The id is locked only meanwhile, because the log checks again
+/// during the append that the number is open.
+pub(super) async fn transaction_of_batch(
     call: &Call<'_>,
     id: &str,
     producer: ProducerEpoch,
     name: &LogName,
     log: &LogHandle,
-) -> Result<u64, Failure> {
-    let lock = lock(call, ApiKey::Produce, id, Sender::Running(producer), Failure::from).await?;
-    if let Ok(number) = lock.number_in(producer, name, log.id) {
-        return Ok(number);
+) -> Result<BatchTransaction, Failure> {
+    let lock =
+        lock(call, ApiKey::Produce, id, Sender::MaybeTimedOut(producer), Failure::from).await?;
+    if lock.catalog().has_timed_out(id, producer) {
+        // Kafka Streams recovers only from a fenced batch. But kafka-python would get a new epoch without telling its
+        // application, report the lost transaction as committed, and put its unsent records into the next one.
+        let code =
+            if call.is_kafka_python { code::TRANSACTION_ABORTABLE } else { code::PRODUCER_FENCED };
+        return Err(code.because(TIMED_OUT));
     }
-    // The log may have joined at a newer leader.
-    call.catalog().await?;
-    Ok(lock.number_in(producer, name, log.id)?)
+    if lock.number_in(producer, name, log.id).is_err() {
+        // The log may have joined at a newer leader.
+        call.catalog().await?;
+    }
+    let number = lock.number_in(producer, name, log.id)?;
+    let n_resumptions = lock.catalog().transaction(id).map_or(0, TransactionState::n_resumptions);
+    Ok(BatchTransaction { number, n_resumptions })
 }

@@ -68,10 +68,11 @@ impl Unacknowledged {
     }
 
     /// Records a batch's outcome. A stored batch is removed together with all earlier ones, because the log now knows
-    /// the producer and rejects a gap in its sequence numbers by itself.
-    pub(super) fn finish(&self, id: BatchId, is_stored: bool) {
+    /// the producer and rejects a gap in its sequence numbers by itself. A batch whose transaction is lost counts as
+    /// settled, too, since it won't be sent again.
+    pub(super) fn finish(&self, id: BatchId, is_settled: bool) {
         let mut state = self.state.lock();
-        if is_stored {
+        if is_settled {
             state.remove(id.stream, i32::MIN..=id.sequence);
         } else {
             state.n_failures += 1;

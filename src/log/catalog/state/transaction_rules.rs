@@ -199,7 +199,7 @@ impl Catalog {
             && old.has_timed_out(producer)
         {
             let state =
-                TransactionState { producer, previous: old.retired_producer(), ..old.clone() };
+                TransactionState { producer, previous: Some(old.next_mark()), ..old.clone() };
             return Ok(vec![store(id, state)]);
         }
         let old = self.check_producer(id, producer)?;
@@ -223,7 +223,7 @@ impl Catalog {
         let (mut edits, state) = self.close(old, TransactionOutcome::Abort)?;
         let producer = old.producer.successor(new_producer_id);
         let is_timeout = started_us.is_some();
-        let previous = if is_timeout { Some(old.timeout_mark()) } else { old.retired_producer() };
+        let previous = if is_timeout { Some(old.next_mark()) } else { old.retired_producer() };
         edits.push(store(id, TransactionState { producer, previous, ..state }));
         Ok(edits)
     }

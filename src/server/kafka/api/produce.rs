@@ -13,7 +13,7 @@ use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;
-use crate::server::kafka::fencing::{number_for_batch, producer_epoch};
+use crate::server::kafka::fencing::{BatchTransaction, producer_epoch, transaction_of_batch};
 use crate::server::kafka::producer_codecs::CompressedBatch;
 use crate::server::kafka::unacknowledged::Unacknowledged;
 use crate::server::limits::byte_budget::Reservation;
@@ -136,10 +136,11 @@ pub(in crate::server::kafka) async fn submit(
             out.string(&name).count(partitions.len());
             for (index, lowest, batch_id, submitted) in partitions {
                 let appended = async { stored(submitted?).await }.await;
-                let appended = appended.map_err(|failure| in_version(failure, out.version));
                 if let Some(id) = batch_id {
-                    unacknowledged.finish(id, appended.is_ok());
+                    unacknowledged
+                        .finish(id, appended.as_ref().err().is_none_or(has_lost_transaction));
                 }
+                let appended = appended.map_err(|failure| in_version(failure, out.version));
                 out.i32(index).outcome(Resource::Partition(&name, index), &appended);
                 write_offsets(&mut out, &appended, lowest);
             }
@@ -162,6 +163,10 @@ fn check_leader(is_leader: bool, is_redirected: &mut bool) -> Result<(), Failure
         return Err(Failure { is_transient: is_leader, ..code::NOT_LEADER_OR_FOLLOWER.into() });
     }
     Ok(())
+}
+
+fn has_lost_transaction(failure: &Failure) -> bool {
+    [code::PRODUCER_FENCED, code::TRANSACTION_ABORTABLE].contains(&failure.code)
 }
 
 /// Gives the failure of a transactional batch the code that this version of Produce has for it.
@@ -235,8 +240,11 @@ async fn submit_batch(
     let (decompressed, _permit) = ahead.unzip();
     let mut batch = decompressed.map_or_else(|| RecordBatch::check(bytes), Ok)?;
     let transaction = transaction_of(call, transactional_id, name, log, &batch).await?;
-    let producer = batch.producer.map(|producer| producer_of(call, producer)).transpose()?;
-    let producer = producer.map(|producer| producer.in_transaction(transaction));
+    let producer = batch
+        .producer
+        .map(|producer| producer_of(call, producer, transaction.n_resumptions))
+        .transpose()?;
+    let producer = producer.map(|producer| producer.in_transaction(transaction.number));
     // A producer that the log doesn't know may normally start at any sequence. But if an earlier batch is
     // unacknowledged and the log still doesn't know the producer, then that batch has failed, and this one must not
     // overtake it. With `not_before` 0, the log rejects this batch in that case.
@@ -332,22 +340,22 @@ fn count_times_near_limit(records: &mut [NewRecord], max_record_bytes: u64) {
     }
 }
 
-/// Returns the number that a batch's transaction has in its log, or 0 if the batch belongs to none.
+/// Checks that a batch and its request agree on the transaction, and finds it.
 async fn transaction_of(
     call: &Call<'_>,
     transactional_id: Option<&str>,
     name: &LogName,
     log: &LogHandle,
     batch: &RecordBatch,
-) -> Result<u64, Failure> {
+) -> Result<BatchTransaction, Failure> {
     match (transactional_id, batch.is_transactional, batch.producer) {
-        (None, false, _) => Ok(0),
+        (None, false, _) => Ok(BatchTransaction::default()),
         (None, true, _) => Err(code::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
             .because("the batch is transactional, but its request has no transactional id")),
         (Some(id), true, Some((producer_id, epoch, _))) => {
             let producer = producer_epoch(producer_id, epoch);
             // Boxing this future keeps that of every other append small.
-            Box::pin(number_for_batch(call, id, producer, name, log)).await
+            Box::pin(transaction_of_batch(call, id, producer, name, log)).await
         }
         (Some(_), ..) => Err(code::INVALID_RECORD.because(
             "the request has a transactional id, so its batches must be transactional, \
@@ -385,11 +393,18 @@ fn of_record(InvalidRecord { number, error }: InvalidRecord) -> Failure {
 fn producer_of(
     call: &Call<'_>,
     (id, epoch, sequence): (i64, i16, i32),
+    n_resumptions: u16,
 ) -> Result<Producer, ServiceError> {
+    // The batches that a timeout has rejected leave gaps in the sequences. So a producer that has resumed gets a name
+    // that no log knows, and may start anywhere.
+    let name: &[u8] = match n_resumptions {
+        0 => &id.to_be_bytes(),
+        _ => &[&id.to_be_bytes()[..], &epoch.to_be_bytes(), &n_resumptions.to_be_bytes()].concat(),
+    };
     // A negative number becomes a huge one, which `Producer::new` rejects.
     let epoch = i64::from(epoch).cast_unsigned();
     let sequence = i64::from(sequence).cast_unsigned();
-    Ok(Producer::new(call.caller.producer_owner(), &id.to_be_bytes(), epoch, sequence)
+    Ok(Producer::new(call.caller.producer_owner(), name, epoch, sequence)
         .map_err(LogError::from)?)
 }
 

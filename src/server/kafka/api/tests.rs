@@ -209,6 +209,7 @@ async fn a_request_takes_one_read_index() {
             connection: <_>::default(),
             caller,
             client_id: "",
+            is_kafka_python: false,
             codecs: <_>::default(),
             confirmed: <_>::default(),
         };

@@ -104,8 +104,7 @@ pub(super) async fn add_partitions(
         // After this code, clients abort and ask for a new epoch. A commit or its offsets must not get it, because
         // Kafka Streams would stop, whereas it replaces a producer that is fenced.
         if catalog.has_timed_out(&claim.id, producer) {
-            return Err(code::UNKNOWN_PRODUCER_ID
-                .because("the transaction has timed out: abort it, and begin a new one"));
+            return Err(code::UNKNOWN_PRODUCER_ID.because(fencing::TIMED_OUT));
         }
         let mut logs = BTreeSet::new();
         for (name, indexes) in topics {

@@ -206,13 +206,53 @@ fn after_a_timeout_a_producer_commits_only_with_a_new_epoch() {
     assert_eq!(visible(broker.address()), "0:x 1:next");
 }
 
+/// Repeats the steps of a transaction if they were too slow for its timeout.
+fn in_time(producer: &mut Transactional, steps: impl Fn(&mut Transactional) -> Outcome<()>) {
+    until("a transaction in time", || match steps(producer) {
+        Ok(()) => Some(()),
+        Err(error) => {
+            assert_ne!(error, code::OUT_OF_ORDER_SEQUENCE_NUMBER, "the gap is rejected");
+            producer.abort().expect("aborted");
+            None
+        }
+    });
+}
+
 #[test]
-fn after_a_timeout_a_producer_that_aborts_can_begin_again() {
+fn after_a_timeout_a_producer_that_aborts_commits_only_its_next_transaction() {
     let broker = Broker::start();
+    let mut client = broker.connect();
+    let mut producer = Transactional::with_timeout(broker.address(), ID, 1000);
+    for _timeout in 0..2 {
+        in_time(&mut producer, |producer| {
+            producer.send(TOPIC, 0, &["old"])?;
+            producer.send_offset(&Member::outside(GROUP), &Commit::new(TOPIC, 0, 1))
+        });
+        until("the timeout", || client.stable_offset_of(GROUP, TOPIC, 0).ok());
+        assert_eq!(producer.produce(TOPIC, 0, batch()), Err(code::INVALID_PRODUCER_EPOCH));
+        // Some clients don't take back the sequence of a rejected batch.
+        producer.sequences.values_mut().for_each(|sequence| *sequence += 1);
+        assert_eq!([producer.abort(), producer.abort()], [Ok(()); 2]);
+        assert_eq!(producer.commit(), Err(code::INVALID_TXN_STATE));
+        in_time(&mut producer, |producer| {
+            let before = producer.sequences.clone();
+            let offset = producer.send(TOPIC, 0, &["next"])?;
+            producer.sequences = before;
+            assert_eq!(producer.send(TOPIC, 0, &["next"])?, offset, "a retry is stored again");
+            producer.commit()
+        });
+    }
+    assert_eq!(visible(broker.address()).replace(char::is_numeric, ""), ":next :next");
+    assert_eq!(client.stable_offset_of(GROUP, TOPIC, 0), Ok(-1));
+    assert!(renew(broker.connect(), producer.producer).is_ok(), "Java asks for an epoch, too");
+}
+
+#[test]
+fn after_a_timeout_a_producer_stays_fenced_while_a_rollback_is_kept_possible() {
+    let broker = Broker::start_with(&["--compatible-with=0.1.4"]);
     let mut producer = timed_out(&broker);
-    assert_eq!([producer.abort(), producer.abort()], [Ok(()); 2]);
-    assert_eq!(producer.commit(), Err(code::INVALID_TXN_STATE));
-    assert_eq!(producer.add(TOPIC, 0), Ok(()));
+    assert_eq!((errors_of(&mut producer), producer.abort()), (FENCED, Err(code::PRODUCER_FENCED)));
+    assert_eq!(renew(broker.connect(), producer.producer), Err(code::PRODUCER_FENCED));
 }
 
 #[test]
