@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
-use std::sync::Arc;
 
 use super::{Catalog, MAX_BYTES, cursor_bytes, group_bytes};
 use crate::log::catalog::change::{Change, Edit, GroupChange, OffsetUpdate};
