@@ -334,6 +334,16 @@ fn a_restore_brings_deleted_records_back_on_request_and_names_those_that_were_ne
 }
 
 #[test]
+fn deleted_records_come_back_from_a_backup_of_version_0_1_4() {
+    // Its first run copied 10 records. Before the second, the source got 10 more, and deleted the first 15.
+    let copy = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/0.1.4/backup-with-deletion");
+    let dir = tempfile::tempdir().expect("a place");
+    let output = run_in(dir.path(), &format!("restore {copy} --include-deleted"));
+    assert!(output.stderr.contains("never copied offsets 10 to 14"), "{}", output.stderr);
+    assert_eq!(values_in(dir.path()), [lines(0..10), lines(15..20)].concat());
+}
+
+#[test]
 fn deleted_records_need_consent_if_the_backup_has_missed_an_abort() {
     let (mut broker, mut kafka) = filled(&[]);
     let dir = broker.0.log_dir(0);
