@@ -18,6 +18,8 @@ impl Client {
         logs: &mut [RestoredLog],
         accept_loss: bool,
     ) -> Result<Option<u64>, ClientError> {
+        let run = LogId::random().0;
+        logs.iter_mut().for_each(|log| log.entry.restore_run = run);
         let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
         let call = |mut connection: Connection| async move {
             connection.logs.begin_restore(request.clone()).await.map_err(explain)

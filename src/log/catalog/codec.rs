@@ -38,6 +38,9 @@ const EVICTION_FIELD: u8 = 15;
 /// The field with the offset below which a log's records are deleted.
 const DELETED_FIELD: u8 = 16;
 
+/// The field with the number of the run that has staged a log.
+const RUN_FIELD: u8 = 17;
+
 /// The field with the state of the server's bucket.
 const BUCKET_FIELD: u8 = 9;
 
@@ -226,6 +229,7 @@ pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
         message.message(EVICTION_FIELD, |message| log.eviction.write(message));
     }
     message.number(DELETED_FIELD, log.deleted_to.0);
+    message.number(RUN_FIELD, log.restore_run);
 }
 
 pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: &Definition) {
@@ -333,6 +337,7 @@ pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEnt
     let mut log = log.with_cursors(cursors);
     log.eviction = eviction.unwrap_or_default();
     log.deleted_to = Offset(message.number(DELETED_FIELD)?);
+    log.restore_run = message.number(RUN_FIELD)?;
     is_valid.then_some(log).ok_or(MALFORMED)
 }
 

@@ -28,6 +28,8 @@ pub struct LogEntry {
     pub(crate) eviction: Eviction,
     /// Kafka's DeleteRecords has deleted the records below this offset. A segment may still hold some of them.
     pub(crate) deleted_to: Offset,
+    /// In a staged log: a random number of the run that has staged it, or 0.
+    pub(crate) restore_run: u64,
     cursors: RedBlackTreeMapSync<Box<str>, Cursor>,
     /// The offsets and names of the holding cursors.
     holds: RedBlackTreeSetSync<(Offset, String)>,
@@ -49,6 +51,7 @@ impl LogEntry {
         log.definition = self.definition.clone();
         log.numbers = self.numbers.clone();
         log.deleted_to = self.deleted_to;
+        log.restore_run = self.restore_run;
         cursors.into_iter().for_each(|cursor| log.put_cursor(cursor));
         log
     }

@@ -68,7 +68,10 @@ impl Replica {
             executed
                 .map_err(|error| if error.is_full_disk() { error } else { self.fail(error) })?;
             applier.n_executed += 1;
-            if matches!(command, Command::Create(..) | Command::Append(_) | Command::Delete) {
+            // The caller also takes each call for progress, or a round with many new logs would look like a stalled disk.
+            if command.creates_log()
+                || matches!(command, Command::Append(_) | Command::AppendPack(..) | Command::Delete)
+            {
                 changed(*log);
             }
         }

@@ -16,6 +16,11 @@ impl Logs {
         mut logs: Vec<RestoredLog>,
         accepts_loss: bool,
     ) -> Result<Vec<LogId>, ServiceError> {
+        // Staging thousands of logs may outlast a request. Its retry must not begin again, or it would never finish.
+        let catalog = self.backend.read_barrier().await?;
+        if let Some(ids) = catalog.staged_by_same_run(&RestoredLog::entries(&logs)) {
+            return Ok(ids);
+        }
         for log in &mut logs {
             if !accepts_loss {
                 check_retention(log, self.backend.default_retention())?;

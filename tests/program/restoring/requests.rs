@@ -21,6 +21,8 @@ struct Entry {
     name: String,
     #[prost(message, optional, tag = "7")]
     cursor: Option<Cursor>,
+    #[prost(uint64, tag = "17")]
+    run: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -88,10 +90,11 @@ struct Run<'a> {
     id: u64,
 }
 
+/// `id` also serves as the number of the run, which only BeginRestore reads.
 fn request(id: u64, end_offset: u64) -> RestoreRequest {
     let cursor =
         Some(Cursor { name: "g".to_owned(), note: String::new(), updated_us: 1, is_group: true });
-    let entry = Entry { id, name: "t".to_owned(), cursor }.encode_to_vec().into();
+    let entry = Entry { id, name: "t".to_owned(), cursor, run: id }.encode_to_vec().into();
     RestoreRequest {
         logs: vec![RestoredLog { entry, end_offset, ..RestoredLog::default() }],
         accept_loss: false,
@@ -99,8 +102,8 @@ fn request(id: u64, end_offset: u64) -> RestoreRequest {
 }
 
 impl Run<'_> {
-    fn begin(scene: &Scene) -> Run<'_> {
-        let response = call(scene, "BeginRestore", &request(1, 0)).expect("begun");
+    fn begin(scene: &Scene, number: u64) -> Run<'_> {
+        let response = call(scene, "BeginRestore", &request(number, 0)).expect("begun");
         let ids = BeginRestoreResponse::decode(response).expect("a response").log_ids;
         Run { scene, id: u64::from_str_radix(&ids[0], 16).expect("an id") }
     }
@@ -157,8 +160,9 @@ fn assert_malformed_chunks_are_rejected(run: &Run<'_>) {
 }
 
 fn assert_only_timely_requests_count(scene: &Scene) {
-    let earlier = Run::begin(scene);
-    let run = Run::begin(scene);
+    let earlier = Run::begin(scene, 1);
+    let run = Run::begin(scene, 2);
+    assert_eq!(Run::begin(scene, 2).id, run.id, "a retry finds the logs of its run");
     assert_eq!([earlier.append(0..1), earlier.publish(0)], ["log_replaced"; 2], "NOT FENCED");
     for offsets in [0..1, 1..5] {
         assert_eq!(
@@ -202,7 +206,7 @@ fn a_leader_rejects_delayed_and_malformed_requests() {
 }
 
 fn assert_packs_are_merged(mut scene: Scene) {
-    let run = Run::begin(&scene);
+    let run = Run::begin(&scene, 1);
     let id = run.id;
     let starts = (0..80).step_by(2);
     for start in starts.clone() {

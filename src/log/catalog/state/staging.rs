@@ -106,6 +106,15 @@ impl Catalog {
             .collect())
     }
 
+    /// The ids of these logs, if their run has staged them already.
+    pub(crate) fn staged_by_same_run(&self, logs: &[&LogEntry]) -> Option<Vec<LogId>> {
+        let id_of = |log: &&LogEntry| {
+            let staged = self.staged.get(&log.name)?;
+            (log.restore_run != 0 && staged.restore_run == log.restore_run).then_some(staged.id)
+        };
+        logs.iter().map(id_of).collect()
+    }
+
     /// Whether these very logs are published already. A repeated request must then change nothing, since it would
     /// rewind their groups.
     pub(crate) fn has_published(&self, logs: &[&LogEntry]) -> bool {
@@ -130,8 +139,9 @@ impl Catalog {
         let mut added_bytes = 0;
         for log in &logs {
             let staged = self.find_staged(&log.name, log.id)?;
-            let published =
+            let mut published =
                 staged.with_cursors(log.cursors().map(|it| Cursor { updated_us, ..it.clone() }));
+            published.restore_run = 0;
             added_bytes += log_bytes(&published).saturating_sub(log_bytes(staged));
             edits.push(Edit::Publish(Box::new(published)));
         }
