@@ -43,7 +43,9 @@ class Drill:
         produce(self.topic, records, bootstrap_servers=self.brokers, partitioner="murmur2_random")
 
     def records(self) -> list[dict[str, object]]:
-        return [json.loads(line) for line in self.ask(f"read --topic {self.topic} --format json").splitlines()]
+        """The topic's records without their Raft terms, which a restore needn't keep."""
+        lines = self.ask(f"read --topic {self.topic} --format json").splitlines()
+        return [json.loads(line) | {"term": None} for line in lines]
 
     def back_up(self) -> None:
         self.ask("bucket flush" if self.url else "backup copy")
@@ -120,7 +122,9 @@ class Drill:
 
     def check(self, old: list[dict[str, object]], n_new: int) -> None:
         records = self.records()
-        assert len(old) == N_OLD and all(record in records for record in old), f"LOST: {records}"
+        assert len(old) == N_OLD, old
+        for record in old:
+            assert record in records, f"LOST: {record} isn't among {records}"
         new = sorted(record["text"] for record in records if record not in old)
         assert new == [f"new {n}" for n in range(n_new)], new
         assert len({(record["key"], record["partition"]) for record in records}) == N_OLD, "a key has moved"
