@@ -47,6 +47,10 @@ class Drill:
         lines = self.ask(f"read --topic {self.topic} --format json").splitlines()
         return [json.loads(line) | {"term": None} for line in lines]
 
+    def is_empty(self) -> bool:
+        logs = json.loads(self.nodes.call("a", "GET", f"/v1/topics/{self.topic}")[1])["logs"]
+        return all(log["lowest_offset"] == log["next_offset"] for log in logs)
+
     def back_up(self) -> None:
         self.ask("bucket flush" if self.url else "backup copy")
 
@@ -57,7 +61,7 @@ class Drill:
                 result(admin.delete_records([ck.TopicPartition(self.topic, partition, ck.OFFSET_END)]))
         elif mistake == "expired":
             self.ask(f"topics set {self.topic} --retain-age 1s")
-            wait_until("retention has emptied the topic", lambda: not self.records())
+            wait_until("retention has emptied the topic", self.is_empty)
             self.ask(f"topics set {self.topic} --retain-age 9d")
         else:
             self.ask(f"topics delete {self.topic} --yes")
