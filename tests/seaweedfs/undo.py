@@ -71,7 +71,7 @@ class Drill:
 
     def logged_time(self) -> str:
         """When a node has first logged a removal or a change of this topic."""
-        pattern = rf'^(\S+) .*(?:deleted|changed).*"{self.topic}["~]'
+        pattern = rf'^(\S+) .*(?:deleted|removed|truncated|changed).*"{self.topic}["~]'
 
         def times() -> list[str]:
             return re.findall(pattern, "".join(log.read_text() for log in self.nodes.folder.glob("*.log")), re.M)
