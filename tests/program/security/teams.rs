@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 
 use crate::broker::support::{Guarded, block_on, until};
-use crate::kafka::{Commit, Connection, Fields, Member, code};
+use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::{Servers, proglog};
 
 const POLICY: &str = "p, root, *, admin\np, root, *, produce\np, root, *, consume\n\
@@ -115,7 +115,6 @@ fn a_denial_names_the_action_and_the_object_but_no_hidden_topic() {
 
 #[test]
 fn only_an_admin_releases_a_hold_or_deletes_its_cursor() {
-    const OFFSET_DELETE: i16 = 47;
     let server = Guarded::start(POLICY);
     run(&server, "root", "topics create t --partitions 2").expect("created");
     let mut kafka = server.login("ann");
@@ -140,8 +139,7 @@ fn only_an_admin_releases_a_hold_or_deletes_its_cursor() {
         assert_eq!(http_with(&server, 0, "ann", line, body).0, 403, "{line}");
     }
     assert_eq!(kafka.delete_group("g"), Err(code::GROUP_AUTHORIZATION_FAILED));
-    let request = Fields::default().string("g").i32(1).string("t").i32(1).i32(1);
-    assert_eq!(kafka.call(OFFSET_DELETE, 0, &request).outcome(), Ok(()));
+    assert_eq!(kafka.delete_offset("g", "t", 1), Err(code::TOPIC_AUTHORIZATION_FAILED));
     for offset in [-1, -2, 0] {
         kafka.commit(&Member::outside("g"), Commit::new("t", 1, offset)).expect("committed");
     }

@@ -256,6 +256,13 @@ impl Connection {
         Ok(response.array(|group| (group.string(), group.string()).0))
     }
 
+    pub(crate) fn delete_offset(&mut self, group: &str, topic: &str, index: i32) -> Outcome<()> {
+        let body = Fields::default().string(group).partition(topic, index);
+        let mut response = self.call(api::OFFSET_DELETE, 0, &body);
+        response.outcome()?;
+        response.skip_throttle_time().skip_partition().outcome()
+    }
+
     pub(crate) fn delete_group(&mut self, group: &str) -> Outcome<()> {
         let body = Fields::default().i32(1).string(group);
         let mut response = self.call(api::DELETE_GROUPS, 1, &body);

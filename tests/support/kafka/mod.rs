@@ -55,6 +55,7 @@ pub(crate) mod api {
     pub(crate) const SASL_AUTHENTICATE: i16 = 36;
     pub(crate) const CREATE_PARTITIONS: i16 = 37;
     pub(crate) const DELETE_GROUPS: i16 = 42;
+    pub(crate) const OFFSET_DELETE: i16 = 47;
 }
 
 /// The error codes, by their names in Kafka's specification.

@@ -238,7 +238,12 @@ impl Interface for Kafka {
     }
 
     fn delete_cursor(&self, log: &Target, name: &str, _expected: Option<u64>) -> Coded<()> {
-        self.commit(log, name, -1, String::new())
+        self.commit(log, name, -1, String::new())?;
+        if coded(self.leader().committed(name, &log.name, 0))?.offset < 0 {
+            return Ok(());
+        }
+        // A negative commit keeps a cursor that has a hold.
+        coded(self.leader().delete_offset(name, &log.name, 0))
     }
 }
 
