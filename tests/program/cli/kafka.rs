@@ -255,7 +255,7 @@ fn a_newer_client_learns_the_versions() {
     let place = Place::new();
     let serving = serve(&place);
     let response = Client::of(&serving).send(&request(API_VERSIONS, 5, b"\0")).response();
-    assert!(response.starts_with(b"\0\x23\0\0\0\x28\0\0\0\0\0\x0b"), "{response:?}");
+    assert!(response.starts_with(b"\0\x23\0\0\0\x2a\0\0\0\0\0\x0b"), "{response:?}");
 }
 
 #[test]
