@@ -435,9 +435,13 @@ mod tests {
         tokio::spawn(Arc::clone(&waits).probe_runtime());
         yield_now().await;
         let (waiting, undecided) = mpsc::unbounded_channel();
-        let (disk, pending_bytes, is_busy) = Default::default();
-        let sequencer =
-            Sequencer { disk, waiting, pending_bytes, is_busy, waits: Arc::clone(&waits) };
+        let sequencer = Sequencer {
+            disk: Arc::default(),
+            waiting,
+            pending_bytes: Arc::default(),
+            is_busy: Arc::default(),
+            waits: Arc::clone(&waits),
+        };
         let append = Append::new(Records::Plain(Batch::of(NewRecord::new("paid"))), None);
         let outcome =
             sequencer.submit(Arc::new(Request::Append { log: Default::default(), append }));
