@@ -99,9 +99,10 @@ impl Root {
     }
 
     /// Saved manifests that together need all objects up to the oldest cycle that any of them needs. An extra state
-    /// continues an earlier saved manifest, so it adds only newer objects. There may be thousands of those states.
+    /// that follows another one continues it, so it adds only newer objects. There may be thousands of those states.
+    /// The first of a run may follow a takeover whose own manifest has expired.
     pub(crate) fn saved_with_oldest_objects(&self) -> impl Iterator<Item = &Committed> {
-        self.saved.iter().filter(|it| !it.is_extra() || it.id.cycle == self.oldest_cycle())
+        self.saved.chunk_by(|one, next| one.is_extra() && next.is_extra()).map(|run| &run[0])
     }
 
     /// The manifest with the newest cut that is no later than this time.

@@ -96,6 +96,15 @@ fn a_burst_of_extra_states_keeps_its_first_and_its_newest_and_displaces_no_other
 }
 
 #[test]
+fn the_sweep_reads_the_first_extra_state_after_a_takeover() {
+    let mut root = after_minutes(5).followed_by(of_minute(6), Save::Always, KEEP, 6 * MINUTE_US);
+    for minute in 7..=10 {
+        root = root.followed_by(of_minute(minute), Save::Extra, KEEP, minute * MINUTE_US);
+    }
+    assert_eq!(Vec::from_iter(root.saved_with_oldest_objects().map(|it| it.id.cycle)), [1, 5, 6]);
+}
+
+#[test]
 fn a_server_that_commits_once_a_minute_drops_no_extra_state_before_its_time() {
     let root = (2..=180).fold(after_minutes(1), |root, minute| {
         root.followed_by(of_minute(minute), Save::Extra, KEEP, minute * MINUTE_US)
