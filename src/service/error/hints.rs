@@ -39,6 +39,7 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "it is one table")]
 const fn catalog_hint(error: &CatalogError) -> &'static str {
     match error {
         CatalogError::BadLogName { .. } => {
