@@ -14,7 +14,8 @@ use crate::random::Random;
 const CRASH: i16 = i16::MIN + 1;
 
 /// The errors after which a producer has to start again. Timeouts, and InitProducerIds that seemed lost, cause them.
-const FENCED: [i16; 2] = [code::PRODUCER_FENCED, code::INVALID_PRODUCER_EPOCH];
+const FENCED: [i16; 3] =
+    [code::PRODUCER_FENCED, code::INVALID_PRODUCER_EPOCH, code::UNKNOWN_PRODUCER_ID];
 
 /// The timeout of a few instances, and how long they stall amid each transaction.
 const SHORT_TIMEOUT_MS: i32 = 100;
