@@ -2,12 +2,13 @@
 
 import json
 import re
+from pathlib import Path
 
 import confluent_kafka as ck
 from broker import ROOT, admin_client, consume, consumer, produce, result, server, take
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 from nodes import wait_until
-from programs import GRPC, run
+from programs import GRPC, background, run
 
 RECORDS = [40, 30, 20, 10]
 
@@ -95,5 +96,12 @@ def check_manual_of_groups() -> None:
         for topic in "orders", "returns":
             produce(topic, [{"value": b"v", "partition": 2}] * 3)
             consume(topic, 3, "mailer")
-        printed = [run(f"{command} --dir data") for command in commands]
+        (following,) = (command for command in commands if "--follow" in command)
+        Path("send").write_text("#!/bin/sh\ncat >>sent\n")
+        Path("send").chmod(0o755)
+        Path("sent").touch()
+        produce("orders", [{"value": b"unread", "partition": 0}])
+        with background(f"env PROGLOG_DIR=data {following}"):
+            wait_until("the command gets the record", lambda: "unread" in Path("sent").read_text())
+        printed = [run(f"{command} --dir data") for command in commands if command != following]
         assert printed[-1] == "deleted group mailer (directory data)\n", printed
