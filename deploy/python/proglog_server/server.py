@@ -51,8 +51,9 @@ class DevServer(Server):
         producer = Producer({"bootstrap.servers": server.kafka})
     """
 
-    def __init__(self, *flags: str | os.PathLike[str]) -> None:
-        super().__init__(kafka="", http="", grpc="")
+    def __init__(self, *flags: str | os.PathLike[str], **_fields: str) -> None:
+        # Only `dataclasses.replace` passes fields. A server's addresses are set with flags.
+        super().__init__(**{"kafka": "", "http": "", "grpc": "", **_fields})
         self._given_flags = [os.fspath(flag) for flag in flags]
         # The paths in flags keep their meaning, even if a test changes its directory before a restart.
         self._working_directory = os.getcwd()
