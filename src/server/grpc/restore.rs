@@ -26,13 +26,14 @@ pub(super) async fn begin(
     })
 }
 
+/// A server without named logs has no `set`. Only a caller with the permissions learns that.
 pub(super) async fn append(
-    set: &Logs,
+    set: Result<&Logs, Status>,
     admission: &Admission,
     request: Request<v1::RestoreChunk>,
 ) -> Result<v1::RestoreResponse, Status> {
     require(admission, &target::caller(&request), &request.get_ref().log)?;
-    set.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
+    set?.append_chunk(request.into_inner()).await.map_err(|error| status(&error))?;
     Ok(v1::RestoreResponse {})
 }
 
