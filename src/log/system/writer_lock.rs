@@ -15,9 +15,8 @@ use super::dir::LogDir;
 use super::fs::{Access, DirLock, LockKind};
 use crate::log::types::{LogError, Offset};
 
-/// How many times a lock is tried before another writer is assumed to hold it. Others may hold it
-/// for a moment: a reader that checks for a writer, and a new process that has inherited the lock
-/// of its parent until it starts its own program.
+/// How many times a lock is tried before another writer is assumed to hold it. A reader that checks for a writer holds
+/// it for a moment.
 const ATTEMPTS: u32 = 20;
 const RETRY: Duration = Duration::from_millis(5);
 

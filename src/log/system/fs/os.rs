@@ -114,7 +114,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn share_lock(&self, lock: &DirLock) -> io::Result<()> {
-        let Some(handle) = lock.held::<File>() else { return Ok(()) };
+        let Some(LockedFile(handle)) = lock.held() else { return Ok(()) };
         Ok(rustix::fs::flock(handle, FlockOperation::NonBlockingLockShared)?)
     }
 
@@ -128,13 +128,23 @@ impl FileSystem for OsFileSystem {
     }
 }
 
+/// A file that is unlocked when it is dropped. Closing it isn't enough: a process that another thread is just starting
+/// shares the handle, and readers would take its lock for that of a writer.
+struct LockedFile(File);
+
+impl Drop for LockedFile {
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
+}
+
 fn try_lock(handle: File, kind: LockKind) -> io::Result<Option<DirLock>> {
     let locked = match kind {
         LockKind::Shared => handle.try_lock_shared(),
         LockKind::Exclusive => handle.try_lock(),
     };
     match locked {
-        Ok(()) => Ok(Some(DirLock::new(handle))),
+        Ok(()) => Ok(Some(DirLock::new(LockedFile(handle)))),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(error)) => Err(error),
     }
@@ -203,5 +213,23 @@ impl StorageFile for OsFile {
     fn map(&self, position: u64, n_bytes: usize, access: Access) -> io::Result<Mapping> {
         let writable = access != Access::Read;
         Ok(Mapping::File(MappedFile::new(&self.file, position, n_bytes, writable)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dropped_lock_is_free_although_a_new_process_shares_its_handle() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let is_free =
+            || OsFileSystem.lock_dir(dir.path(), LockKind::Shared).expect("a try").is_some();
+        let handle = File::open(dir.path()).expect("a handle");
+        let _inherited = handle.try_clone().expect("a copy of the handle");
+        let lock = try_lock(handle, LockKind::Exclusive).expect("a try");
+        assert!(!is_free());
+        drop(lock);
+        assert!(is_free());
     }
 }
