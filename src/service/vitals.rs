@@ -43,7 +43,7 @@ impl Vitals {
     /// The problems other than damage, each with advice.
     pub(crate) fn problems(&self) -> Vec<String> {
         // A process may embed several servers, and the failure doesn't say whose it is.
-        let removal = UnsafeRemoval::first_reported().filter(|_| self.scrub.is_some());
+        let removal = if self.scrub.is_some() { UnsafeRemoval::first_reported() } else { None };
         let removal = removal.map(|failure| {
             format!("{failure}: please report it with this node's log. A restart clears it")
         });

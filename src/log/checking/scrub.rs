@@ -69,7 +69,7 @@ impl ScrubbedDir {
         let extent =
             SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
         let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
-            let report = examine_known(&dir, base, extent, Arc::clone(&store) as _, &mut |_| {
+            let report = examine_known(&dir, base, extent, Arc::clone(&store) as _, &mut || {
                 let n_bytes = store.take_read_bytes();
                 if n_bytes > 0 && on_read(n_bytes).is_break() {
                     store.cancel();

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
-use super::examine_pack::{examine_blocks, examine_head};
+use super::examine_pack::{examine_blocks, examine_checksums, examine_head};
 use super::recovery_scan::RecoveryScan;
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
 use crate::log::format::record::RecordRef;
@@ -103,25 +103,31 @@ pub(in crate::log) fn examine_fully(
 
 /// Like [`examine_fully`], for the process that writes the log. It knows the segment's `extent`, so it needs no index,
 /// and nothing within the extent can pass for a torn tail.
+///
+/// An intact file isn't decompressed: its checksums cover every stored byte, and decompressing would delay requests.
 pub(in crate::log) fn examine_known(
     dir: &LogDir,
     base: Offset,
     extent: SegmentExtent,
     store: Arc<dyn StorageFile>,
-    on_record: &mut dyn FnMut(&RecordRef<'_>),
+    on_progress: &mut dyn FnMut(),
 ) -> std::io::Result<SegmentReport> {
     let next_base = Some(base.plus(extent.n_records));
     let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
     if let Some(pack) = Pack::open(&store, base)? {
         examine_head(&mut report, &pack);
-        examine_blocks(&mut report, &pack, &dir.store_path(base), on_record)?;
+        examine_checksums(&mut report, &pack, &dir.store_path(base), &mut |_| {
+            on_progress();
+            Ok(None)
+        })?;
         return Ok(report);
     }
     let end = extent.end.min(store.len()?);
     let start = RecordPosition { offset: base, position: Position(0) };
     let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;
     walk.expect(SegmentExtent { end, ..extent });
-    walk.run(&mut report, on_record)?;
+    walk.skip_intact_frames(on_progress);
+    walk.run(&mut report, &mut |_| on_progress())?;
     Ok(report)
 }
 

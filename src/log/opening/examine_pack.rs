@@ -35,6 +35,16 @@ pub(super) fn examine_blocks(
     path: &Path,
     on_record: &mut dyn FnMut(&RecordRef<'_>),
 ) -> io::Result<()> {
+    examine_checksums(report, pack, path, &mut |block| check_records(block, on_record))
+}
+
+/// Verifies the checksums of all blocks. `check_block` gets each intact one, and may find damage inside it.
+pub(super) fn examine_checksums(
+    report: &mut SegmentReport,
+    pack: &Pack,
+    path: &Path,
+    check_block: &mut dyn FnMut(&Block) -> io::Result<Option<DamagedBlocks>>,
+) -> io::Result<()> {
     let mut table = Table::default();
     let mut damage = Damage::default();
     pack.walk(|span| {
@@ -45,7 +55,7 @@ pub(super) fn examine_blocks(
                 if block.header.kind == BlockKind::Lost {
                     report.n_in_lost_blocks += offsets.end.since(offsets.start);
                 }
-                check_records(&block, on_record)?
+                check_block(&block)?
             }
             Span::Damaged(damaged) => Some(damaged),
         };

@@ -93,6 +93,15 @@ impl RecoveryScan {
         self.end = extent.end;
     }
 
+    /// Checks the expected frames up to the first one that can't be read, without decompressing stored batches.
+    pub(in crate::log) fn skip_intact_frames(&mut self, on_frame: &mut dyn FnMut()) {
+        while self.cursor.expected() < self.claimed
+            && self.cursor.advance_towards(self.claimed, self.end).is_ok()
+        {
+            on_frame();
+        }
+    }
+
     /// Reads to the end, calls `on_record` for each intact record, and stores the result in `report`.
     pub(in crate::log) fn run(
         mut self,

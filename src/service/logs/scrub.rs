@@ -24,7 +24,7 @@ use super::service::Logs;
 use crate::platform;
 use crate::service::vitals::ScrubState;
 
-/// Checking a compressed log takes CPU time, for which no request should wait.
+/// Checking small records takes CPU time, for which no request should wait.
 const NICENESS: i32 = 10;
 
 /// How long a stop waits for the thread, which may hang on a bad sector.

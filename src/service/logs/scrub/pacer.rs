@@ -6,8 +6,6 @@ use std::ops::ControlFlow;
 use std::slice;
 use std::time::{Duration, Instant};
 
-use rustix::time::{ClockId, clock_gettime};
-
 use super::listing::{Listing, logs_of};
 use crate::service::logs::backend::LogTable;
 use crate::service::vitals::ScrubState;
@@ -15,10 +13,6 @@ use crate::service::vitals::ScrubState;
 /// The bounds of the rate, in bytes a second. The upper one covers 9 TiB in a week.
 pub(super) const MIN_RATE: u64 = 256 << 10;
 pub(super) const MAX_RATE: u64 = 16 << 20;
-
-/// The scrub takes at most one part in this many of a core. Without this bound, decompressing at the highest rate would
-/// delay requests.
-const CORE_DIVISOR: u32 = 16;
 
 /// How often the scrub looks for what was removed.
 pub(super) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,8 +29,6 @@ pub(super) struct Pacer<'a> {
     pub(super) rate: u64,
     /// When the bytes that were read so far are paid for.
     paid_at: Instant,
-    /// The CPU time that the thread had used at the end of its last wait.
-    paid_cpu_time: Duration,
     look_at: Instant,
     save_at: Instant,
     has_save_failed: bool,
@@ -50,7 +42,6 @@ impl<'a> Pacer<'a> {
             state,
             rate: MAX_RATE,
             paid_at: now,
-            paid_cpu_time: cpu_time(),
             look_at: now,
             save_at: now + SAVE_INTERVAL,
             has_save_failed: false,
@@ -60,7 +51,6 @@ impl<'a> Pacer<'a> {
     /// Waits for the rest of the time that these bytes may take. Lost time isn't made up for, so there are no bursts.
     pub(super) fn pay(&mut self, n_bytes: u64) -> ControlFlow<()> {
         let price = Duration::from_secs_f64(n_bytes as f64 / self.rate as f64);
-        let price = price.max(cpu_time().saturating_sub(self.paid_cpu_time) * CORE_DIVISOR);
         self.paid_at = (self.paid_at + price).max(Instant::now());
         self.wait_until(self.paid_at)
     }
@@ -79,7 +69,6 @@ impl<'a> Pacer<'a> {
                 self.look_at = Instant::now() + LOOK_INTERVAL;
             }
             if now >= end {
-                self.paid_cpu_time = cpu_time();
                 return ControlFlow::Continue(());
             }
         }
@@ -114,9 +103,4 @@ impl<'a> Pacer<'a> {
             }
         }
     }
-}
-
-/// The CPU time that the calling thread has used.
-fn cpu_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
