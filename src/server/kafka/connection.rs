@@ -36,7 +36,7 @@ use super::broker::{Broker, Opened, method_name};
 use super::call::{Call, Client};
 use super::client_codecs::ClientCodecs;
 use super::decoded::DecodedRequest;
-use super::frames::{BUFFER_BYTES, Frame, FrameReader};
+use super::frames::{BUFFER_BYTES, Frame, FrameReader, write_response};
 use super::login::{Busy, Login, Reply, write_reply};
 use super::unacknowledged::Unacknowledged;
 use super::watched::Watched;
@@ -246,7 +246,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.is_ending |= is_overtaken;
         let is_sent = is_sent && !is_overtaken;
         if is_sent && open.response_memory.is_empty() {
-            let n_bytes = response.bytes.len().saturating_sub(open.element_memory.n_bytes());
+            let n_bytes = response.n_bytes().saturating_sub(open.element_memory.n_bytes());
             let Ok(memory) = self.broker.response_budget.try_reserve(None, n_bytes) else {
                 // The client would take the next response for the one that is dropped here, so none may be sent.
                 self.in_flight.clear();
@@ -260,7 +260,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         metrics.answered(response.main_error.name);
         metrics.took(open.started.elapsed());
         self.log_rejections(open.api, &response);
-        if is_sent { self.stream.write_all(response.finish()).await } else { Ok(()) }
+        if is_sent { write_response(&mut self.stream, &mut response).await } else { Ok(()) }
     }
 
     fn log_rejections(&self, api: Option<ApiKey>, response: &Writer) {

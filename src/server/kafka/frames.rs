@@ -1,15 +1,16 @@
-//! Splits the input of a connection into requests. Each request is preceded by its length in four bytes.
+//! Reads the requests of a connection, and writes its responses. Each is preceded by its length in four bytes.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout_at};
 
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::wire::kafka::oversized::{MAX_OVERSIZED_BYTES, OversizedRequest};
 use crate::wire::kafka::reader::Malformed;
+use crate::wire::kafka::writer::Writer;
 
 /// The size of the read buffer. A request up to this size needs no reservation, so heartbeats never wait for memory.
 pub(super) const BUFFER_BYTES: usize = 16 << 10;
@@ -166,4 +167,20 @@ impl<'a> FrameReader<'a> {
         }
         std::future::pending().await
     }
+}
+
+/// Finishes a response, and writes all its parts.
+pub(super) async fn write_response(
+    stream: &mut (impl AsyncWrite + Unpin),
+    response: &mut Writer,
+) -> io::Result<()> {
+    let mut parts = response.finish().parts();
+    let mut unwritten = &mut parts[..];
+    while !unwritten.is_empty() {
+        match stream.write_vectored(unwritten).await? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            n_bytes => IoSlice::advance_slices(&mut unwritten, n_bytes),
+        }
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Writes the fields of a response or a request, in either encoding.
 
 use std::fmt::Display;
+use std::io::IoSlice;
 
 use super::error_code::{ErrorCode, Failure, NONE};
 
@@ -11,6 +12,8 @@ const MAX_REJECTIONS: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
+    /// Buffers that are sent without being copied, each with its position in `bytes`.
+    attached: Vec<(usize, Vec<u8>)>,
     pub(crate) version: i16,
     is_flexible: bool,
     /// The code for the metrics: the first error that is the server's fault, or else the first of any kind.
@@ -26,6 +29,7 @@ impl Writer {
     pub(crate) fn bare() -> Writer {
         Writer {
             bytes: Vec::with_capacity(128),
+            attached: Vec::new(),
             version: 0,
             is_flexible: false,
             main_error: NONE,
@@ -46,12 +50,28 @@ impl Writer {
         Writer { version, is_flexible, ..self }
     }
 
+    pub(crate) fn n_bytes(&self) -> usize {
+        self.bytes.len() + self.attached.iter().map(|(_, it)| it.len()).sum::<usize>()
+    }
+
     /// Ends the response, and sets its length.
-    pub(crate) fn finish(&mut self) -> &[u8] {
+    pub(crate) fn finish(&mut self) -> &Writer {
         self.end();
-        let length = (self.bytes.len() - 4) as u32;
+        let length = (self.n_bytes() - 4) as u32;
         self.bytes[..4].copy_from_slice(&length.to_be_bytes());
-        &self.bytes
+        self
+    }
+
+    /// All bytes in order, for a vectored write.
+    pub(crate) fn parts(&self) -> Vec<IoSlice<'_>> {
+        let mut parts = Vec::with_capacity(2 * self.attached.len() + 1);
+        let mut start = 0;
+        for (position, buffer) in &self.attached {
+            parts.extend([IoSlice::new(&self.bytes[start..*position]), IoSlice::new(buffer)]);
+            start = *position;
+        }
+        parts.push(IoSlice::new(&self.bytes[start..]));
+        parts
     }
 
     /// Ends a structure. In the flexible encoding, this writes an empty list of tagged fields.
@@ -166,6 +186,17 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
+    /// Like [`Writer::bytes`], but keeps the buffer instead of copying it.
+    pub(crate) fn owned_bytes(&mut self, mut bytes: Vec<u8>) -> &mut Writer {
+        self.count(bytes.len());
+        if !bytes.is_empty() {
+            // The budget for responses counts only the length. A buffer that is nearly full isn't worth a reallocation.
+            bytes.shrink_to(bytes.len() + bytes.len() / 16);
+            self.attached.push((self.bytes.len(), bytes));
+        }
+        self
+    }
+
     /// Begins an array. If its elements are structures, each needs an [`Writer::end`].
     pub(crate) fn count(&mut self, count: usize) -> &mut Writer {
         if self.is_flexible { self.compact(count) } else { self.i32(count as i32) }
@@ -200,6 +231,22 @@ impl Writer {
 mod tests {
     use super::super::error_code::{REQUEST_TIMED_OUT, UNKNOWN_TOPIC_OR_PARTITION};
     use super::*;
+
+    #[test]
+    fn buffers_that_are_not_copied_keep_their_place() {
+        for is_flexible in [false, true] {
+            let mut copying = Writer::response(7, 12, is_flexible);
+            let mut keeping = copying.clone();
+            for (number, n_bytes) in (1..).zip([100_000, 0, 10, 70_000, 50_000]) {
+                copying.i32(-1).bytes(&vec![number; n_bytes]).end();
+                keeping.i32(-1).owned_bytes(vec![number; n_bytes]).end();
+            }
+            copying.finish();
+            keeping.finish();
+            assert!(keeping.bytes.len() < 100);
+            assert!(keeping.parts().iter().flat_map(|part| part.iter()).eq(&copying.bytes));
+        }
+    }
 
     #[test]
     fn a_retry_is_noticed_behind_another_error() {

@@ -82,7 +82,7 @@ async fn serve(mut stream: TcpStream, broker: usize, script: Arc<Mutex<Script>>)
         let mut request = vec![0; stream.read_u32().await.ok()? as usize];
         stream.read_exact(&mut request).await.ok()?;
         let response = script.lock().respond(broker, Reader::new(request.into()));
-        stream.write_all(response.expect("a valid request")?.finish()).await.ok()?;
+        stream.write_all(&response.expect("a valid request")?.finish().bytes).await.ok()?;
     }
 }
 

@@ -372,16 +372,14 @@ fn bytes_of_fields(fetch: &Fetch) -> usize {
     fetch.topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
 }
 
-/// Writes the body of a response into a buffer that is allocated once.
+/// Writes the body of a response.
 fn write_response(
     out: &mut Writer,
     fetch: &Fetch,
     partitions: &[Partition],
     found: Vec<Result<Found, Failure>>,
 ) {
-    let batch_bytes: usize =
-        found.iter().flatten().map(|(_, fetched)| fetched.batches.bytes.len()).sum();
-    out.bytes.reserve(batch_bytes + bytes_of_fields(fetch));
+    out.bytes.reserve(bytes_of_fields(fetch));
     out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(fetch.topics.len());
     let mut found = Vec::from_iter(partitions.iter().map(|it| it.place).zip(found));
     found.sort_unstable_by_key(|(place, _)| *place);
@@ -405,8 +403,7 @@ fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bo
     let has_aborted_list = is_read_committed && fetched.is_some();
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));
-    let fetched = fetched.unwrap_or_default();
-    out.count(fetched.batches.bytes.len()).raw(&fetched.batches.bytes).end();
+    out.owned_bytes(fetched.unwrap_or_default().batches.bytes).end();
 }
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ impl Server {
         request.i32(0).i16(api.number()).i16(*api.versions().start()).i32(1).string("test");
         // Zeros are empty strings and arrays, for the fields that the body leaves out.
         request.raw(&body.bytes).raw(&[0; 64]);
-        stream.write_all(request.finish()).await.expect("the server reads");
+        stream.write_all(&request.finish().bytes).await.expect("the server reads");
         Sent { stream, served }
     }
 }
