@@ -47,6 +47,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
         Ok(metadata) => {
             let joiner = Joiner {
                 id: id.clone(),
+                connection: call.connection.number,
                 is_new,
                 requires_known_id: out.version >= 4,
                 can_skip_assignment: out.version >= 9,
@@ -54,7 +55,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
                 metadata,
             };
             let send = |group: &mut AnyGroup<_>, room, waiter| {
-                group.join(joiner, call.connection.number, room, waiter, Instant::now())
+                group.join(joiner, room, waiter, Instant::now())
             };
             ask(call, group, send).await
         }
@@ -150,16 +151,13 @@ pub(super) async fn sync(
     out.bytes(assignment);
 }
 
-pub(super) async fn heartbeat(
-    call: &Call<'_>,
-    Membership { group, generation, member }: &Membership,
-    out: &mut Writer,
-) {
+pub(super) async fn heartbeat(call: &Call<'_>, claim: &Membership, out: &mut Writer) {
+    let group = &claim.group;
     let renewed = async {
         call.check_group(group)?;
         call.broker
             .groups
-            .with(group, |group| group.heartbeat(member, *generation, Instant::now()))
+            .with(group, |group| group.heartbeat(claim, Instant::now()))
             .await?
             .map_err(Failure::from)
     };

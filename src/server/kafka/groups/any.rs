@@ -11,7 +11,7 @@ use super::state::{Group, Joiner, Reply, Room};
 use crate::log::{CONSUMER, GroupProtocol, StoredGroup};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
-use crate::wire::kafka::request::{Commit, ConsumerHeartbeat, MemberId};
+use crate::wire::kafka::request::{Commit, ConsumerHeartbeat, MemberId, Membership};
 
 /// `T` is the handle through which a waiting request gets its reply. A request whose method fails gets none.
 #[derive(Debug)]
@@ -111,7 +111,6 @@ impl<T> AnyGroup<T> {
     pub(in crate::server::kafka) fn join(
         &mut self,
         joiner: Joiner,
-        connection: u64,
         room: Room,
         request: T,
         now: Instant,
@@ -122,7 +121,7 @@ impl<T> AnyGroup<T> {
                 group.join(joiner, request, now);
                 Ok(())
             }
-            AnyGroup::Consumer(group) => group.join(joiner, connection, room, request, now),
+            AnyGroup::Consumer(group) => group.join(joiner, room, request, now),
         }
     }
 
@@ -150,11 +149,10 @@ impl<T> AnyGroup<T> {
 
     pub(in crate::server::kafka) fn heartbeat(
         &mut self,
-        member: &MemberId,
-        generation: i32,
+        claim: &Membership,
         now: Instant,
     ) -> Result<(), ErrorCode> {
-        either!(self, group => group.heartbeat(member, generation, now))
+        either!(self, group => group.heartbeat(&claim.member, claim.generation, now))
     }
 
     pub(in crate::server::kafka) fn leave(

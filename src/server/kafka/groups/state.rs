@@ -99,6 +99,8 @@ pub(in crate::server::kafka) struct Progress {
 #[derive(Clone, Debug)]
 pub(in crate::server::kafka) struct Joiner {
     pub(in crate::server::kafka) id: String,
+    /// The number of the request's connection. A newer connection has a higher one.
+    pub(in crate::server::kafka) connection: u64,
     /// True if the request had no member id, so that `id` was generated for it.
     pub(in crate::server::kafka) is_new: bool,
     /// True if a new member is first only told its id, and has to repeat the request with that id. A client that
@@ -149,8 +151,15 @@ impl<T> Group<T> {
     }
 
     pub(in crate::server::kafka) fn join(&mut self, joiner: Joiner, request: T, now: Instant) {
-        let Joiner { id, is_new, requires_known_id, can_skip_assignment, protocol_type, metadata } =
-            joiner;
+        let Joiner {
+            id,
+            is_new,
+            requires_known_id,
+            can_skip_assignment,
+            protocol_type,
+            metadata,
+            ..
+        } = joiner;
         let replaced =
             metadata.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
         let known = MemberId { id: id.clone(), instance: metadata.instance.clone() };
@@ -237,7 +246,7 @@ impl<T> Group<T> {
         self.replies.push((request, reply));
     }
 
-    pub(in crate::server::kafka) fn heartbeat(
+    pub(super) fn heartbeat(
         &mut self,
         member: &MemberId,
         generation: i32,

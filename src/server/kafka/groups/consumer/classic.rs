@@ -133,11 +133,11 @@ impl<T> ConsumerGroup<T> {
     pub(in crate::server::kafka::groups) fn join(
         &mut self,
         joiner: Joiner,
-        connection: u64,
         room: Room,
         request: T,
         now: Instant,
     ) -> Result<(), Failure> {
+        let connection = joiner.connection;
         let member =
             Consumer { connection, has_acknowledged: false, ..self.check_protocols(&joiner, now)? };
         let Joiner { id, is_new, requires_known_id, metadata, .. } = joiner;

@@ -80,6 +80,7 @@ impl World {
         self.group.join(
             Joiner {
                 id,
+                connection: 0,
                 is_new,
                 requires_known_id,
                 can_skip_assignment: requires_known_id,

@@ -119,6 +119,7 @@ impl Client {
         });
         Joiner {
             id: self.member.id.clone(),
+            connection: self.connection,
             is_new: !self.knows_id,
             requires_known_id: true,
             can_skip_assignment: true,

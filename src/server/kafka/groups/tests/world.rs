@@ -12,7 +12,7 @@ use crate::server::kafka::groups::consumer::{CommitKind, Heartbeat};
 use crate::server::kafka::groups::partitions::{Partition, TopicSource};
 use crate::server::kafka::groups::state::{Reply, Room};
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::request::{Commit, MemberId};
+use crate::wire::kafka::request::{Commit, MemberId, Membership};
 
 const ROOM: Room = Room { for_newcomers: 1 << 20, for_members: 1 << 20 };
 
@@ -111,15 +111,11 @@ impl World {
             }
             Next::Heartbeat if !client.has_to_send_all => {
                 client.awaited = None;
-                group.heartbeat(&client.member, client.epoch, *now).map_err(Failure::from)
+                let member = client.member.clone();
+                let claim = Membership { group: String::new(), generation: client.epoch, member };
+                group.heartbeat(&claim, *now).map_err(Failure::from)
             }
-            _ => group.join(
-                client.joiner(format!("c{request}")),
-                client.connection,
-                ROOM,
-                request,
-                *now,
-            ),
+            _ => group.join(client.joiner(format!("c{request}")), ROOM, request, *now),
         };
         if let Err(failure) = sent {
             client.fail(failure.code);
