@@ -1,5 +1,7 @@
 //! Groups with the consumer protocol (KIP-848), one heartbeat at a time.
 
+use std::time::{Duration, Instant};
+
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::{
     ApiKey, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
@@ -96,6 +98,20 @@ fn an_earlier_list_releases_no_partition_that_the_member_is_about_to_read() {
     first.list(&[0, 1, 2]).expect("a member");
     assert_eq!(overtaken.exchange(ApiKey::ConsumerGroupHeartbeat, &first.request(&[0, 1])), None);
     assert_eq!(third.list(&[]), Ok(vec![]));
+}
+
+#[test]
+fn a_large_group_is_stored_at_most_four_times_a_second() {
+    let broker = Broker::start();
+    let first = Worker::join(&broker, "first");
+    let topics = (0..3000).map(|number| text(&format!("{number:0100}"))).collect();
+    let request = first.request(&[0, 1, 2]).with_subscribed_topic_names(Some(topics));
+    assert_eq!(first.wire.call(&request).error_code, 0);
+    let began = Instant::now();
+    for id in ["a", "b", "c", "d", "e"] {
+        Worker::try_join(broker.connect(), id).expect("joined");
+    }
+    assert!(began.elapsed() >= Duration::from_secs(1), "five writes took {:?}", began.elapsed());
 }
 
 #[test]

@@ -1,14 +1,22 @@
 //! The task of one group: it expires members, runs the assignor, stores the group, and only then sends the replies.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Coordinator, Entry, Signals, Size, State, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
 use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::groups::state::{Group, Reply};
 use crate::wire::kafka::error_code::{self as code, Failure};
+
+/// With the consumer protocol, each step of each member stores the whole group. So the task pauses after a write, for a
+/// millisecond per this many bytes, and the steps that arrive meanwhile share the next write.
+const BYTES_PER_PAUSE_MS: usize = 2048;
+
+/// Heartbeats wait during the pause, so it has to be far shorter than a session.
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 impl Coordinator {
     /// Removes a group's last members from the catalog.
@@ -76,6 +84,11 @@ struct Output {
     deadline: Option<Instant>,
     generation: i32,
     memory_bytes: usize,
+    pause: Duration,
+}
+
+fn pause_after(written_bytes: usize) -> Duration {
+    Duration::from_millis((written_bytes / BYTES_PER_PAUSE_MS) as u64).min(MAX_PAUSE)
 }
 
 impl Task {
@@ -95,7 +108,7 @@ impl Task {
 
     async fn step(&self) -> Option<()> {
         self.expire_and_assign().await?;
-        let Output { unstored, replies, deadline, generation, memory_bytes } =
+        let Output { unstored, replies, deadline, generation, memory_bytes, pause } =
             self.take_output()?;
         if let Some(bytes) = unstored
             && !self.store(bytes, generation, memory_bytes).await?
@@ -107,6 +120,9 @@ impl Task {
         }
         // Sending fails if the client has disconnected, which is harmless.
         replies.into_iter().for_each(|(waiter, reply)| drop(waiter.send(reply)));
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
         if let Some(deadline) = deadline {
             let _ = timeout_at(deadline, self.signals.changed.notified()).await;
         }
@@ -140,8 +156,19 @@ impl Task {
             let memory_bytes = unstored.as_ref().map_or(0, |_| group.memory_bytes());
             let deadline = group.next_deadline();
             let generation = group.generation();
+            let pause = match (&unstored, group.as_consumer()) {
+                (Some(bytes), Some(_)) => pause_after(bytes.len()),
+                _ => Duration::ZERO,
+            };
             let has_work = unstored.is_some() || !replies.is_empty() || deadline.is_some();
-            has_work.then_some(Output { unstored, replies, deadline, generation, memory_bytes })
+            has_work.then_some(Output {
+                unstored,
+                replies,
+                deadline,
+                generation,
+                memory_bytes,
+                pause,
+            })
         })
     }
 
