@@ -232,6 +232,9 @@ impl Peers for PeersService {
     ) -> Result<Response<peers::Frames>, Status> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
+        if request.with_producers {
+            return member.serve_producers(&request).await.map(Response::new);
+        }
         if let Some(removed) = member.removed_frames(&request) {
             return Ok(Response::new(removed));
         }
@@ -243,9 +246,7 @@ impl Peers for PeersService {
         }
         let is_old = request.route.is_some_and(|route| route.highest_protocol < TOPICS_PROTOCOL);
         let read = move |log: &Log| {
-            let frames = log.read_frames(Offset(request.start)..Offset(request.end))?;
-            let table = if request.with_producers { log.saved_producers()? } else { Vec::new() };
-            Ok(peers::Frames { producers: table.into(), ..frames.into() })
+            log.read_frames(Offset(request.start)..Offset(request.end)).map(peers::Frames::from)
         };
         let frames = match self.read(request.route, request.log, read).await {
             Ok(frames) if is_old && frames.compacted_to > 0 => {

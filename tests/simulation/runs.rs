@@ -15,7 +15,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 26] = [
+const SIMULATIONS: [(&str, Simulation); 27] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -42,6 +42,7 @@ const SIMULATIONS: [(&str, Simulation); 26] = [
     ("outdated root", bucket::cases::outdated_root),
     ("replaced without the bucket", bucket::cases::replaced_nodes),
     ("missed eviction", bucket::cases::missed_eviction),
+    ("evicted retry", bucket::cases::evicted_retry),
 ];
 
 /// The environment variables by which a test tells another process what to simulate.

@@ -1,4 +1,4 @@
-//! Completes the producer tables that no file covers, as after an upgrade or a snapshot, before a failover needs them.
+//! Completes the producer tables that no file covers, as after an upgrade or a crash, before a failover needs them.
 
 use std::sync::Arc;
 use std::time::Duration;

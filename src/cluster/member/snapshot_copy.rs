@@ -11,8 +11,7 @@ use tonic::Status;
 
 use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
-use super::snapshot_fetch::Source;
-use crate::cluster::runtime::machine::spawn_blocking;
+use super::snapshot_fetch::{Source, blocking};
 use crate::log::replica::{Checkpoint, Extent, LogCopy, Replica};
 use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset};
 use crate::wire::peers;
@@ -24,13 +23,6 @@ const DIRECTORY_BYTES: u64 = 4096;
 
 /// The pause after a failed copy, since the leader retries at once.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
-) -> Result<T, Status> {
-    let done = spawn_blocking(work).await.unwrap_or(Err(LogError::Panicked));
-    done.map_err(|error| Status::unavailable(error.to_string()))
-}
 
 /// Runs all tasks to their end, some at a time.
 async fn run_all<T>(tasks: Vec<impl Future<Output = Result<T, Status>>>) -> Result<Vec<T>, Status> {
@@ -235,7 +227,7 @@ impl Member {
         }
         let copied = copy.missing().start;
         let filled = if copy.needs_later_snapshot() { Filled::Short } else { Filled::Whole };
-        let producers = if copied == end && copy.is_compacted() && !copy.needs_later_snapshot() {
+        let producers = if copied == end && end > Offset(0) && !copy.needs_later_snapshot() {
             self.fetch_producers(source, id, end).await
         } else {
             Ok(Vec::new())

@@ -1,15 +1,17 @@
-//! Fetches the records and the outcomes of a snapshot from the peers, and serves those requests.
+//! Fetches the records, the producer tables and the outcomes of a snapshot from the peers, and serves those requests.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 
 use super::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
-use crate::log::{Frames, LogId, Offset, Outcomes};
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::{Frames, LogError, LogId, Offset, Outcomes};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, FramesRequest, OutcomesRequest, Route};
@@ -92,6 +94,20 @@ impl Member {
             .then(|| peers::Frames { lowest_offset: Some(lowest), ..peers::Frames::default() })
     }
 
+    /// The response to [`Member::fetch_producers`]. It doesn't depend on which records the log still has.
+    pub(crate) async fn serve_producers(
+        &self,
+        request: &FramesRequest,
+    ) -> Result<peers::Frames, Status> {
+        if Some(self.consensus.visible().borrow().next_index) < request.snapshot_next_index {
+            return Err(Status::unavailable("it hasn't applied the entries of the snapshot yet"));
+        }
+        let replica = Arc::clone(self.consensus.replica());
+        let id = LogId(request.log);
+        let table = blocking(move || replica.export_producers(id)).await?;
+        Ok(peers::Frames { producers: table.into(), ..peers::Frames::default() })
+    }
+
     /// The first frames of a range. A peer that steps in for the source stays the source: peers purge at different
     /// times, so a copy that alternates between them may never end.
     pub(super) async fn fetch(
@@ -103,7 +119,8 @@ impl Member {
         self.fetch_frames(source, source.request(id, range)).await
     }
 
-    /// The saved producer table of a log that has reached `end`. It is empty if the peer has none.
+    /// The producer table of a log that has reached `end`. A peer with version 0.1.4 sends its saved table, or no bytes
+    /// if it has none or has removed the record at `end`.
     pub(super) async fn fetch_producers(
         &self,
         source: &mut Source,
@@ -111,7 +128,11 @@ impl Member {
         end: Offset,
     ) -> Result<Vec<u8>, Status> {
         let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
-        Ok(self.fetch_frames(source, request).await?.producers.into())
+        match self.fetch_frames(source, request).await {
+            // A leader with protocol 1 has no producers, and serves no frames.
+            Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
+            fetched => Ok(fetched?.producers.into()),
+        }
     }
 
     /// A log's outcomes, from a peer that has applied the snapshot. `None` if the cluster has deleted the log.
@@ -181,6 +202,13 @@ impl Member {
             sleep(CHECK_INTERVAL).await;
         }
     }
+}
+
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+) -> Result<T, Status> {
+    let done = spawn_blocking(work).await.unwrap_or(Err(LogError::Panicked));
+    done.map_err(|error| Status::unavailable(error.to_string()))
 }
 
 #[cfg(test)]

@@ -267,6 +267,14 @@ impl LogProducers {
         }
     }
 
+    /// Completes the table, and encodes it like its file. The file itself may be missing or behind.
+    pub(in crate::log) fn export(&self, log: &Log) -> Result<Vec<u8>, LogError> {
+        let (end, horizon, mut batches) =
+            self.rebuild_beside(log, |table, end| (end, table.horizon(), table.batches()))?;
+        batches.sort_unstable_by_key(|batch| batch.first_offset);
+        SavedTable { end, tag: tag_before(log.view(), end)?, horizon, batches }.encode()
+    }
+
     /// The offset up to which the saved table covers the log.
     pub(in crate::log) fn saved_end(&self, log: &Log) -> Offset {
         self.with_table(log, |loaded| loaded.saved_end.unwrap_or_default())

@@ -2,7 +2,7 @@
 //!
 //! - `batch`, `table`: a producer's batch, and the rules that decide it
 //! - `file`, `scan`: a saved table, and reading a table from a file and from frames
-//! - `transfer`: giving the saved table to a copy of a compacted log
+//! - `transfer`: giving the table to a copy of the log
 //! - `loaded`: a table in memory, and how much of it is saved
 //! - `budget`, `log_producers`: the memory of closed logs' tables, and the table of one log
 //!

@@ -1,6 +1,6 @@
-//! Gives the saved producer table of a compacted log to a copy of it: a backup, a restore or a snapshot.
+//! Gives a log's producer table to a copy: to every snapshot, and to the backup or restore of a compacted log.
 //!
-//! The copy of a plain log finds its producers by reading its frames. A compacted log no longer has all of those, so
+//! A restored plain log finds its producers by reading its frames. A compacted log no longer has all of those, so
 //! without the table a retry would look new, and put an old value over a newer one.
 
 use super::file::SavedTable;
@@ -38,7 +38,8 @@ pub(in crate::log) fn is_needed(copy: &Log) -> Result<bool, LogError> {
 pub(in crate::log) fn import(copy: &Log, bytes: &[u8]) -> Result<(), LogError> {
     let Some(mut saved) = SavedTable::decode(bytes) else { return Ok(()) };
     let end = copy.next_offset();
-    if saved.end > end {
+    // The source has no tag if it has removed the last record since that was copied.
+    if saved.end > end || saved.end == end && saved.tag.is_none() {
         saved.batches.retain(|it| it.first_offset.plus(it.content.n_records.into()) <= end);
         saved.end = end;
         saved.horizon = saved.horizon.min(end);

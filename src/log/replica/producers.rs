@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::producers::{ProducerTable, TableCopy};
-use crate::log::types::{LogError, Offset};
+use crate::log::types::{LogError, LogId, Offset};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 
@@ -27,6 +27,18 @@ impl Replica {
         };
         table.rebuild(applied, end);
         Ok(())
+    }
+
+    /// A log's table for a peer's snapshot, or no bytes if the log is deleted. The table may be ahead of the snapshot,
+    /// and so have forgotten some batches. The peer would forget those, too, as it applies the later entries.
+    pub(crate) fn export_producers(&self, id: LogId) -> Result<Vec<u8>, LogError> {
+        // No producer can append to a staged log, and each pack of its restore would outdate the scan.
+        let log = self.log(id).filter(|log| !self.catalog().is_restoring(&log.name));
+        let Some(log) = log else { return Ok(Vec::new()) };
+        match self.with_log(&log, |open| log.producers.export(open)) {
+            Err(_) if log.check_exists().is_err() => Ok(Vec::new()),
+            exported => exported,
+        }
     }
 
     /// Shrinks the tables to their memory budget, and returns the logs whose tables need [`Replica::scan_producers`].
@@ -63,7 +75,8 @@ impl Replica {
             // the table isn't saved, and the next use of the log reports the error.
             let has_tag = !copy.needs_tag() || self.with_log(&log, |it| copy.read_tag(it)).is_ok();
             if has_tag && log.check_exists().is_ok() {
-                let must_sync = self.settings(&log.name).compact;
+                // No scan can replace a torn table once the records are compacted or evicted.
+                let must_sync = self.settings(&log.name).compact || self.catalog().evicts();
                 let kept = log.producers.save_copy(&log.dir, copy, must_sync);
                 unsaved.extend(kept.map(|copy| (log, copy)));
             }

@@ -73,13 +73,8 @@ impl LogCopy {
         }
     }
 
-    /// Whether the copy is compacted. Its producer table then has to come from the source, because the remaining
-    /// records don't show all producers.
-    pub(crate) fn is_compacted(&self) -> bool {
-        self.receiver.whole_at() > Offset(0)
-    }
-
-    /// Saves the producer table of the source, after the last frames.
+    /// Saves the producer table of the source, after the last frames. Those don't show the producers of records that
+    /// were removed, evicted or compacted.
     pub(crate) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
         self.receiver.save_producers(table)
     }
@@ -319,7 +314,9 @@ fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), Lo
     own.log.close()
 }
 
-/// Replaces a log's producer table with that of its copy, if the copy has one.
+/// Replaces a log's producer table with that of its copy, if the copy has one. This comes before the snapshot's
+/// checkpoint, so that no installed log lacks its table. After a crash in between, the table is ahead of the log and is
+/// discarded, and the next snapshot brings another.
 fn move_producers(from: &LogDir, to: &LogDir) -> Result<(), LogError> {
     let new = to.producers_path();
     match to.fs.rename(&from.producers_path(), &new) {

@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proglog::cluster::simulation::{Fault, flush_bucket};
-use proglog::log::{LogId, LogName};
-use proglog::service::{ClusterChange, CommitLog, Offset, ServiceError};
+use proglog::log::{LogId, LogName, LogSettings};
+use proglog::service::{
+    Batch, ClusterChange, CommitLog, NewRecord, Offset, Producer, ServiceError,
+};
 
 use super::checks::{name_of, read_whole};
 use super::requests::{GET_ROOT, Health, PUT_MANIFEST, PUT_ROOT};
@@ -203,6 +205,41 @@ pub(crate) fn missed_eviction(seed: u64) -> Outcome {
         assert!(is_gone, "STALE: the log starts at {start}, but {absent} says {removed:?}");
     }
     conclude(cluster)
+}
+
+/// Sends a producer's first batch to a log, and returns the offset that it has got.
+fn send_first_batch(cluster: &mut Cluster, name: LogName) -> Offset {
+    let leader = cluster.wait_for_leader();
+    cluster.call_until_ok(leader, "STANDSTILL", async move |logs| {
+        let batch = Batch { records: vec![NewRecord::new("once")], expected_offset: None };
+        let producer = Producer::new("", b"p", 0, 0).expect("a producer");
+        let log = logs.get(&name, None).await?;
+        Ok(log.submit_as(batch, producer).await?.await?.first_offset)
+    })
+}
+
+/// A batch is evicted. Its retry goes to a replaced node that has never had it.
+pub(crate) fn evicted_retry(seed: u64) -> Outcome {
+    let (mut cluster, leader, [other, _]) = begin(seed);
+    let name = || LogName::new("retried").expect("a name");
+    let created = cluster.call(leader, async move |logs| {
+        logs.create(&name(), LogSettings::default()).await.map(drop)
+    });
+    created.expect("a new log");
+    let first = send_first_batch(&mut cluster, name());
+    cluster.demand_backup();
+    assert!(cluster.first_local(leader, name()) > first.0, "the batch is evicted");
+    // The WAL has to lose the batch, too.
+    cluster.run_until_appended(100);
+    replace(&mut cluster, other);
+    transfer(&mut cluster, other);
+    assert_eq!(send_first_batch(&mut cluster, name()), first, "TWICE");
+    conclude(cluster)
+}
+
+#[test]
+fn a_replaced_node_recognizes_the_retry_of_an_evicted_batch() {
+    run("evicted retry");
 }
 
 #[test]

@@ -20,7 +20,7 @@ const EVICTION: Eviction = Eviction {
     was_compacted: false,
 };
 
-fn state() -> Arc<BucketState> {
+pub(super) fn state() -> Arc<BucketState> {
     let id = |cycle, random| ObjectId { cycle, random };
     Arc::new(BucketState {
         former: None,

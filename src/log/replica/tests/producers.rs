@@ -6,11 +6,11 @@ use super::history::{self, History, value_at};
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
-use super::snapshots;
+use super::{bucket, snapshots};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::member::Boundary;
 use crate::log::producers::{Claim, Content, Decision, KEY_EPOCH, ProducerTable};
-use crate::log::replica::{Command, Replica, ReplicaConfig};
+use crate::log::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::{LogId, NewRecord, Offset};
 
 const LOG: LogId = LogId(1);
@@ -117,16 +117,106 @@ fn no_crash_lets_a_saved_table_double_or_swallow_a_retry() {
     assert!(n_loaded > 0, "no saved table was ever loaded");
 }
 
+/// Copies the log's records for the leader's checkpoint, but not its table.
+fn copy_records(leader: &Replica, follower: &Replica) -> LogCopy {
+    let snapshot = leader.durable();
+    let log = leader.log(LOG).unwrap();
+    let entry = snapshot.catalog.get(&log.name).unwrap();
+    let mut copy = follower.copy(&snapshot.catalog, entry, snapshot.logs[&LOG].extent).unwrap();
+    while !copy.missing().is_empty() {
+        let frames = leader.with_log(&log, |log| log.read_frames(copy.missing())).unwrap();
+        copy.append(&frames).unwrap();
+    }
+    copy
+}
+
+/// Lets a node apply a whole history, and take a checkpoint.
+fn catch_up(replica: &Replica, history: &History) {
+    follow(replica, history, history.rounds.len(), &mut 0).unwrap();
+    replica.checkpoint().unwrap();
+}
+
+fn assert_knows_keys(replica: &Replica, n_keys: u64) {
+    (0..n_keys).for_each(|number| assert_eq!(retry(replica, number), duplicate(number), "TWICE"));
+    assert_eq!(retry(replica, n_keys), Some(Decision::Append), "NOT STORED");
+}
+
 #[test]
-fn after_a_snapshot_the_table_is_scanned_once_and_saved() {
+fn a_snapshot_brings_the_producers_of_removed_records_despite_any_crash() {
+    for (n_own_entries, lowest) in [(0, 6), (3, 4)] {
+        let mut history = with_keys(6);
+        history.push(vec![(LOG, Command::Trim(Offset(lowest)))]);
+        let leader = create(&MemoryDisk::new(true), config(NO_SCAN));
+        catch_up(&leader, &history);
+        let install = |follower: &Replica| {
+            snapshots::copy_with(&leader, &leader.durable(), follower, |copy, id| {
+                copy.save_producers(&leader.export_producers(id)?)
+            })?;
+            follower.install(&leader.durable())
+        };
+        let work = |disk: &MemoryDisk, n_calls| {
+            let follower = create(disk, config(NO_SCAN));
+            follow(&follower, &history, n_own_entries, &mut 0).unwrap();
+            disk.end_after(n_calls);
+            let result = install(&follower);
+            assert!(result.is_ok() || disk.has_ended(), "{result:?}");
+            follower
+        };
+        for_each_end(1, work, |disk, _, _| {
+            let follower = open(disk, NO_SCAN);
+            if n_entries(&follower) < history.rounds.len() {
+                install(&follower).unwrap();
+            }
+            assert_knows_keys(&follower, 6);
+        });
+    }
+}
+
+#[test]
+fn a_snapshot_brings_the_table_of_a_log_that_was_emptied_during_the_copy() {
+    for n_keys in [6, 8] {
+        let leader = create(&MemoryDisk::new(true), config(NO_SCAN));
+        catch_up(&leader, &with_keys(6));
+        let snapshot = leader.durable();
+        let follower = create(&MemoryDisk::new(true), config(NO_SCAN));
+        let mut copy = copy_records(&leader, &follower);
+        let mut history = with_keys(n_keys);
+        history.push(vec![(LOG, Command::Trim(Offset(n_keys)))]);
+        catch_up(&leader, &history);
+        copy.save_producers(&leader.export_producers(LOG).unwrap()).unwrap();
+        copy.close().unwrap();
+        follower.install(&snapshot).unwrap();
+        assert_knows_keys(&follower, 6);
+        catch_up(&follower, &history);
+        assert_knows_keys(&follower, n_keys);
+    }
+}
+
+#[test]
+fn the_table_of_a_node_that_evicts_survives_a_power_cut() {
+    let mut history = with_keys(2);
+    history.push_unmodelled(vec![(LogId::default(), Command::SetBucket(bucket::state()))]);
+    history.push_unmodelled(vec![(LOG, Command::Trim(Offset(2)))]);
+    let disk = MemoryDisk::new(true);
+    let replica = create(&disk, config(NO_SCAN));
+    catch_up(&replica, &history);
+    for seed in 0..20 {
+        assert_knows_keys(&open(&disk.after(End::PowerCut, &mut Random::new(seed)), NO_SCAN), 2);
+    }
+}
+
+#[test]
+fn after_a_snapshot_without_a_table_the_log_is_scanned_once() {
     let history = with_keys(6);
     let leader = create(&MemoryDisk::new(true), config(NO_SCAN));
     follow(&leader, &history, 7, &mut 0).and_then(|()| leader.checkpoint()).unwrap();
     let disk = MemoryDisk::new(true);
     let follower = create(&disk, config(1 << 20));
     follow(&follower, &history, 3, &mut 0).unwrap();
-    snapshots::copy(&leader, &leader.durable(), &follower).unwrap();
-    follower.install(&leader.durable()).unwrap();
+    let snapshot = leader.durable();
+    let mut copy = copy_records(&leader, &follower);
+    copy.save_producers(&[]).and_then(|()| copy.close()).unwrap();
+    follower.install(&snapshot).unwrap();
     let logs = follower.logs_to_scan();
     assert_eq!(Vec::from_iter(logs.iter().map(|log| log.id)), [LOG]);
     follower.scan_producers(&logs[0]).unwrap();

@@ -3,20 +3,31 @@
 use super::history::{History, seen_in};
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, follow, for_each_end, n_entries, restart, seeds};
-use crate::log::LogError;
-use crate::log::replica::{Checkpoint, Replica};
+use crate::log::replica::{Checkpoint, LogCopy, Replica};
+use crate::log::{LogError, LogId};
 
 const N_ROUNDS: usize = 36;
 const SNAPSHOT_AT: usize = 26;
 
+/// Copies no producer tables, as with a peer that has none. Installing a table would hide a missing sync.
 pub(super) fn copy(
     leader: &Replica,
     snapshot: &Checkpoint,
     follower: &Replica,
 ) -> Result<(), LogError> {
+    copy_with(leader, snapshot, follower, |_, _| Ok(()))
+}
+
+/// Calls `finish` for each log, after its last record.
+pub(super) fn copy_with(
+    leader: &Replica,
+    snapshot: &Checkpoint,
+    follower: &Replica,
+    finish: impl Fn(&mut LogCopy, LogId) -> Result<(), LogError>,
+) -> Result<(), LogError> {
     for entry in snapshot.catalog.logs() {
         let extent = snapshot.logs[&entry.id].extent;
-        if follower.lacks(entry.id, extent).is_empty() {
+        if !follower.needs_copy(entry.id, extent) {
             continue;
         }
         let mut copy = follower.copy(&snapshot.catalog, entry, extent)?;
@@ -24,6 +35,7 @@ pub(super) fn copy(
         while !copy.missing().is_empty() {
             copy.append(&leader.with_log(&log, |log| log.read_frames(copy.missing()))?)?;
         }
+        finish(&mut copy, entry.id)?;
         copy.close()?;
     }
     Ok(())
