@@ -48,6 +48,13 @@ use crate::wire::shared_write::SharedWrite;
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 2 << 20;
 
+/// The longest HTTP/2 frame that a client may send. Each frame costs both sides a system call, so the protocol's
+/// default of 16 KiB slows long messages down.
+const MAX_FRAME_BYTES: u32 = 128 << 10;
+
+/// With frames that long, `h2` allows a header list only five frames, and some clients fill each with just 16 KiB.
+const MAX_HEADER_BYTES_WITH_LONG_FRAMES: u32 = 64 << 10;
+
 /// The send buffer of one call.
 const MAX_SEND_BUFFER_BYTES: usize = 64 << 10;
 
@@ -230,6 +237,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);
     let stream = TokioIo::new(coalescer.server(ReadDeadline::new(stream, deadline)));
+    let takes_long_frames = config.max_header_list_bytes <= MAX_HEADER_BYTES_WITH_LONG_FRAMES;
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .max_concurrent_streams(config.max_concurrent_streams.saturating_add(N_SHORT_CALLS))
@@ -237,6 +245,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         .max_header_list_size(config.max_header_list_bytes.saturating_add(1 + TAG_LIST_BYTES))
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(takes_long_frames.then_some(MAX_FRAME_BYTES))
         .max_send_buf_size(MAX_SEND_BUFFER_BYTES)
         .max_pending_accept_reset_streams(config.max_pending_resets)
         .max_local_error_reset_streams(config.max_pending_resets)
