@@ -185,7 +185,8 @@ impl Log {
         chunk.follow(extent, max_record_bytes)?;
         if chunk.is_plain() {
             let batch = ReceivedBatch::copied(&chunk.frames, None, FrameSource::Own)?;
-            return self.append_received(&batch, &mut WriteBuffer::default());
+            let mut buffer = WriteBuffer::with_capacity(chunk.frames.len());
+            return self.append_received(&batch, &mut buffer);
         }
         // The source's `compacted_to` may lie beyond this log's end, which would mean damage.
         let compacted_to = if chunk.has_gaps() { ONLY_GAPS } else { Offset(0) };

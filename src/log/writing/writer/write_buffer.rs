@@ -26,6 +26,12 @@ pub(crate) struct WriteBuffer {
 }
 
 impl WriteBuffer {
+    /// A buffer for one write of about `n_bytes`, which isn't moved again and again while it grows.
+    pub(in crate::log) fn with_capacity(n_bytes: usize) -> WriteBuffer {
+        let frames = Vec::with_capacity(n_bytes + 2 * GROWTH_BYTES);
+        WriteBuffer { frames, ..WriteBuffer::default() }
+    }
+
     /// Reserves capacity for a frame of up to `n_bytes`, before it is added.
     #[inline]
     pub(super) fn reserve(&mut self, n_bytes: u64) {
