@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster_log::ClusterLog;
 use super::frontend::Frontend;
@@ -26,6 +26,9 @@ use crate::service::{
 use crate::wire::peers;
 use crate::wire::v1::ServerHealth;
 
+/// The longest pause after a restored pack. It matters if the pack has waited for something else, such as an election.
+const MAX_PAUSE_AFTER_PACK: Duration = Duration::from_millis(100);
+
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
     async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
@@ -37,6 +40,20 @@ impl Frontend {
             }
             other => Err(other.into_error()),
         }
+    }
+
+    /// Submits a step of a restore. The applier syncs a pack while all other changes wait. If there are any, the
+    /// response is delayed by as long as the pack has taken, so that their clients catch up before the next one.
+    async fn submit_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
+        let is_pack = matches!(&step, RestoreStep::Append(.., chunk) if !chunk.is_plain());
+        let consensus = &self.member.consensus;
+        let end_if_alone = consensus.committed_end() + 1;
+        let begun = Instant::now();
+        self.submit_change(Request::Restore(step)).await?;
+        if is_pack && (consensus.has_uncommitted() || consensus.committed_end() > end_if_alone) {
+            sleep(begun.elapsed().min(MAX_PAUSE_AFTER_PACK)).await;
+        }
+        Ok(())
     }
 
     async fn route(&self, request: Arc<Request>) -> Result<Outcome, ServiceError> {
@@ -106,7 +123,7 @@ impl Backend for Frontend {
     }
 
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
-        Box::pin(async { self.submit_change(Request::Restore(step)).await.map(drop) })
+        Box::pin(self.submit_restore_step(step))
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
