@@ -83,6 +83,10 @@ impl OldLogs<'_> {
                 notes.of_topic(topic.as_str(), "deleted in Kafka, but kept in the backup");
                 continue;
             }
+            if let Some(doubt) = doubt_of_deletion(client, &topic)? {
+                notes.of_topic(topic.as_str(), format!("not pruned, because {doubt}"));
+                continue;
+            }
             for log in logs {
                 self.session.own(self.session.backup.delete(&log.name))?;
                 outcome.logs.push(Copied { name: log.name.clone(), ..Copied::default() });
@@ -91,7 +95,7 @@ impl OldLogs<'_> {
         Ok(())
     }
 
-    /// The selected topics of the backup that Kafka has certainly deleted. It also leaves out of its list the topics
+    /// The selected topics of the backup that Kafka calls unknown. Its list isn't enough, since that lacks the topics
     /// that its ACL hides.
     fn deleted_topics<'n>(
         &self,
@@ -124,4 +128,14 @@ impl OldLogs<'_> {
             _ => Err(KafkaCopyError::changed(&log.name, self.session.path).into()),
         }
     }
+}
+
+/// Asks for a topic once more, just before its copy is deleted, and returns the reason if it may exist. The request is
+/// for its settings, because in proglog's metadata a topic that is being restored looks like a deleted one.
+fn doubt_of_deletion(client: &KafkaClient, topic: &LogName) -> Result<Option<String>, BackupError> {
+    Ok(match client.settings(&[topic.to_string()])?.pop() {
+        Some(Err(error)) if error.kind == KafkaErrorKind::UnknownTopic => None,
+        Some(Err(error)) => Some(error.message),
+        _ => Some("the topic exists again".to_owned()),
+    })
 }

@@ -26,7 +26,7 @@ pub(crate) enum KafkaErrorKind {
     Unavailable,
     /// TLS or the login failed.
     Login,
-    /// Kafka's ACL denies the request.
+    /// Kafka's ACL denies the request, or proglog hides a topic that it is restoring.
     Denied,
     /// The peer isn't a Kafka broker, is too old, or has sent a malformed response or an unexpected error code.
     Protocol,

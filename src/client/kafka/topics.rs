@@ -6,9 +6,10 @@ use futures_util::future::join_all;
 
 use super::brokers::Brokers;
 use super::config::Address;
-use super::error::{KafkaError, check_code, check_topic_code, unavailable};
+use super::error::{KafkaError, KafkaErrorKind, check_code, check_topic_code, unavailable};
 use super::layout::{Layout, topic_names};
 use super::types::{Cluster, Offsets, PartitionId, Setting, SettingSource, Topic};
+use crate::wire::kafka::error_code::BEING_RESTORED;
 use crate::wire::kafka::queries::partitions::{AskedPartition, Bound, ListOffsets, ListedOffset};
 use crate::wire::kafka::queries::topics::{DescribeConfigs, TopicConfigs};
 
@@ -61,6 +62,9 @@ pub(super) async fn settings(
 }
 
 fn settings_of(described: &TopicConfigs) -> Result<Vec<Setting>, KafkaError> {
+    if described.message == BEING_RESTORED {
+        return Err(KafkaErrorKind::Denied.because(BEING_RESTORED));
+    }
     check_topic_code(described.error, "DescribeConfigs on the topic")?;
     let setting = |(name, value, source)| {
         let source = match source {

@@ -1,5 +1,9 @@
 //! Kafka's error codes, by the names in its specification.
 
+/// The message with `UNKNOWN_TOPIC_OR_PARTITION` for a staged topic. It must not change, since a backup tells by it
+/// that the topic isn't deleted.
+pub(crate) const BEING_RESTORED: &str = "the topic is being restored";
+
 /// An error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ErrorCode {

@@ -13,12 +13,16 @@ use crate::kafka::{Batch, Commit, Member, Record, code};
 
 /// Deletes the topic `t` after a backup into the source, and restores only its first partition.
 fn interrupt(scene: &Scene) {
+    interrupt_after(scene, || scene.run("backup log"));
+}
+
+fn interrupt_after(scene: &Scene, back_up: impl Fn() -> RunOutput) {
     scene.run("topics create t --partitions 2").success();
     scene.run("topics create other").success();
     for log in ["t", "t~1"] {
         scene.run_at(0, &format!("append --log {log}"), &"record\n".repeat(101)).success();
     }
-    scene.run("backup log").success();
+    back_up().success();
     scene.run("topics delete t --yes").success();
     flip_bit(&scene.source, "t~1");
     assert_rejected(&scene.restore("t"), "corrupt");
@@ -109,6 +113,21 @@ fn a_backup_does_not_prune_the_source_of_a_restore() {
         &scene.source.run_bare(&format!("--dir {dir} read --log t --output json")),
         "topic_restoring",
     );
+}
+
+#[test]
+fn a_backup_through_kafkas_protocol_prunes_a_topic_only_once_its_restore_is_cancelled() {
+    let scene = Scene::standalone(&[]);
+    let words = format!("backup log --prune --kafka {}", scene.servers.kafka[0]);
+    let back_up = || scene.source.run_bare(&words);
+    let n_copied = || scene.source.run("read --topic t").stdout.lines().count();
+    interrupt_after(&scene, back_up);
+    let run = back_up();
+    assert_eq!(n_copied(), 202, "PRUNED");
+    assert!(run.stderr.contains("being restored"), "{}", run.stderr);
+    scene.run("topics delete t --yes").success();
+    back_up().success();
+    assert_eq!(n_copied(), 0);
 }
 
 #[test]

@@ -33,8 +33,11 @@ pub(super) async fn describe(
     let brokers = Vec::from_iter(nodes.ids.iter().map(i32::to_string));
     let of_topic = |name: &str| {
         let catalog = catalog.as_ref().map_err(Failure::clone)?;
-        let log = catalog.get(&call.visible_topic(name)?);
-        let log = log.map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
+        let topic = call.visible_topic(name)?;
+        if catalog.is_restoring(&topic) {
+            return Err(code::UNKNOWN_TOPIC_OR_PARTITION.because(code::BEING_RESTORED));
+        }
+        let log = catalog.get(&topic).map_err(|_| code::UNKNOWN_TOPIC_OR_PARTITION)?;
         Ok(table.of_log(log))
     };
     let resources = resources.into_iter().map(|it| ((it.kind, it.name), it.configs));

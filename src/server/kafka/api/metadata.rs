@@ -148,7 +148,7 @@ async fn find_or_create(
     let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
     match existing(catalog, &topic) {
         found if found.is_ok() || !may_create => found.map(Found::Existing),
-        _ if catalog.is_restoring(&topic) => Err(unknown.because("the topic is being restored")),
+        _ if catalog.is_restoring(&topic) => Err(unknown.because(code::BEING_RESTORED)),
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
         }

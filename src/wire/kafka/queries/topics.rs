@@ -133,6 +133,7 @@ pub(crate) struct DescribeConfigs<'a> {
 #[derive(Debug)]
 pub(crate) struct TopicConfigs {
     pub(crate) error: i16,
+    pub(crate) message: String,
     pub(crate) topic: String,
     /// The name, the value and the number of the source of each setting.
     pub(crate) configs: Vec<(String, Option<String>, i8)>,
@@ -158,8 +159,9 @@ impl Query for DescribeConfigs<'_> {
         let _throttle_ms = r.i32()?;
         r.array(|r| {
             let error = r.i16()?;
-            let _message_and_resource_type = (r.string()?, r.i8()?);
-            Ok(TopicConfigs { error, topic: r.string()?, configs: r.array(config)? })
+            let message = r.string()?;
+            let _resource_type = r.i8()?;
+            Ok(TopicConfigs { error, message, topic: r.string()?, configs: r.array(config)? })
         })
     }
 }
