@@ -56,7 +56,9 @@ pub(crate) enum BackupError {
     /// Nothing shows that the backup was made from this source. It may be the wrong one, or a server that has started
     /// on an empty disk.
     #[error(
-        "the source lacks the backup's log {log}, and has no log or record in common with the backup"
+        "{} has a copy of {log}, which the source has deleted, replaced or never had. The two have no log or record \
+         in common, so this may be the wrong source, and the backup wasn't changed",
+        quoted(backup.as_os_str())
     )]
     NothingInCommon { log: LogName, lacks_whole_topic: bool, backup: PathBuf },
 

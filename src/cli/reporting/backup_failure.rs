@@ -157,9 +157,11 @@ fn restore_or_delete(log: &LogName, lacks_whole_topic: bool, backup: &Path) -> S
         format!("logs delete {log}")
     };
     let dir = quoted(backup.as_os_str());
+    let topic = log.topic();
     format!(
-        "if the source has lost its data, restore it from {dir}. If the log was deleted on purpose, start another \
-         backup in a new directory, or delete the log from this backup with `proglog -d {dir} {command} --yes`"
+        "check that this is the right source. If {topic} was lost or deleted by mistake, `proglog topics restore \
+         {topic} --from {dir} --server HOST:PORT` brings it back. For further backups, name a new directory, or give \
+         up the old records with `proglog -d {dir} {command} --yes`"
     )
 }
 

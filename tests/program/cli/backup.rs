@@ -335,6 +335,8 @@ fn a_source_that_has_lost_its_logs_fails_and_changes_nothing() {
         fs::remove_dir_all(source.place.log()).expect("removed");
         source.run("append");
         source.assert_rejected("", 5, "no log or record in common");
+        source.assert_rejected("", 5, "copy has a copy of orders, which the source has deleted");
+        source.assert_rejected("", 5, "proglog topics restore orders --from copy");
         // Producers create their topics again.
         source.run("logs create orders");
         source.run("logs create other");
