@@ -1,9 +1,9 @@
 //! The rules for changes, and the indexes that they keep.
 
 use super::*;
-use crate::log::catalog::Expected;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
+use crate::log::catalog::{Change, CursorUpdate, Expected};
 use crate::log::types::Offset;
 
 fn set(updates: impl IntoIterator<Item = CursorUpdate>) -> Change {
