@@ -2,6 +2,7 @@
 
 mod address;
 mod advertised_address;
+mod args;
 mod binder;
 mod bound_addresses;
 mod bucket_args;
@@ -32,32 +33,20 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use clap::Args;
-use clap::builder::BoolishValueParser;
 use tokio::net::TcpListener;
 
+pub(crate) use self::args::ServeArgs;
 use self::binder::Binder;
 use self::bound_addresses::BoundAddresses;
-use self::bucket_args::BucketArgs;
-use self::cluster_args::{ClusterArgs, ClusterNode};
-use self::disk_args::DiskArgs;
+use self::cluster_args::ClusterNode;
 pub(super) use self::embedding::{DevMode, Embedding, ReadyAddresses};
 pub(super) use self::interface::CANNOT_LISTEN;
 use self::interface::Interface;
-use self::kafka_args::KafkaArgs;
-use self::limit_args::LimitArgs;
-use self::listen_args::{ListenArgs, Ports};
+use self::listen_args::Ports;
 use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
-use self::logs_args::LogSetArgs;
-use self::packer_args::PackerArgs;
 use self::probe_port::ProbePort;
-use self::retention_args::RetentionArgs;
-use self::scrub_args::ScrubArgs;
-use self::security_args::SecurityArgs;
 use self::service_manager::Notifier;
 use self::serving::Serving;
-use crate::cli::parsing::log_args::LogArgs;
-use crate::cli::parsing::settings::Settings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -65,134 +54,18 @@ use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::streams;
 use crate::cli::system::{file_limit, log_dir};
 use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
-use crate::log::{LogConfig, LogSettings, SyncPolicy};
+use crate::log::{LogConfig, SyncPolicy};
 use crate::platform;
 use crate::security::tls::ServerTls;
 use crate::server::{
     self, ExtraListeners, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger,
 };
-use crate::service::kafka_settings::topic_settings::{TopicDefaults, TopicSettings};
 use crate::service::vitals::{ScrubState, Vitals};
 use crate::service::{
     self, BucketTask, DiskWatch, LocalLog, LocalLogSetConfig, LogRegistry, Logs, Packing,
     ProgressNote, ScrubThread, ServedBucket, ServiceError,
 };
 use crate::telemetry::Metrics;
-use crate::text::time::parse_duration;
-
-const EXAMPLES: &str = "\
-Examples:
-  proglog serve                                   HTTP on 127.0.0.1:8080, gRPC on 127.0.0.1:8400
-  proglog serve --kafka-addr 127.0.0.1:9092       also for Kafka's clients
-  proglog serve --http-addr localhost:0           any free port, which is printed
-  proglog -v serve --fsync interval:1s            with one line per request on standard error
-  proglog serve --retain-age 30d --retain-bytes 100GiB
-  proglog serve --bucket s3://backups/proglog     with a backup that is updated each minute
-  proglog --config proglog.toml serve --check-config
-  proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
-  proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
-  proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
-                                                  one node of a three-node Raft cluster
-  curl -d hello localhost:8080/v1/records
-  curl localhost:8080/v1/records
-  curl localhost:8080/readyz
-  proglog read --server localhost:8400 --follow
-
-The server listens at once, and prints its addresses when the log is open. After a crash that may take a
-while; /startupz shows the progress. SIGTERM or SIGINT stops it: a cluster's leader transfers its
-leadership, requests in flight are finished within --grace, and the log is synced and closed. A second
-signal ends it at once; what was acknowledged is safe in any case.";
-
-/// Serve the logs over HTTP, gRPC and Kafka's protocol
-#[derive(Args, Clone, Debug)]
-#[command(after_long_help = EXAMPLES)]
-pub(crate) struct ServeArgs {
-    /// Check the settings and print each with its source, instead of serving
-    ///
-    /// Prints TOML that works as a configuration file, or one document with --output json. Certificates, keys and
-    /// policies are loaded, but the log isn't opened and nothing listens.
-    #[arg(long)]
-    pub(crate) check_config: bool,
-
-    /// The settings that `--check-config` prints. Empty without it.
-    #[arg(skip)]
-    pub(crate) settings: Settings,
-
-    /// `None` unless `dev` runs this server.
-    #[arg(skip)]
-    pub(super) dev: Option<DevMode>,
-
-    /// How long requests in flight may still take after a signal to stop
-    #[arg(long, env = "PROGLOG_GRACE", value_name = "DURATION", default_value = "10s")]
-    #[arg(value_parser = parse_duration)]
-    grace: Duration,
-
-    // The help shows the groups in this order, so the common ones come first.
-    #[command(flatten, next_help_heading = "Listeners")]
-    listen: ListenArgs,
-
-    /// Listen on addresses that other machines can reach, even without encryption or authentication
-    #[arg(long, env = "PROGLOG_INSECURE", value_parser = BoolishValueParser::new())]
-    insecure: bool,
-
-    #[command(flatten)]
-    kafka: KafkaArgs,
-
-    #[command(flatten, next_help_heading = "Storage")]
-    log: LogArgs,
-
-    #[command(flatten)]
-    retention: RetentionArgs,
-
-    #[command(flatten)]
-    disk: DiskArgs,
-
-    #[command(flatten)]
-    scrub: ScrubArgs,
-
-    #[command(flatten)]
-    logs: LogSetArgs,
-
-    #[command(flatten)]
-    security: SecurityArgs,
-
-    #[command(flatten, next_help_heading = "Bucket")]
-    bucket: BucketArgs,
-
-    #[command(flatten, next_help_heading = "Compaction")]
-    packer: PackerArgs,
-
-    #[command(flatten)]
-    cluster: ClusterArgs,
-
-    #[command(flatten)]
-    limits: LimitArgs,
-}
-
-impl ServeArgs {
-    pub(super) const fn max_logs(&self) -> u64 {
-        self.logs.max_logs
-    }
-
-    pub(super) fn topic_defaults(&self) -> TopicDefaults {
-        let syncs_appends = self.log.fsync == SyncPolicy::Always;
-        let max_ahead = self.limits.max_timestamp_ahead;
-        let defaults = self.kafka.topic_defaults(default_settings(self), syncs_appends, max_ahead);
-        TopicDefaults { ignores_durability: self.dev.is_some(), ..defaults }
-    }
-
-    /// The rules for the settings of topics, if the server has neither a cluster nor a bucket.
-    pub(super) fn standalone_topic_settings(&self) -> TopicSettings {
-        TopicSettings {
-            defaults: self.topic_defaults(),
-            max_record_bytes: self.log.max_record_bytes,
-            is_standalone: true,
-            n_voters: 1,
-            quorum: 1,
-            ..TopicSettings::of_any_server()
-        }
-    }
-}
 
 /// Serves until a signal comes, then shuts down gracefully.
 pub(crate) fn run(
@@ -458,22 +331,6 @@ impl Opening<'_> {
                 LogOpener::Local(Box::new(opener))
             }
         }
-    }
-}
-
-/// The settings of a log that has none of its own.
-fn default_settings(args: &ServeArgs) -> LogSettings {
-    let retention = args.retention.to_retention();
-    let packing = args.packer.to_packing();
-    let log = args.log.to_config();
-    LogSettings {
-        retain_age: retention.max_age,
-        retain_bytes: retention.max_bytes,
-        segment_bytes: Some(log.segment_bytes),
-        max_record_bytes: Some(log.max_record_bytes),
-        compress: Some(packing.compress),
-        retain_deletes: packing.retain_deletes,
-        ..LogSettings::default()
     }
 }
 
