@@ -85,9 +85,9 @@ pub(crate) struct Checked {
 /// How far a copy could be compared with its source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Compared {
-    /// The two have no record in common.
+    /// The copy and its source have no record in common.
     Nothing,
-    /// They have a record in common, but records after it are lost or damaged.
+    /// The copy and its source have a record in common, but records after it are lost or damaged.
     Beginning,
     ToEnd,
 }

@@ -11,7 +11,7 @@ use crate::log::types::Offset;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeletedRecords {
     pub(crate) offsets: Range<Offset>,
-    /// Those of the offsets that the source of a backup had deleted before they were copied.
+    /// The ranges within `offsets` that the source of a backup had deleted before they were copied.
     pub(crate) never_copied: Vec<Range<Offset>>,
     /// Whether the records may have values whose delete markers the log lacks.
     pub(crate) may_revive_keys: bool,

@@ -22,7 +22,7 @@ pub(crate) enum RestoreStep {
 /// A log as it is going to be published.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RestoredLog {
-    /// Its name, id, settings, definition and cursors.
+    /// The log's name, id, settings, definition and cursors.
     pub(crate) entry: LogEntry,
     pub(crate) offsets: Range<Offset>,
     /// The most that its records count towards a size limit.

@@ -60,7 +60,7 @@ const PARTITION_BYTES: usize = 48;
 struct Partition {
     /// The index of its topic in the request.
     topic: usize,
-    /// Its index among all partitions of the request, and so of the response.
+    /// The partition's index among all partitions of the request, and so of the response.
     place: usize,
     request: FetchPartition,
     log: Result<WatchedLog, Failure>,
