@@ -106,6 +106,8 @@ pub(crate) use format::reserved_headers::{MAX_CREATED_BYTES, Reserved};
 pub(crate) use format::stored_batch::{BatchSummary, CompressedRecords, StoredBatch, StoredFrame};
 pub(crate) use format::{batch_decoders, kafka_fields};
 #[cfg(feature = "program")]
+pub(crate) use opening::examine::CheckDepth;
+#[cfg(feature = "program")]
 pub(crate) use segments::index::ENTRY_BYTES as INDEX_ENTRY_BYTES;
 pub(crate) use transactions::{Fate, NumberEdit, Numbers, Outcomes, TransactionOutcome};
 pub(crate) use writing::batch::{Origin, check_batch};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustix::io::Errno;
 
 use crate::log::catalog::{LogEntry, LogsFolder};
-use crate::log::opening::examine::examine_known;
+use crate::log::opening::examine::{CheckDepth, examine_known};
 use crate::log::opening::segment_state::{SegmentReport, State};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segments::segment::SegmentExtent;
@@ -61,6 +61,7 @@ impl ScrubbedDir {
         &self,
         log: &LogEntry,
         segment: &SegmentInfo,
+        depth: CheckDepth,
         on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<SegmentVerdict, LogError> {
         let dir = self.folder.log_dir(&log.name, log.id);
@@ -69,7 +70,8 @@ impl ScrubbedDir {
         let extent =
             SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
         let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
-            let report = examine_known(&dir, base, extent, Arc::clone(&store) as _, &mut || {
+            let file = Arc::clone(&store);
+            let report = examine_known(&dir, base, extent, file, depth, &mut || {
                 let n_bytes = store.take_read_bytes();
                 if n_bytes > 0 && on_read(n_bytes).is_break() {
                     store.cancel();

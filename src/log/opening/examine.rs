@@ -101,32 +101,48 @@ pub(in crate::log) fn examine_fully(
     Ok(report)
 }
 
+/// How compressed records are checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CheckDepth {
+    /// By the checksums of their stored bytes. That finds all damage of the disk, and takes far less CPU time.
+    Checksums,
+    /// By decompressing them, too. That also finds bytes that were wrong before their checksum was computed.
+    Records,
+}
+
 /// Like [`examine_fully`], for the process that writes the log. It knows the segment's `extent`, so it needs no index,
 /// and nothing within the extent can pass for a torn tail.
-///
-/// An intact file isn't decompressed: its checksums cover every stored byte, and decompressing would delay requests.
 pub(in crate::log) fn examine_known(
     dir: &LogDir,
     base: Offset,
     extent: SegmentExtent,
     store: Arc<dyn StorageFile>,
+    depth: CheckDepth,
     on_progress: &mut dyn FnMut(),
 ) -> std::io::Result<SegmentReport> {
     let next_base = Some(base.plus(extent.n_records));
     let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
     if let Some(pack) = Pack::open(&store, base)? {
         examine_head(&mut report, &pack);
-        examine_checksums(&mut report, &pack, &dir.store_path(base), &mut |_| {
-            on_progress();
-            Ok(None)
-        })?;
+        let path = &dir.store_path(base);
+        match depth {
+            CheckDepth::Checksums => examine_checksums(&mut report, &pack, path, &mut |_| {
+                on_progress();
+                Ok(None)
+            })?,
+            CheckDepth::Records => {
+                examine_blocks(&mut report, &pack, path, &mut |_| on_progress())?
+            }
+        }
         return Ok(report);
     }
     let end = extent.end.min(store.len()?);
     let start = RecordPosition { offset: base, position: Position(0) };
     let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;
     walk.expect(SegmentExtent { end, ..extent });
-    walk.skip_intact_frames(on_progress);
+    if depth == CheckDepth::Checksums {
+        walk.skip_intact_frames(on_progress);
+    }
     walk.run(&mut report, &mut |_| on_progress())?;
     Ok(report)
 }

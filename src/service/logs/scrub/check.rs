@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use super::listing::Listing;
 use super::pacer::{LOOK_INTERVAL, Pacer};
-use crate::log::{LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
+use crate::log::{CheckDepth, LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
 use crate::service::vitals::Finding;
 
 /// What a segment counts towards the rate besides its bytes. It bounds the CPU time for thousands of small logs.
@@ -43,7 +43,9 @@ pub(super) fn segment(
         known.retain(|it| {
             it.log_id == log.id.0 && it.segment.is_some_and(|base| bases.contains(&base))
         });
-        let found = match read(pacer, log, &segment)? {
+        // Decompressing everything would delay requests. But a read may have found what no checksum shows.
+        let depth = if known.is_empty() { CheckDepth::Checksums } else { CheckDepth::Records };
+        let found = match read(pacer, log, &segment, depth)? {
             SegmentVerdict::Sound => None,
             SegmentVerdict::Cancelled => continue,
             SegmentVerdict::Damaged(damage) => {
@@ -68,10 +70,11 @@ fn read(
     pacer: &mut Pacer<'_>,
     log: &LogEntry,
     segment: &SegmentInfo,
+    depth: CheckDepth,
 ) -> Result<SegmentVerdict, LogError> {
     let mut listed_at = Instant::now();
     let state = pacer.state;
-    state.dir.check_segment(log, segment, &mut |n_bytes| {
+    state.dir.check_segment(log, segment, depth, &mut |n_bytes| {
         state.count_read(n_bytes);
         pacer.pay(n_bytes)?;
         if listed_at.elapsed() >= LOOK_INTERVAL {

@@ -3,8 +3,9 @@
 use super::memory_disk::End;
 use super::*;
 use crate::log::fs::{Access, FileSystem, StorageFile};
-use crate::log::opening::examine::live_extent;
+use crate::log::opening::examine::{CheckDepth, examine_known, live_extent};
 use crate::log::segments::segment::SegmentExtent;
+use crate::log::system::dir::LogDir;
 use crate::log::{Consent, PackOptions, StoredBatch, repair_on};
 
 /// A log whose stored batches are first, adjacent, after a single record, and last.
@@ -154,6 +155,14 @@ fn a_batch_that_does_not_expand_as_its_frame_says_is_damage() {
     summary.content_bytes -= 1;
     let wrong = StoredBatch { summary, ..stored.batch }.encode(stored.compressed);
     file(&disk, "0.store").write_at(&wrong, bytes.start).unwrap();
+    let dir = LogDir { fs: Arc::new(disk.clone()), path: DIR.into() };
+    let extent = SegmentExtent { n_records: offsets.end.0, end: bytes.end };
+    let is_found_by_scrub = |depth| {
+        let store = file(&disk, "0.store");
+        let report = examine_known(&dir, Offset(0), extent, store, depth, &mut || {});
+        report.unwrap().damage().is_some()
+    };
+    assert_eq!([CheckDepth::Checksums, CheckDepth::Records].map(is_found_by_scrub), [false, true]);
     original.check(&disk, offsets, "a wrong summary");
 }
 
