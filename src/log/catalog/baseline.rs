@@ -10,6 +10,7 @@ use rpds::RedBlackTreeMapSync;
 
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::reading::segment_size::share;
+use crate::log::reading::view::SegmentInfo;
 use crate::log::types::{LogId, Offset};
 
 /// The state of one log before its packs had counts.
@@ -23,6 +24,12 @@ pub(crate) struct Baseline {
 }
 
 impl Baseline {
+    /// What these segments would pass on to packs with counts. That leaves out their indexes, or the same records would
+    /// count more on a node that packs them before it has applied the baselines.
+    pub(crate) fn bytes_of(segments: &[SegmentInfo]) -> u64 {
+        segments.iter().map(|segment| segment.store_bytes).sum()
+    }
+
     /// What the records at `offsets` count instead of `count`. The allowed total is spread evenly over the baseline's
     /// offsets, so that the removal of one segment changes no other count.
     pub(crate) fn lower(&self, offsets: &Range<Offset>, count: u64, floor_bytes: u64) -> u64 {

@@ -109,7 +109,7 @@ fn take<'a>(
         let offsets = log.offsets();
         let segments = log.segments();
         if !offsets.is_empty() && (is_packed || segments.iter().any(SegmentInfo::is_pack)) {
-            let local_bytes = segments.iter().map(|it| it.store_bytes + it.index_bytes).sum();
+            let local_bytes = Baseline::bytes_of(&segments);
             let n_bytes = if offsets.start < log.first_local() { u64::MAX } else { local_bytes };
             baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });
         }

@@ -63,6 +63,26 @@ fn an_inflated_copy_loses_records_only_as_new_ones_arrive() {
 }
 
 #[test]
+fn records_count_no_more_on_a_node_that_has_packed_them_before_it_got_the_baselines() {
+    let settings = LogSettings { compress: Some(true), ..LogSettings::default() };
+    let [leader, slow] = [(); 2].map(|()| Partition::create(settings, false));
+    // A batch is stored as it came only if its records don't compress to almost nothing.
+    let noise = |number: u32| 3_u128.wrapping_pow(1000 + number).to_le_bytes().to_vec();
+    let keys = Vec::from_iter((0..100).map(noise));
+    for node in [&leader, &slow] {
+        node.append_batch(&keys, b"tiny");
+        node.log.seal().unwrap();
+    }
+    let n_bytes = Baseline::bytes_of(&leader.log.segments());
+    let baseline = Baseline { offsets: Offset(0)..Offset(100), n_bytes, legacy_limit: None };
+    leader.pack(false);
+    slow.log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
+    let [counted, inflated] = [leader, slow].map(|node| node.log.segment_sizes()[0].count);
+    assert!(inflated > counted, "the pack is larger than its stored batch");
+    assert_eq!(baseline.lower(&baseline.offsets, inflated, 0), counted);
+}
+
+#[test]
 fn a_legacy_limit_keeps_one_configured_segment_until_it_is_lowered() {
     let segments = sizes(&[100; 8], 8);
     let legacy = upgraded(400, Some(80), 5500);
