@@ -8,7 +8,7 @@ from typing import Self
 
 import confluent_kafka as ck
 from broker import consumer
-from nodes import wait_until
+from nodes import TIMEOUT_SECONDS, wait_until
 
 
 class Members:
@@ -26,8 +26,12 @@ class Members:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.stop(*self._running)
+    def __exit__(self, failure: type[BaseException] | None, *_: object) -> None:
+        for stop, _member in self._running.values():
+            stop.set()
+        # After a failure or Ctrl-C the servers may be gone, and a consumer that closes waits for them.
+        if failure is None:
+            self.stop(*self._running)
 
     def start(self, name: str, **settings: object) -> None:
         stop = threading.Event()
@@ -37,7 +41,7 @@ class Members:
         for name in names:
             self._running[name][0].set()
         for name in names:
-            self._running.pop(name)[1].result()
+            self._running.pop(name)[1].result(TIMEOUT_SECONDS)
 
     def settle(self) -> None:
         """Waits until all partitions have an owner, and all members have about as many."""
