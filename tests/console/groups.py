@@ -85,6 +85,35 @@ def check_a_group_shows_its_lag_and_is_reset_and_deleted() -> None:
         expect(page.get_by_text("There is no group")).to_be_visible()
 
 
+def check_a_mixed_group_shows_the_protocol_of_each_member() -> None:
+    with server(f"--kafka-addr {KAFKA}"), contextlib.ExitStack() as stack:
+        shop()
+        members: list[Consumer] = []
+
+        def have_equal_shares() -> bool:
+            for member in members:
+                member.poll(0.05)
+            return all(len(member.assignment()) == N_PARTITIONS // len(members) for member in members)
+
+        for name, protocol in ("billing-1", "classic"), ("billing-2", "consumer"):
+            settings = {"bootstrap.servers": KAFKA, "group.id": "billing", "enable.auto.commit": False}
+            own = {"group.instance.id": name, "group.protocol": protocol}
+            members.append(stack.enter_context(contextlib.closing(Consumer(settings | own))))
+            members[-1].subscribe(["orders"])
+            wait_until(f"{name} has its share", have_equal_shares)
+        for member in members:
+            offsets = [TopicPartition("orders", each.partition, N_RECORDS - 10) for each in member.assignment()]
+            member.commit(offsets=offsets, asynchronous=False)
+        with visit(f"{CONSOLE}#/groups") as page:
+            expect(cells(page, "billing")).to_have_text(["billing", "orders", "stable", "2", "120"])
+            look(page, "mixed-groups")
+            page.get_by_role("link", name="billing").click()
+            expect(cells(page, "orders: 0–5")).to_contain_text(["billing-1", "classic"])
+            expect(cells(page, "orders: 6–11")).to_contain_text(["billing-2", "consumer"])
+            expect(page.get_by_role("row").last).to_contain_text("billing-2")
+            look(page, "mixed-group")
+
+
 def check_groups_that_retention_has_passed_come_first() -> None:
     odd = "z/<b>é</b> 100%+?"
     with server():
