@@ -126,6 +126,29 @@ def produce_and_consume(
     }
 
 
+def consume_together(brokers: Brokers, n_partitions: int, records: Records, n_consumers: int) -> Figures:
+    """Consumers read equal shares of the partitions at the same time.
+
+    Each share is a topic, because kcat reads either one partition or all, and a group would add its time to form.
+    """
+    share = replace(records, n_records=records.n_records // n_consumers)
+    topics = [brokers.create_topic(n_partitions // n_consumers) for _ in range(n_consumers)]
+    for topic in topics:
+        brokers.produce(topic, share.file(), *share.flags())
+        check_count(brokers.n_records(topic, n_partitions // n_consumers), share.n_records, topic)
+    brokers.wait_until_idle(PACKER_PAUSE_SECONDS)
+    prepare(brokers)
+    cpu = brokers.cpu_seconds()
+    with ThreadPoolExecutor(n_consumers) as pool:
+        seconds = seconds_of(lambda: list(pool.map(lambda topic: brokers.consume(topic, share.n_records), topics)))
+    n_records = share.n_records * n_consumers
+    return {
+        "consumed": n_records / seconds / 1000,
+        "consume_cpu": (brokers.cpu_seconds() - cpu) / n_records * 1e6,
+        "memory": brokers.resident_bytes() / 2**20,
+    }
+
+
 class LiveConsumers:
     """Consumers that wait at the end of a topic."""
 
