@@ -82,6 +82,12 @@ pub async fn flush_bucket(logs: &ClusterLogSet) -> Result<Vec<String>, ServiceEr
     Ok(logs.service().backend.ask_bucket(BucketAction::Flush).await?.problems)
 }
 
+/// Whether a node's new packs store what they count towards size limits.
+#[must_use]
+pub fn writes_counts(logs: &ClusterLogSet) -> bool {
+    logs.0.member.consensus.replica().catalog().baselines.is_some()
+}
+
 /// The offset of the first record that a node has on its disk; `None` if it lacks the log.
 #[must_use]
 pub fn first_local(logs: &ClusterLogSet, id: LogId) -> Option<Offset> {

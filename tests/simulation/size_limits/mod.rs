@@ -12,12 +12,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::future::join_all;
+use proglog::cluster::simulation::writes_counts;
 use proglog::log::LogName;
 use proglog::service::CommitLog;
 
 use self::oracle::{Acknowledged, Oracle};
 use self::topics::Kind;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, TIMEOUT};
 use crate::kafka_client::{Client, Simulated};
 use crate::random::Random;
 use crate::random_faults::shuffled;
@@ -87,6 +88,12 @@ impl Cluster {
         let kinds = &shuffled(self, Kind::ALL)[..2];
         note(&format!("the topics with size limits are {kinds:?}"));
         self.start_topics(kinds);
+        // A pack from the cluster's first second has no count. It counts its size, which the oracle can't know.
+        let leader = self.wait_for_leader();
+        let end = self.elapsed() + TIMEOUT;
+        while !self.call(leader, async |logs| writes_counts(&logs)) {
+            assert!(self.elapsed() < end, "STANDSTILL: packs get no counts");
+        }
         self.take_step(Step::Append { n_batches: 7 });
     }
 
