@@ -325,6 +325,15 @@ impl FrameCursor {
         }
     }
 
+    /// Enters the next frame if it is a stored batch, so that its checksum isn't computed again. The caller must have
+    /// verified the bytes that are in the buffer.
+    pub(super) fn enter_verified_batch(&mut self) {
+        if let Some(stored) = self.held_frame().and_then(StoredFrame::decode_verified) {
+            // If the batch has the wrong offset, the next read reports that.
+            let _ = self.enter(stored.batch, stored.bytes.len() as u64);
+        }
+    }
+
     #[inline(never)]
     fn enter(&mut self, batch: StoredBatch, n_bytes: u64) -> Result<NextFrame, FrameError> {
         if batch.offset != self.expected {

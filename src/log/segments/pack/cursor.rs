@@ -147,6 +147,10 @@ impl EnteredBlock {
             self.loaded_to = offsets.end;
             self.loaded_bytes = bytes.len() as u64;
             frames.load(bytes, offsets.start);
+            if self.block.header.kind == BlockKind::Batch {
+                // The block's checksum covers the batch.
+                frames.enter_verified_batch();
+            }
         }
         seek_in_loaded(&self.block.header, frames, offset, self.loaded_to, self.loaded_bytes)
     }

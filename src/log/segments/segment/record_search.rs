@@ -76,7 +76,9 @@ impl Segment {
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {
                         let start = RecordPosition { offset: frame.offsets.start, ..at };
-                        return Ok(FrameCursor::with_reader(reader, self.base, start));
+                        let mut cursor = FrameCursor::with_reader(reader, self.base, start);
+                        cursor.enter_verified_batch();
+                        return Ok(cursor);
                     }
                     Err(FrameError::Corrupt(_)) => {}
                     Err(FrameError::Io(error)) => return Err(self.io(error)),
