@@ -167,6 +167,13 @@ impl LocalCopy for LocalLog {
     ) -> Result<T, ServiceError> {
         self.with_log(move |log| work(&log.appended())).await
     }
+
+    fn blocking_with_records(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
+    ) -> Result<(), ServiceError> {
+        Ok(self.slot.with_log(|log| work(&log.appended()))?)
+    }
 }
 
 impl CommitLog for LocalLog {

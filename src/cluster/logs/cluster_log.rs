@@ -19,6 +19,9 @@ use crate::service::{
     ServiceError, allow_peer_copy, wait_for_barrier,
 };
 
+/// The problem that a node reports if a read takes too long.
+const HANGING_READ: &str = "a read of its records hangs: check its disk";
+
 /// A replicated log, as one node offers it. Appends are forwarded to the leader. Reads are linearizable: they return
 /// only records that a quorum has committed, and see everything that was acknowledged before they began.
 pub struct ClusterLog {
@@ -162,14 +165,24 @@ impl LocalCopy for ClusterLog {
         self.frontend.member.check_not_diverged()?;
         let replica = Arc::clone(self.frontend.member.consensus.replica());
         let log = Arc::clone(&self.log);
-        let wait =
-            self.frontend.state.vitals.waits.begin("a read of its records hangs: check its disk");
+        let wait = self.frontend.state.vitals.waits.begin(HANGING_READ);
         let read = move || {
             // The wait goes on if the client gives up.
             let _wait = wait;
             replica.with_log(&log, |log| work(&log.committed()))
         };
         Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
+    }
+
+    fn blocking_with_records(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
+    ) -> Result<(), ServiceError> {
+        self.frontend.member.check_not_diverged()?;
+        let _wait = self.frontend.state.vitals.waits.begin(HANGING_READ);
+        let replica = self.frontend.member.consensus.replica();
+        let read = replica.with_log(&self.log, |log| work(&log.committed()));
+        read.map_err(ServiceError::from).inspect_err(|error| _ = self.note_damage(error))
     }
 
     /// "Out of range" names the end of the log, and an open transaction may have ended. So only a record below this

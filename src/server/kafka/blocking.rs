@@ -1,4 +1,4 @@
-//! Runs long computations, such as compression, away from the threads that serve connections.
+//! Runs reads of files and long computations, such as compression, away from the threads that serve connections.
 
 use tokio::task::{self, JoinHandle};
 
@@ -8,7 +8,12 @@ pub(super) fn spawn_blocking<T: Send + 'static>(
 ) -> JoinHandle<T> {
     #[cfg(feature = "simulation")]
     if turmoil::in_simulation() {
-        return task::spawn(async move { work() });
+        return task::spawn(async move {
+            let result = work();
+            // Other events can then come between the work and the use of its result.
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            result
+        });
     }
     task::spawn_blocking(work)
 }

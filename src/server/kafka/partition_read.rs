@@ -5,14 +5,15 @@
 //! room for, and a batch never exceeds what the client is willing to decompress.
 
 use crate::log::{BatchCodec, LogError, Offset, Scan, ScanItem, StoredBatch};
-use crate::service::{Arrival, ColdAttempt, LogHandle, LogInfo, ScanLimits, ServiceError};
+use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, counted_bytes};
 
 /// What a fetch wants of a partition.
-pub(super) struct PartitionRead<'a> {
-    pub(super) log: &'a LogHandle,
-    /// The state of the log before the read.
-    pub(super) info: &'a LogInfo,
+pub(super) struct PartitionRead {
+    pub(super) log: LogHandle,
+    pub(super) from: Offset,
+    /// The stable offset of the log before the read.
+    pub(super) stable: Offset,
     pub(super) options: BatchOptions,
     /// `None` if the consumer gets no stored batch as it is.
     pub(super) stored: Option<StoredBatchRule>,
@@ -56,7 +57,8 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
-    pub(super) const fn of(info: &LogInfo, end: Offset) -> Bounds {
+    pub(super) fn of(log: &LogHandle) -> Bounds {
+        let (info, end) = log.info_and_end();
         Bounds { lowest: info.lowest, stable: info.next, end }
     }
 }
@@ -70,26 +72,39 @@ impl Fetched {
     }
 }
 
-impl PartitionRead<'_> {
-    pub(super) async fn read(&self, from: Offset) -> Result<Fetched, ServiceError> {
+impl PartitionRead {
+    /// Reads from this server's files, which blocks the thread. Returns `None` if the first record can't be read there.
+    pub(super) fn read_local(&self) -> Option<Fetched> {
         let meter = self.log.meter();
         let started = meter.start();
-        let Some(fetched) = self.read_frames(from).await? else {
-            return self.read_chunk(from).await;
+        let fetched = self.log.blocking_scan(self.from, self.encoder())?;
+        meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
+        Some(fetched)
+    }
+
+    /// Reads what [`PartitionRead::read_local`] couldn't, from the bucket or from a peer, or finds the reason.
+    ///
+    /// A fetch never waits for the bucket, which would hold up its other partitions. Evicted records count as absent
+    /// until they have been downloaded.
+    pub(super) async fn read_elsewhere(&self) -> Result<Fetched, ServiceError> {
+        let meter = self.log.meter();
+        let started = meter.start();
+        let fetched = match self.log.with_cold_scan(self.from, self.encoder()).await? {
+            Some(ColdAttempt::Done(fetched)) => fetched,
+            Some(ColdAttempt::Waiting(arrival)) => {
+                Fetched { download: Some(arrival), ..Fetched::nothing(self.from) }
+            }
+            None => return self.read_chunk().await,
         };
         meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
         Ok(fetched)
     }
 
-    /// Writes batches from the log's frames, on a thread that may block. Returns `None` if the first record can't be
-    /// read from this server's files, and isn't evicted.
-    ///
-    /// A fetch never waits for the bucket, which would hold up its other partitions. Evicted records count as absent
-    /// until they have been downloaded.
-    async fn read_frames(&self, from: Offset) -> Result<Option<Fetched>, ServiceError> {
+    /// Returns the function that writes batches from the frames of a scan.
+    fn encoder(&self) -> impl Fn(Scan) -> Result<Fetched, LogError> + Send + use<> {
         let PartitionRead { options, stored, .. } = *self;
-        let n_expected = self.info.next.0.saturating_sub(from.0) as usize;
-        let encode = move |mut scan: Scan| {
+        let n_expected = self.stable.0.saturating_sub(self.from.0) as usize;
+        move |mut scan| {
             let mut writer = BatchWriter::new(options, n_expected);
             // A consumer with the smallest limit still gets past one aborted record.
             scan.limit_skipping(options.max_bytes.max(1) as u64);
@@ -102,24 +117,15 @@ impl PartitionRead<'_> {
                 left_out_bytes,
                 download: None,
             })
-        };
-        if let Some(fetched) = self.log.with_scan(from, encode).await {
-            return Ok(Some(fetched));
         }
-        Ok(self.log.with_cold_scan(from, encode).await?.map(|attempt| match attempt {
-            ColdAttempt::Done(fetched) => fetched,
-            ColdAttempt::Waiting(arrival) => {
-                Fetched { download: Some(arrival), ..Fetched::nothing(from) }
-            }
-        }))
     }
 
     /// Reads as the other interfaces do, which finds the right error or a peer's copy of a damaged record.
-    async fn read_chunk(&self, from: Offset) -> Result<Fetched, ServiceError> {
+    async fn read_chunk(&self) -> Result<Fetched, ServiceError> {
         let max_bytes = self.options.max_bytes;
         let limits =
             ScanLimits { end: None, max_records: usize::MAX, max_bytes, skips_corrupt: false };
-        let chunk = self.log.scan(from, limits).await?;
+        let chunk = self.log.scan(self.from, limits).await?;
         let mut writer = BatchWriter::new(self.options, chunk.records.len());
         let left_out = chunk.records.iter().find_map(|record| {
             writer.push(&record.borrowed()).err().map(|n_bytes| (record.offset, n_bytes))

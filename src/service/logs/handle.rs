@@ -64,22 +64,22 @@ impl LogHandle {
         self.copy.as_ref().map(|copy| copy.meter().clone()).unwrap_or_default()
     }
 
-    /// Calls `work` with a scan of this server's copy, on a thread that may block. Returns `None` if that fails. The
-    /// caller then has to use [`CommitLog::scan`], which in a cluster confirms the bounds of the log and gets damaged
-    /// records from a peer.
-    pub(crate) async fn with_scan<T: Send + 'static>(
+    /// Calls `work` with a scan of this server's copy, which blocks the thread. Returns `None` if that fails. The caller
+    /// then has to use [`CommitLog::scan`], which in a cluster confirms the bounds of the log and gets damaged records
+    /// from a peer.
+    pub(crate) fn blocking_scan<T>(
         &self,
         from: Offset,
-        work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
+        work: impl Fn(Scan) -> Result<T, LogError>,
     ) -> Option<T> {
-        let (sender, result) = oneshot::channel();
-        let work = move |scan| work(scan).map(|output| drop(sender.send(output)));
-        self.copy.as_ref()?.with_scan(from, Box::new(work)).await.ok()?;
-        result.await.ok()
+        let mut result = None;
+        let mut work = |scan| work(scan).map(|output| result = Some(output));
+        self.copy.as_ref()?.blocking_scan(from, &mut work).ok()?;
+        result
     }
 
-    /// Like [`LogHandle::with_scan`] for evicted records, and never waits for the bucket. Returns `None` if the record
-    /// at `from` isn't evicted.
+    /// Calls `work` with a scan of evicted records, and never waits for the bucket. Returns `None` if the record at
+    /// `from` isn't evicted.
     pub(crate) async fn with_cold_scan<T: Send + 'static>(
         &self,
         from: Offset,
@@ -173,7 +173,11 @@ trait AnyCopy: Send + Sync {
 
     fn meter(&self) -> &Meter;
 
-    fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>>;
+    fn blocking_scan(
+        &self,
+        from: Offset,
+        work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
+    ) -> Result<(), ServiceError>;
 
     /// `None` if the log has no evicted records.
     fn first_local(&self) -> Option<Offset>;
@@ -194,8 +198,12 @@ impl<L: LocalCopy + Send> AnyCopy for L {
         LocalCopy::meter(self)
     }
 
-    fn with_scan(&self, from: Offset, work: ScanWork) -> BoxFuture<'_, Result<(), ServiceError>> {
-        Box::pin(self.with_records(move |log| work(log.scan(from)?)))
+    fn blocking_scan(
+        &self,
+        from: Offset,
+        work: &mut dyn FnMut(Scan) -> Result<(), LogError>,
+    ) -> Result<(), ServiceError> {
+        self.blocking_with_records(|log| work(log.scan(from)?))
     }
 
     fn first_local(&self) -> Option<Offset> {

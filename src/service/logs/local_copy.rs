@@ -26,6 +26,12 @@ pub(crate) trait LocalCopy: Sync {
         work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
     ) -> impl Future<Output = Result<T, ServiceError>> + Send;
 
+    /// Like [`LocalCopy::with_records`], on the calling thread.
+    fn blocking_with_records(
+        &self,
+        work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
+    ) -> Result<(), ServiceError>;
+
     /// Waits until the end of this copy isn't stale, unless it has the record at `offset`.
     fn read_barrier(
         &self,

@@ -19,14 +19,16 @@
 //! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
 //! marked as transactional, and the list of aborted transactions is always empty.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::topic_ids::with_names;
 use crate::log::{BatchCodec, LogId, Offset};
 use crate::server::admission::Action;
-use crate::server::kafka::broker::Broker;
+use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::kafka::compressions::Compressions;
 use crate::server::kafka::partition_read::{
@@ -34,7 +36,7 @@ use crate::server::kafka::partition_read::{
 };
 use crate::server::kafka::watched::{Watched, WatchedLog};
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Arrival, LogHandle, LogInfo, ServiceError};
+use crate::service::{Arrival, LogHandle, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::reader::Topics;
@@ -66,11 +68,24 @@ struct Partition {
     log: Result<WatchedLog, Failure>,
 }
 
+/// The next read of an attempt.
+struct PlannedRead {
+    read: PartitionRead,
+    /// The index of the watched log.
+    number: usize,
+    bounds: Bounds,
+    /// False if the records of other partitions leave less room than the consumer has allowed for this one.
+    has_all_room: bool,
+}
+
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
-struct Attempt<'a> {
-    fetch: &'a Fetch,
-    /// The topics of the request, by their real names.
-    topics: &'a Topics<FetchPartition>,
+struct Attempt {
+    partitions: Arc<[Partition]>,
+    /// For each topic of the request: the codec of its batches, or why it can't be read.
+    topics: Vec<Result<Option<BatchCodec>, Failure>>,
+    min_bytes: usize,
+    /// The consumer's limit on the response.
+    requested_bytes: usize,
     /// The limit on `n_bytes`.
     max_bytes: usize,
     /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
@@ -159,7 +174,7 @@ async fn partitions_in_turn(
     call: &Call<'_>,
     topics: &Topics<FetchPartition>,
     watched: &mut Watched,
-) -> Vec<Partition> {
+) -> Arc<[Partition]> {
     let mut logs = watched.resolve(call, topics).await.into_iter();
     let mut partitions = Vec::with_capacity(logs.len());
     for (topic, (_, requests)) in topics.iter().enumerate() {
@@ -169,25 +184,45 @@ async fn partitions_in_turn(
     }
     partitions
         .sort_by_cached_key(|it| it.log.as_ref().ok().map(|(_, log)| watched.order.rank(log.id)));
-    partitions
+    partitions.into()
 }
 
 /// Reads the records for a response of this version, and reserves their memory. Returns `None` if there is none.
-async fn attempt<'a>(
-    call: &Call<'a>,
-    fetch: &'a Fetch,
-    topics: &'a Topics<FetchPartition>,
-    partitions: &[Partition],
+async fn attempt(
+    call: &Call<'_>,
+    fetch: &Fetch,
+    topics: &Topics<FetchPartition>,
+    partitions: &Arc<[Partition]>,
     version: i16,
-) -> Option<(Attempt<'a>, ResponseReservation)> {
-    let broker = call.broker;
+) -> Option<(Attempt, ResponseReservation)> {
     let read = || async {
-        let mut attempt = Attempt::new(broker, fetch, topics);
-        attempt.read_all(call, partitions, version).await;
-        Ok(attempt)
+        Attempt::new(call, fetch, check_topics(call, topics, version), partitions).read_all().await
     };
-    let n_bytes = |attempt: &Attempt<'_>| attempt.memory_bytes + bytes_of_fields(fetch);
-    broker.response_budget.read(None, read, n_bytes).await.ok()
+    let n_bytes = |attempt: &Attempt| attempt.memory_bytes + bytes_of_fields(fetch);
+    call.broker.response_budget.read(None, read, n_bytes).await.ok()
+}
+
+/// Returns each topic's codec, or why it can't be read. While the request waited, leadership may have moved, or the
+/// permission may have been revoked.
+fn check_topics(
+    call: &Call<'_>,
+    topics: &Topics<FetchPartition>,
+    version: i16,
+) -> Vec<Result<Option<BatchCodec>, Failure>> {
+    let is_leader = call.set.backend.leading_term().is_some();
+    let catalog = call.set.backend.cached_catalog();
+    Vec::from_iter(topics.iter().map(|(name, _)| {
+        let topic = call.topic_name(name).ok();
+        let Some(topic) = topic.filter(|topic| call.caller.may(topic, Action::Consume)) else {
+            return Err(code::TOPIC_AUTHORIZATION_FAILED
+                .because("the permission `consume` was revoked while the fetch waited"));
+        };
+        if !is_leader {
+            return Err(code::NOT_LEADER_OR_FOLLOWER.into());
+        }
+        let codec = catalog.as_ref().and_then(|catalog| catalog.codec(&topic));
+        Ok(codec.filter(|codec| call.codecs.allows(*codec, version)))
+    }))
 }
 
 /// Timer coalescing: rounds the end of a wait down, by at most a fifth of the wait. The fetches of idle consumers then
@@ -209,17 +244,21 @@ async fn wait_for_any(
     watched.wait_for_any(awaited).await
 }
 
-impl<'a> Attempt<'a> {
+impl Attempt {
     fn new(
-        broker: &'a Broker,
-        fetch: &'a Fetch,
-        topics: &'a Topics<FetchPartition>,
-    ) -> Attempt<'a> {
-        let max_bytes = (fetch.max_bytes.max(0) as usize).min(MAX_BYTES);
+        call: &Call<'_>,
+        fetch: &Fetch,
+        topics: Vec<Result<Option<BatchCodec>, Failure>>,
+        partitions: &Arc<[Partition]>,
+    ) -> Attempt {
+        let broker = call.broker;
+        let requested_bytes = fetch.max_bytes.max(0) as usize;
         Attempt {
-            fetch,
+            partitions: Arc::clone(partitions),
             topics,
-            max_bytes: max_bytes.min(broker.response_budget.room()),
+            min_bytes: fetch.min_bytes.max(0) as usize,
+            requested_bytes,
+            max_bytes: requested_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
             n_bytes: 0,
             skipped_bytes: 0,
             memory_bytes: 0,
@@ -231,97 +270,132 @@ impl<'a> Attempt<'a> {
             downloads: Vec::new(),
             served: Vec::new(),
             passed_over: Vec::new(),
-            found: Vec::with_capacity(fetch.topics.iter().map(|(_, it)| it.len()).sum()),
+            found: Vec::with_capacity(partitions.len()),
             compressions: Compressions::new(&broker.compressions),
         }
     }
 
     /// Whether the attempt is sent without waiting for more records.
     fn is_enough(&self) -> bool {
-        self.is_final || self.n_bytes >= self.fetch.min_bytes.max(0) as usize
+        self.is_final || self.n_bytes >= self.min_bytes
     }
 
-    /// Reads all partitions. Compression begins once it is clear that they will be sent.
-    async fn read_all(&mut self, call: &Call<'_>, partitions: &[Partition], version: i16) {
-        // While the request waited, leadership may have moved, or the permission may have been revoked.
-        let is_leader = call.set.backend.leading_term().is_some();
-        let catalog = call.set.backend.cached_catalog();
-        let topics = Vec::from_iter(self.topics.iter().map(|(name, _)| {
-            let topic = call.topic_name(name).ok();
-            let topic = topic.filter(|topic| call.caller.may(topic, Action::Consume));
-            let codec = topic.as_ref().and_then(|topic| catalog.as_ref()?.codec(topic));
-            (topic.is_some(), codec.filter(|codec| call.codecs.allows(*codec, version)))
-        }));
-        for Partition { topic, request, log, .. } in partitions {
-            let (may_consume, codec) = topics[*topic];
-            let read = match log {
-                Ok(_) if !may_consume => Err(code::TOPIC_AUTHORIZATION_FAILED
-                    .because("the permission `consume` was revoked while the fetch waited")),
-                Ok(_) if !is_leader => Err(code::NOT_LEADER_OR_FOLLOWER.into()),
-                Ok(log) => self.read_if_changed(log, request, codec).await,
-                Err(failure) => Err(failure.clone()),
-            };
-            self.is_final |= read.is_err();
-            if let Some(codec) = codec {
-                self.compressions.plan(self.found.len(), codec);
-            }
-            self.found.push(read);
-            if self.is_enough() {
-                self.compressions.start(&mut self.found);
+    /// Reads all partitions. Switching to a thread that may block costs more than a short read, so the attempt stays
+    /// on that thread until a partition needs the bucket or a peer.
+    async fn read_all(mut self) -> Result<Attempt, ServiceError> {
+        while let Some(first) = self.next_read() {
+            let (caller, _is_waiting) = oneshot::channel();
+            let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
+            let (failed, attempt) =
+                ended.map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+            self = attempt;
+            if let Some(planned) = failed {
+                match planned.read.read_elsewhere().await {
+                    Ok(fetched) => self.add_records(planned, fetched),
+                    Err(error) => self.add_result(Err(error.into())),
+                }
             }
         }
+        Ok(self)
     }
 
-    /// Reads a partition, unless the consumer is between the stable offset and the end of the log. That common case
-    /// only checks those offsets.
-    async fn read_if_changed(
+    /// Reads this partition and those after it from the disk. Stops at the first read that fails, and returns it. Also
+    /// stops if the caller is gone, since no limit on concurrent reads counts this thread then.
+    fn read_local(
         &mut self,
-        watched: &WatchedLog,
-        request: &FetchPartition,
-        codec: Option<BatchCodec>,
-    ) -> Result<Found, Failure> {
-        let (number, log) = watched;
+        mut planned: PlannedRead,
+        caller: &oneshot::Sender<()>,
+    ) -> Option<PlannedRead> {
+        while !caller.is_closed()
+            && let Some(fetched) = planned.read.read_local()
+        {
+            self.add_records(planned, fetched);
+            planned = self.next_read()?;
+        }
+        Some(planned)
+    }
+
+    /// Adds the results of the next partitions, up to the first one that has to be read.
+    fn next_read(&mut self) -> Option<PlannedRead> {
+        let partitions = Arc::clone(&self.partitions);
+        for partition in &partitions[self.found.len()..] {
+            match self.plan_or_skip(partition) {
+                Ok(Some(planned)) => return Some(planned),
+                Ok(None) => {}
+                Err(failure) => self.add_result(Err(failure)),
+            }
+        }
+        None
+    }
+
+    /// Plans the read of a partition. Adds an empty result instead if the response is full, or if the consumer is
+    /// between the stable offset and the end of the log.
+    fn plan_or_skip(&mut self, partition: &Partition) -> Result<Option<PlannedRead>, Failure> {
+        let request = &partition.request;
+        let (number, log) = partition.log.as_ref().map_err(Failure::clone)?;
+        let codec = self.topics[partition.topic].clone()?;
         let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
         // These bounds are taken before the records, so that a record which arrives meanwhile doesn't seem to have been
         // left out by a limit.
-        let (info, end) = log.info_and_end();
-        let bounds = Bounds::of(&info, end);
+        let bounds = Bounds::of(log);
         let is_at_end = (bounds.stable..=bounds.end).contains(&from);
         if is_at_end || self.is_full {
             if !is_at_end {
                 self.passed_over.push(log.id);
             }
             self.awaited.push((*number, bounds.stable));
-            return Ok((bounds, Fetched::nothing(from)));
+            self.add_result(Ok((bounds, Fetched::nothing(from))));
+            return Ok(None);
         }
         let own_limit = request.max_bytes.max(0) as usize;
-        let mut fetched = self.plan(log, &info, own_limit, codec).read(from).await?;
+        Ok(Some(PlannedRead {
+            read: self.plan(log, from, bounds.stable, own_limit, codec),
+            number: *number,
+            bounds,
+            has_all_room: self.room() >= own_limit.min(self.max_bytes),
+        }))
+    }
+
+    fn add_records(&mut self, planned: PlannedRead, mut fetched: Fetched) {
+        let PartitionRead { log, from, stable, .. } = planned.read;
         if let Some(download) = fetched.download.take() {
             self.downloads.push(download);
-            return Ok((bounds, fetched));
+            return self.add_result(Ok((planned.bounds, fetched)));
         }
-        let had_all_room = self.room() >= own_limit.min(self.max_bytes);
-        let fetched = self.count(fetched, from, info.next);
+        let fetched = self.count(fetched, from, stable);
         // The few records that fit into the rest of a response don't count as a turn.
-        if fetched.next >= info.next || (had_all_room && fetched.next > from) {
+        if fetched.next >= stable || (planned.has_all_room && fetched.next > from) {
             self.served.push(log.id);
         } else {
             self.passed_over.push(log.id);
         }
         // These bounds are taken after the records, so that no record is past the reported stable offset.
-        let (info, end) = log.info_and_end();
-        let bounds = Bounds::of(&info, end);
-        self.awaited.push((*number, fetched.next.min(bounds.stable)));
-        Ok((bounds, fetched))
+        let bounds = Bounds::of(&log);
+        self.awaited.push((planned.number, fetched.next.min(bounds.stable)));
+        self.add_result(Ok((bounds, fetched)));
     }
 
-    fn plan<'b>(
+    /// Adds the result of the next partition. Compression begins once it is clear that the attempt will be sent.
+    fn add_result(&mut self, result: Result<Found, Failure>) {
+        let position = self.found.len();
+        if let Ok(Some(codec)) = self.topics[self.partitions[position].topic] {
+            self.compressions.plan(position, codec);
+        }
+        self.is_final |= result.is_err();
+        self.found.push(result);
+        if self.is_enough() {
+            self.compressions.start(&mut self.found);
+        }
+    }
+
+    fn plan(
         &self,
-        log: &'b LogHandle,
-        info: &'b LogInfo,
+        log: &LogHandle,
+        from: Offset,
+        stable: Offset,
         own_limit: usize,
         codec: Option<BatchCodec>,
-    ) -> PartitionRead<'b> {
+    ) -> PartitionRead {
         let options = BatchOptions {
             max_bytes: self.room().min(own_limit),
             // The first record of a response may exceed the limits, because its consumer could otherwise never get
@@ -331,13 +405,13 @@ impl<'a> Attempt<'a> {
         };
         // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until it is
         // large enough, and give up beyond a limit that may be as low as that of the whole fetch.
-        let max_bytes = own_limit.min(self.fetch.max_bytes.max(0) as usize / 4);
+        let max_bytes = own_limit.min(self.requested_bytes / 4);
         // `LogAppendTime` replaces the timestamps that the producers have compressed.
         let stored = match codec {
             Some(codec) if !options.is_append_time => Some(StoredBatchRule { codec, max_bytes }),
             _ => None,
         };
-        PartitionRead { log, info, options, stored }
+        PartitionRead { log: log.clone(), from, stable, options, stored }
     }
 
     const fn room(&self) -> usize {

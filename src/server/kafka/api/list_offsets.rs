@@ -4,6 +4,7 @@
 use std::ops::{ControlFlow, Range};
 
 use crate::log::{Offset, RecordRef};
+use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
@@ -116,9 +117,10 @@ async fn search_to_end(
     };
     let timestamp_us = timestamp.cast_unsigned().saturating_mul(1000);
     let read = move || async move {
-        Ok::<_, ServiceError>(
-            log.with_scan(stable, move |scan| scan.find_from_time(timestamp_us, if_late)).await,
-        )
+        let log = log.clone();
+        let find =
+            move || log.blocking_scan(stable, |scan| scan.find_from_time(timestamp_us, if_late));
+        Ok::<_, ServiceError>(spawn_blocking(find).await.unwrap_or(None))
     };
     Ok(match budget.read(None, read, |_| 0).await?.0 {
         Some(found) => found.unwrap_or(NOT_FOUND),
