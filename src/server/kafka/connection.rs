@@ -236,12 +236,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Records a request's metrics and rejections, and sends its response if `is_sent` is true and no newer connection
     /// has overtaken this one. The response counts towards a memory budget while it is being written.
-    async fn finish(
-        &mut self,
-        mut open: Open,
-        mut response: Writer,
-        is_sent: bool,
-    ) -> io::Result<()> {
+    async fn finish(&mut self, mut open: Open, response: Writer, is_sent: bool) -> io::Result<()> {
         let is_overtaken = response.main_error == code::NETWORK_EXCEPTION;
         self.is_ending |= is_overtaken;
         let is_sent = is_sent && !is_overtaken;
@@ -260,7 +255,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         metrics.answered(response.main_error.name);
         metrics.took(open.started.elapsed());
         self.log_rejections(open.api, &response);
-        if is_sent { write_response(&mut self.stream, &mut response).await } else { Ok(()) }
+        if is_sent { write_response(&mut self.stream, response).await } else { Ok(()) }
     }
 
     fn log_rejections(&self, api: Option<ApiKey>, response: &Writer) {

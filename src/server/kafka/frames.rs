@@ -172,7 +172,7 @@ impl<'a> FrameReader<'a> {
 /// Finishes a response, and writes all its parts.
 pub(super) async fn write_response(
     stream: &mut (impl AsyncWrite + Unpin),
-    response: &mut Writer,
+    mut response: Writer,
 ) -> io::Result<()> {
     let mut parts = response.finish().parts();
     let mut unwritten = &mut parts[..];
@@ -182,5 +182,6 @@ pub(super) async fn write_response(
             n_bytes => IoSlice::advance_slices(&mut unwritten, n_bytes),
         }
     }
+    response.recycle();
     Ok(())
 }

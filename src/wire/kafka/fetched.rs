@@ -4,6 +4,7 @@
 use super::batch_header::{
     APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
 };
+use super::spare_buffers::SPARE_BUFFERS;
 use crate::log::{BatchSummary, RecordRef, Reserved, StoredFrame};
 
 /// A stored record as Kafka's clients see it.
@@ -253,7 +254,8 @@ impl BatchWriter {
         self.end_batch();
         if self.is_empty() {
             let expected_bytes = n_bytes.saturating_mul(self.n_expected);
-            self.batches.bytes.reserve(expected_bytes.min(self.options.max_bytes).max(n_bytes));
+            self.batches.bytes =
+                SPARE_BUFFERS.take(expected_bytes.min(self.options.max_bytes).max(n_bytes));
         }
         self.open = Some((header, self.batches.bytes.len()));
         self.batches.bytes.raw(&[0; HEADER_BYTES]);

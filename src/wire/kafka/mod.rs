@@ -17,6 +17,7 @@ pub(crate) mod oversized;
 pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;
+mod spare_buffers;
 pub(crate) mod transactions;
 pub(crate) mod unsupported;
 pub(crate) mod writer;

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io::IoSlice;
 
 use super::error_code::{ErrorCode, Failure, NONE};
+use super::spare_buffers::SPARE_BUFFERS;
 
 /// Once a response has this many rejections to log, a further one is logged only if its error code is new.
 const MAX_REJECTIONS: usize = 16;
@@ -72,6 +73,11 @@ impl Writer {
         }
         parts.push(IoSlice::new(&self.bytes[start..]));
         parts
+    }
+
+    /// Drops a response that was sent, and keeps its large buffers for later ones.
+    pub(crate) fn recycle(self) {
+        self.attached.into_iter().for_each(|(_, buffer)| SPARE_BUFFERS.give_back(buffer));
     }
 
     /// Ends a structure. In the flexible encoding, this writes an empty list of tagged fields.
