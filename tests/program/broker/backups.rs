@@ -151,6 +151,7 @@ fn a_backup_continues_from_its_own_restore() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn whatever_appends_to_a_backup_first_aborts_its_open_transactions() {
     let source = Source::start();
     let mut standby = Servers::stopped_standalone(&[]);
@@ -272,6 +273,7 @@ fn a_backup_says_which_logs_are_not_part_of_its_cut() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_gets_all_cursors_of_a_log_although_they_take_several_messages() {
     let source = Source::start();
     let mut kafka = Connection::to(&source.server.kafka[0]);

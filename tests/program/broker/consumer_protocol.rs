@@ -235,6 +235,7 @@ fn no_pattern_or_description_reveals_a_forbidden_topic() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn members_with_equal_subscriptions_fit_as_in_a_classic_group() {
     let broker = Broker::start();
     let worker = Worker::join(&broker, "first");

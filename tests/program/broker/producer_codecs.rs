@@ -141,6 +141,7 @@ fn appends_go_on_while_the_codec_cannot_be_stored_and_it_is_retried_without_anot
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn all_partitions_are_compressed_by_the_server_by_backups_and_by_pack() {
     let mut broker = Broker::start();
     let scratch = tempfile::tempdir().expect("a directory");

@@ -77,6 +77,7 @@ fn a_request_that_is_cut_at_any_byte_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_length_or_a_count_that_lies_is_rejected() {
     let broker = Broker::start();
     for (name, sample) in samples(&broker) {

@@ -117,6 +117,7 @@ fn a_new_limit_applies_to_a_compressing_producer_as_given() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn frequent_backups_of_stored_batches_take_few_files_and_little_more_space() {
     let broker = start(&[], "--compress");
     let backup = tempfile::tempdir().expect("a directory");

@@ -96,6 +96,7 @@ fn every_record_is_shown_as_json_or_as_its_bytes() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn searches_match_what_is_shown() {
     in_both_modes(|place, to| {
         fill(place, to);

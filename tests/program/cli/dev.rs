@@ -235,6 +235,7 @@ fn only_a_topic_that_asks_for_it_is_compacted_at_once() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn nothing_leads_its_command_to_real_records() {
     let place = Place::new();
     place.run_bare("topics create t").success();

@@ -41,6 +41,7 @@ fn append_to(place: &Place, name: &str, lines: &str) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_directory_without_a_log_is_said_to_be_none() {
     let place = Place::new();
     fs::create_dir_all(place.log().join("lost+found")).expect("a directory");

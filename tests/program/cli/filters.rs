@@ -294,6 +294,7 @@ fn a_binary_key_is_named_in_hex_or_with_percent_escapes() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn append_and_read_accept_both_spellings_of_a_header() {
     in_both_modes(|place, to| {
         let kafka = br#"{"text":"","headers":[{"name":"ns:id","text":"7"}]}"#;

@@ -70,6 +70,7 @@ fn the_offset_flag_places_a_new_group_but_not_a_new_partition() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_failed_command_gets_its_records_again_until_they_are_skipped() {
     in_both_modes(|place, to| {
         fill(place, to);

@@ -31,6 +31,7 @@ pub(crate) fn assert_fails(output: RunOutput, exit: i32, words: &str) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn logs_are_apart_and_a_recreated_one_is_empty() {
     in_both_modes(|place, to| {
         for name in ["a", "A"] {

@@ -46,6 +46,7 @@ fn run_slowly(
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn outputs_that_do_not_block_are_waited_for() {
     let place = Place::new();
     let lines: String = (0..30_000).map(|number| format!("{number}\n")).collect();

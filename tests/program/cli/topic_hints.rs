@@ -93,6 +93,7 @@ fn a_hint_names_the_log_of_a_partition() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_hint_turns_a_destructive_command_against_another_name() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

@@ -74,6 +74,7 @@ pub(crate) fn first_column(output: RunOutput) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_list_of_topics_is_filtered_and_sorted() {
     in_both_modes(|place, to| {
         let list = |words: &str| first_column(place.run(&format!("topics list {words}{to}")));
@@ -111,6 +112,7 @@ fn the_offsets_of_a_compacted_topic_are_not_called_records() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn settings_and_backups_cover_all_partitions_unless_one_is_named() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
@@ -181,6 +183,7 @@ fn a_restore_renews_the_offsets_of_groups_and_no_other_cursor() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_command_for_one_log_says_that_the_topic_has_more() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
@@ -250,6 +253,7 @@ fn verify_and_dump_index_find_damage_in_any_partition_of_a_topic() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_hole_is_reported_and_can_be_filled() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
@@ -273,6 +277,7 @@ fn a_hole_is_reported_and_can_be_filled() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn partitions_are_merged_by_time() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("read --topic t {words}{to}"));

@@ -57,6 +57,7 @@ fn texts(page: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn read_prints_only_committed_records_and_says_why_it_ends() {
     let scene = Scene::new();
     for (number, to) in scene.targets().iter().enumerate() {

@@ -16,6 +16,7 @@ fn place_with_orders() -> Place {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_server_and_a_node_remove_whole_segments_that_no_cursor_holds() {
     for is_node in [false, true] {
         let place = place_with_orders();

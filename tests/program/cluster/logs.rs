@@ -22,6 +22,7 @@ fn n_log_dirs(dir: &Path) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn each_change_is_seen_at_once_through_every_other_node() {
     let servers = Servers::start().await;
     for (one, other, third) in [(0, 1, 2), (1, 2, 0), (2, 0, 1)] {
@@ -147,6 +148,7 @@ async fn a_log_is_deleted_on_a_nearly_full_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_standalone_directory_becomes_a_cluster_and_survives_its_recovery() {
     let mut servers = Servers::stopped(&["--vote"]);
     let dir = servers.log_dir(0);

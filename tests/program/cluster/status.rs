@@ -30,6 +30,7 @@ fn flip(file: &Path, position: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn retention_that_differs_is_a_problem() {
     let mut servers = Servers::start().await;
     wait_until_healthy(&servers, 0).await;
@@ -144,6 +145,7 @@ async fn nodes_that_can_not_commit_are_not_ready_and_keep_their_directories() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn failed_handshakes_on_the_peer_port_are_logged_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let out = dir.path().to_str().expect("text");

@@ -115,6 +115,7 @@ fn commands_of_the_manual_and_of_hints_exist() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn flags_that_a_message_names_without_a_command_exist() {
     let help = Help::of(&[]);
     assert!(help.has_flag("--peer-tls") && !help.has_flag("--peer-tl"));

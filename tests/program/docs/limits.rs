@@ -148,6 +148,7 @@ async fn of_a_record() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn of_the_records_of_a_request() {
     let (_dir, server) = Server::start().await;
     for (more, status, code) in AT_AND_OVER {
@@ -168,6 +169,7 @@ async fn of_the_records_of_a_request() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn of_the_headers_of_all_records() {
     let (_dir, server) = Server::start().await;
     let most = limit_of("headers of all records");

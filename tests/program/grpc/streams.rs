@@ -64,6 +64,7 @@ async fn an_append_is_acknowledged_before_the_next_one_is_sent() {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn nothing_after_a_rejected_append_is_appended() {
     let too_large = "x".repeat(MAX_RECORD_BYTES + 1);
     // An empty header counts as two bytes.

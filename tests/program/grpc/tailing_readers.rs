@@ -84,6 +84,7 @@ async fn append(client: &mut Client, numbers: std::ops::Range<u64>) -> Duration 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn each_of_many_readers_sees_every_record_once_and_in_order() {
     let n_readers = std::env::var("PROGLOG_FOLLOWERS").ok();
     let n_readers: usize = n_readers.map_or(100, |n| n.parse().expect("a number"));

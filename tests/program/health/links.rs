@@ -60,6 +60,7 @@ async fn continue_beside_a_copy(mut servers: Servers, signal: Signal) {
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_standalone_server_changes_no_linked_file() {
     for signal in [Signal::TERM, Signal::KILL] {
         continue_beside_a_copy(Servers::standalone(&[]).await, signal).await;

@@ -28,6 +28,7 @@ fn post(target: &Server, path: &str, response: &Response) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_longest_record_of_control_characters_is_accepted() {
     let dir = tempfile::tempdir().expect("a directory");
     let value = vec![1; MAX_RECORD_BYTES];

@@ -195,6 +195,7 @@ fn all_that_one_server_gives_another_one_takes() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_client_that_reads_nothing_costs_others_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = Server::of_dir(dir.path());

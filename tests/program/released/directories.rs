@@ -215,6 +215,7 @@ fn a_backup_opens_whole_and_continues() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_cluster_opens_whole_and_continues() {
     for version in VERSIONS {
         assert_cluster_continues(version);

@@ -75,6 +75,7 @@ fn assert_exact_for_good(mut scene: Scene) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_standalone_server_keeps_far_starts_empty_partitions_and_gaps() {
     assert_exact_for_good(Scene::standalone(&[]));
 }

@@ -88,6 +88,7 @@ fn wait_for_folders(scene: &Scene, n_folders: usize) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn no_interface_of_a_standalone_server_reaches_a_staged_topic() {
     assert_hidden_until_repeated(Scene::standalone(&[]));
 }

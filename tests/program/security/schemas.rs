@@ -21,6 +21,7 @@ fn http(server: &Guarded, node: usize, who: &str, line: &str, body: &str) -> Val
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_schema_of_another_topic_needs_permission_for_all_schemas() {
     let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
     let append = |topic: &str, records: &[String]| {

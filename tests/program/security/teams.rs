@@ -30,6 +30,7 @@ fn offsets(connection: &mut Connection) -> [i64; 3] {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_group_starts_only_from_the_cursors_of_those_who_may_use_it() {
     let mut server = Guarded::start(POLICY);
     run(&server, "root", "topics create t --partitions 3").expect("created");
@@ -114,6 +115,7 @@ fn a_denial_names_the_action_and_the_object_but_no_hidden_topic() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn only_an_admin_releases_a_hold_or_deletes_its_cursor() {
     let server = Guarded::start(POLICY);
     run(&server, "root", "topics create t --partitions 2").expect("created");
