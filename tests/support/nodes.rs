@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use proglog::cluster::{
     ClusterLog, ClusterLogSet, Node, NodeConfig, NodeLimits, Peer, Seeds, Timing,
 };
-use proglog::log::{LogConfig, Offset};
+use proglog::log::{LogConfig, LogError, Offset};
 use proglog::service::{Batch, CommitLog, NewRecord, ProgressNote, ScanLimits, ServiceError};
 use proglog::telemetry::{ExpositionFormat, Metrics};
 use tempfile::TempDir;
@@ -217,7 +217,11 @@ impl Nodes {
         let mut values = Vec::new();
         let mut from = log.info().lowest;
         loop {
-            let chunk = log.scan(from, all_records()).await.expect("a chunk");
+            let scan = async || match log.scan(from, all_records()).await {
+                Err(ServiceError::Failed(LogError::CatchingUp)) => None,
+                chunk => Some(chunk.expect("a chunk")),
+            };
+            let chunk = until("the node catches up", scan).await;
             if chunk.records.is_empty() {
                 return values;
             }

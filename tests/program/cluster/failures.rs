@@ -301,11 +301,13 @@ async fn a_node_with_an_old_copy_of_its_disk_is_fenced() {
     copy(&backup, &dir);
     // Counting from the backup, this is its second start again.
     nodes.start(restored).await;
-    let problem = until("the others notice", async || {
+    // The node may first be reported as unreachable.
+    until("the others notice", async || {
         let servers = nodes.log(leader).cluster().expect("a cluster").servers;
-        servers.into_iter().find_map(|server| server.problem)
-    });
-    assert!(problem.await.contains("an old copy of its disk"));
+        let mut problems = servers.into_iter().filter_map(|server| server.problem);
+        problems.find(|problem| problem.contains("an old copy of its disk"))
+    })
+    .await;
     nodes.append(leader, &["z"]).await;
 }
 
