@@ -6,6 +6,7 @@ use proglog::service::{ClusterChange, CommitLog};
 
 use crate::cluster::Cluster;
 use crate::memory_disk::End;
+use crate::pace;
 use crate::runs::{Outcome, Run};
 use crate::world::Order;
 
@@ -27,7 +28,11 @@ pub(crate) fn begin(
 pub(crate) fn cut_off_leader(seed: u64) -> Outcome {
     let (mut cluster, leader, _) = begin(seed, &THREE);
     cluster.isolate(leader);
-    cluster.run_for(Duration::from_secs(8));
+    // A stale read shows only if the old leader is read just after the new one has stored something.
+    let isolation = Duration::from_secs(8);
+    pace::APPENDS.hurry(isolation);
+    pace::OTHERS.hurry(isolation);
+    cluster.run_for(isolation);
     cluster.heal();
     cluster.conclude()
 }
