@@ -89,4 +89,4 @@ def check_manual_of_a_server_for_mirror_maker() -> None:
     (serve,) = commands("Without a stop: MirrorMaker")
     with background(f"{serve} >served 2>&1"):
         wait_until("it serves", lambda: listens(NEW))
-        assert admin_client(bootstrap_servers=NEW).list_topics("orders", timeout=60).topics["orders"].error
+        assert "Unknown topic" in run(f"kcat -L -b {NEW} -t orders -m 60 -X allow.auto.create.topics=true")
