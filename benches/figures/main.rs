@@ -1,4 +1,4 @@
-//! Measures the log against the least that any program has to do: the figures of `docs/performance.md`.
+//! Measures the log against the least that any program has to do.
 //!
 //! A plain program with one file (the floor) and the log do each piece of work in turn, several times, so that a
 //! machine whose speed changes slows both. The result is the ratio of the medians.
