@@ -119,8 +119,8 @@ class Scenarios:
 
     def tls(self) -> None:
         """Turns on TLS, tokens and an ACL, by a new installation on the old volumes."""
-        # The last two blocks are about passwords.
-        *secrets, values, credentials = blocks("TLS and authentication")[:-2]
+        # The later blocks are about passwords and Kafka's listeners.
+        *secrets, values, credentials = blocks("TLS and authentication")[:5]
         run("".join(secrets))
         Path("policy.csv").write_text("".join(f"p, me, *, {action}\n" for action in ("produce", "consume", "admin")))
         run("kubectl create secret generic log-policy --from-file=policy.csv")
