@@ -5,6 +5,7 @@
 //! keeps that, and of everything else whatever a disk may keep: nothing, all, single sectors, single names.
 //! `PROGLOG_CUTS` is the number of cuts with one log; a third as many follow with many logs, and with a compacted one.
 //! About a fifth as many come amid transactions, and a tenth as many with a faulty bucket.
+//! `PROGLOG_WORKLOAD` runs only one of these, by its name in [`WORKLOADS`].
 //! `PROGLOG_SEED` repeats the choices of an earlier run, and `PROGLOG_BIN` names another binary.
 //!
 //! The same seed makes the same choices, but the program's threads are scheduled by the system. So a failure of `serve`
@@ -54,6 +55,18 @@ use crate::numbers::Numbers;
 use crate::program::{Program, said};
 use crate::round::Round;
 
+/// Cuts the power a number of times, on a file system that it mounts at the path.
+type Workload = fn(&Path, u64, &mut Numbers) -> Result<(), String>;
+
+/// Each workload with its name, and the number by which it divides `PROGLOG_CUTS`.
+const WORKLOADS: [(&str, u64, Workload); 5] = [
+    ("one-log", 1, cut_one_log),
+    ("many-logs", 3, many_logs::cut_often),
+    ("compaction", 3, compaction::cut_often),
+    ("transactions", 5, transacting::cut_often),
+    ("bucket", 10, evicting::cut_often),
+];
+
 /// The results of all rounds.
 #[derive(Debug, Default)]
 struct Tally {
@@ -95,7 +108,21 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     }
     let mount = tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
     Program::new(mount.path()).is_there()?;
-    let mut numbers = Numbers::new(seed);
+    let mut workloads = WORKLOADS.to_vec();
+    if let Ok(wanted) = std::env::var("PROGLOG_WORKLOAD") {
+        workloads.retain(|(name, ..)| *name == wanted);
+        if workloads.is_empty() {
+            let names = WORKLOADS.map(|(name, ..)| name).join(", ");
+            return Err(format!("PROGLOG_WORKLOAD is {wanted}, but must be one of {names}"));
+        }
+    }
+    // Each workload starts from the seed, so that it makes the same choices when it runs alone.
+    workloads.into_iter().try_for_each(|(_, divisor, workload)| {
+        workload(mount.path(), n_cuts / divisor, &mut Numbers::new(seed))
+    })
+}
+
+fn cut_one_log(mount: &Path, n_cuts: u64, numbers: &mut Numbers) -> Result<(), String> {
     let mut disk = Disk::empty();
     let mut model = Model::default();
     let mut tally = Tally::default();
@@ -105,13 +132,13 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
             model = Model::default();
             tally.n_logs += 1;
         }
-        let round = Round::choose(number, &model, &mut numbers);
-        let worked = round.work(disk.clone(), mount.path(), &model, &mut numbers);
+        let round = Round::choose(number, &model, numbers);
+        let worked = round.work(disk.clone(), mount, &model, numbers);
         let failed = |error| explain(error, number, &round);
         let (done, left, is_amid_work) = worked.map_err(failed)?;
         tally.n_amid_work += u64::from(is_amid_work);
-        let checked = round.check(&left, mount.path(), &mut model, &done).map_err(|error| {
-            let kept = keep(&left, seed, number);
+        let checked = round.check(&left, mount, &mut model, &done).map_err(|error| {
+            let kept = keep(&left, numbers.next(), number);
             format!("{}\nthe log as the cut left it: {}", explain(error, number, &round), kept)
         })?;
         tally.checked.new += checked.new;
@@ -121,7 +148,7 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
             println!("{} cuts", number + 1);
         }
     }
-    goes_on(disk, mount.path())?;
+    goes_on(disk, mount)?;
     println!(
         "{n_cuts} power cuts, {} of them amid work, in {} logs: {} acknowledged records checked, and \
          {} times one of an earlier cut; 0 lost, 0 wrong",
@@ -130,10 +157,7 @@ fn cut_often(seed: u64, n_cuts: u64) -> Result<(), String> {
     if tally.checked.new == 0 && n_cuts >= 20 {
         return Err("nothing was ever acknowledged, so nothing was tested".to_owned());
     }
-    many_logs::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
-    compaction::cut_often(mount.path(), n_cuts / 3, &mut numbers)?;
-    transacting::cut_often(mount.path(), n_cuts / 5, &mut numbers)?;
-    evicting::cut_often(mount.path(), n_cuts / 10, &mut numbers)
+    Ok(())
 }
 
 fn explain(error: String, number: u64, round: &Round) -> String {
