@@ -120,6 +120,10 @@ async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
         let expected = servers.run(leader, command).await.expect("output");
         assert!(servers.run(lost, command).await == Ok(expected), "DIFFERENT: {command}");
     }
+    // The commands fail over from a node that stops serving because it differs. A request over HTTP doesn't.
+    let path = "/v1/logs/d/records/0";
+    let expected = servers.wait_for_status(leader, path, 200).await;
+    assert!(servers.get(lost, path).await == Some((200, expected)), "DIFFERENT: {path}");
     servers.end(lost, Signal::TERM);
     let dir = servers.log_dir(lost);
     proglog(&["-d", dir.to_str().expect("text"), "verify", "--all"]).await.expect("intact logs");
