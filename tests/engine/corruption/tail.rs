@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use proglog::log::{FindingKind, Log, LogConfig, LogError, LogReader, Offset, SyncPolicy, Verdict};
+use rustix::time::{ClockId, clock_gettime};
 
 use super::overwrite;
 use crate::support::{
@@ -228,10 +228,13 @@ fn bytes_made_to_look_like_frames_are_searched_in_bounded_time() {
     store.push(0xFF);
     store.extend(pattern.repeat((4 << 20) / pattern.len()));
     fs::write(dir.file("0.store"), store).expect("a torn store");
-    let started = Instant::now();
+    // The CPU time of this thread doesn't grow while other tests have the cores.
+    let cpu_seconds = || clock_gettime(ClockId::ThreadCPUTime).tv_sec;
+    let before = cpu_seconds();
     let log = Log::open(&dir.path(), always()).expect("a log");
     assert!(log.next_offset() >= Offset(3), "{:?}", log.recovery());
-    assert!(started.elapsed() < Duration::from_secs(15), "{:?}", started.elapsed());
+    let seconds = cpu_seconds() - before;
+    assert!(seconds < 15, "the search took {seconds} s");
 }
 
 /// The scan has looked only at the records that there were when it met the damage.
