@@ -19,34 +19,28 @@
 //! At either isolation level, a fetch gets only records below the stable offset, and no aborted ones. So no batch is
 //! marked as transactional, and the list of aborted transactions is always empty.
 
+mod attempt;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use self::attempt::{Attempt, Partition};
 use super::topic_ids::with_names;
-use crate::log::{BatchCodec, LogId, Offset};
+use crate::log::{BatchCodec, Offset};
 use crate::server::admission::Action;
-use crate::server::kafka::blocking::spawn_blocking;
 use crate::server::kafka::call::{Call, Resource};
-use crate::server::kafka::compressions::Compressions;
-use crate::server::kafka::partition_read::{
-    Bounds, Fetched, Found, PartitionRead, StoredBatchRule,
-};
-use crate::server::kafka::watched::{Watched, WatchedLog};
+use crate::server::kafka::partition_read::Found;
+use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Arrival, LogHandle, ServiceError};
+use crate::service::{Arrival, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
-use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition};
 use crate::wire::kafka::writer::Writer;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
-
-/// The most bytes of batches in a response before compression, unless its only record is longer.
-const MAX_BYTES: usize = 4 << 20;
 
 pub(in crate::server::kafka) const MAX_WAIT: Duration = Duration::from_secs(30);
 
@@ -58,59 +52,6 @@ const ACCUMULATION: Duration = Duration::from_millis(25);
 
 /// An upper bound on the fields of a partition in a response, without its batches.
 const PARTITION_BYTES: usize = 48;
-
-struct Partition {
-    /// The index of its topic in the request.
-    topic: usize,
-    /// The partition's index among all partitions of the request, and so of the response.
-    place: usize,
-    request: FetchPartition,
-    log: Result<WatchedLog, Failure>,
-}
-
-/// The next read of an attempt.
-struct PlannedRead {
-    read: PartitionRead,
-    /// The index of the watched log.
-    number: usize,
-    bounds: Bounds,
-    /// False if the records of other partitions leave less room than the consumer has allowed for this one.
-    has_all_room: bool,
-}
-
-/// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
-struct Attempt {
-    partitions: Arc<[Partition]>,
-    /// For each topic of the request: the codec of its batches, or why it can't be read.
-    topics: Vec<Result<Option<BatchCodec>, Failure>>,
-    min_bytes: usize,
-    /// The consumer's limit on the response.
-    requested_bytes: usize,
-    /// The limit on `n_bytes`.
-    max_bytes: usize,
-    /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
-    n_bytes: usize,
-    /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
-    skipped_bytes: usize,
-    /// The memory of the batches, of which only the stored ones are compressed so far.
-    memory_bytes: usize,
-    n_stored_records: u64,
-    n_built_records: u64,
-    /// True if waiting can't improve the response, because it has an error or a limit has left records out.
-    is_final: bool,
-    /// True if the records of a partition didn't fit into the response. Later partitions aren't read then.
-    is_full: bool,
-    /// What the fetch can wait for: the index of each watched log, and the offset of the next record to read from it.
-    awaited: Vec<(usize, Offset)>,
-    /// The downloads of evicted records, for which the fetch can wait, too.
-    downloads: Vec<Arrival>,
-    /// The logs that have had their turn, and those whose records were left out for the sake of other partitions.
-    served: Vec<LogId>,
-    passed_over: Vec<LogId>,
-    /// The result for each partition, in the order in which they were read.
-    found: Vec<Result<Found, Failure>>,
-    compressions: Compressions,
-}
 
 /// Serves a fetch, and returns the memory that is reserved for the response, or `None` if none could be reserved.
 pub(super) async fn fetch(
@@ -242,203 +183,6 @@ async fn wait_for_any(
         sleep(ACCUMULATION).await;
     }
     watched.wait_for_any(awaited).await
-}
-
-impl Attempt {
-    fn new(
-        call: &Call<'_>,
-        fetch: &Fetch,
-        topics: Vec<Result<Option<BatchCodec>, Failure>>,
-        partitions: &Arc<[Partition]>,
-    ) -> Attempt {
-        let broker = call.broker;
-        let requested_bytes = fetch.max_bytes.max(0) as usize;
-        Attempt {
-            partitions: Arc::clone(partitions),
-            topics,
-            min_bytes: fetch.min_bytes.max(0) as usize,
-            requested_bytes,
-            max_bytes: requested_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
-            n_bytes: 0,
-            skipped_bytes: 0,
-            memory_bytes: 0,
-            n_stored_records: 0,
-            n_built_records: 0,
-            is_final: fetch.topics.is_empty(),
-            is_full: false,
-            awaited: Vec::new(),
-            downloads: Vec::new(),
-            served: Vec::new(),
-            passed_over: Vec::new(),
-            found: Vec::with_capacity(partitions.len()),
-            compressions: Compressions::new(&broker.compressions),
-        }
-    }
-
-    /// Whether the attempt is sent without waiting for more records.
-    fn is_enough(&self) -> bool {
-        self.is_final || self.n_bytes >= self.min_bytes
-    }
-
-    /// Reads all partitions. Switching to a thread that may block costs more than a short read, so the attempt stays
-    /// on that thread until a partition needs the bucket or a peer.
-    async fn read_all(mut self) -> Result<Attempt, ServiceError> {
-        while let Some(first) = self.next_read() {
-            let (caller, _is_waiting) = oneshot::channel();
-            let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
-            let (failed, attempt) =
-                ended.map_err(|error| ServiceError::Internal { message: error.to_string() })?;
-            self = attempt;
-            if let Some(planned) = failed {
-                match planned.read.read_elsewhere().await {
-                    Ok(fetched) => self.add_records(planned, fetched),
-                    Err(error) => self.add_result(Err(error.into())),
-                }
-            }
-        }
-        Ok(self)
-    }
-
-    /// Reads this partition and those after it from the disk. Stops at the first read that fails, and returns it. Also
-    /// stops if the caller is gone, since no limit on concurrent reads counts this thread then.
-    fn read_local(
-        &mut self,
-        mut planned: PlannedRead,
-        caller: &oneshot::Sender<()>,
-    ) -> Option<PlannedRead> {
-        while !caller.is_closed()
-            && let Some(fetched) = planned.read.read_local()
-        {
-            self.add_records(planned, fetched);
-            planned = self.next_read()?;
-        }
-        Some(planned)
-    }
-
-    /// Adds the results of the next partitions, up to the first one that has to be read.
-    fn next_read(&mut self) -> Option<PlannedRead> {
-        let partitions = Arc::clone(&self.partitions);
-        for partition in &partitions[self.found.len()..] {
-            match self.plan_or_skip(partition) {
-                Ok(Some(planned)) => return Some(planned),
-                Ok(None) => {}
-                Err(failure) => self.add_result(Err(failure)),
-            }
-        }
-        None
-    }
-
-    /// Plans the read of a partition. Adds an empty result instead if the response is full, or if the consumer is
-    /// between the stable offset and the end of the log.
-    fn plan_or_skip(&mut self, partition: &Partition) -> Result<Option<PlannedRead>, Failure> {
-        let request = &partition.request;
-        let (number, log) = partition.log.as_ref().map_err(Failure::clone)?;
-        let codec = self.topics[partition.topic].clone()?;
-        let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
-        // These bounds are taken before the records, so that a record which arrives meanwhile doesn't seem to have been
-        // left out by a limit.
-        let bounds = Bounds::of(log);
-        let is_at_end = (bounds.stable..=bounds.end).contains(&from);
-        if is_at_end || self.is_full {
-            if !is_at_end {
-                self.passed_over.push(log.id);
-            }
-            self.awaited.push((*number, bounds.stable));
-            self.add_result(Ok((bounds, Fetched::nothing(from))));
-            return Ok(None);
-        }
-        let own_limit = request.max_bytes.max(0) as usize;
-        Ok(Some(PlannedRead {
-            read: self.plan(log, from, bounds.stable, own_limit, codec),
-            number: *number,
-            bounds,
-            has_all_room: self.room() >= own_limit.min(self.max_bytes),
-        }))
-    }
-
-    fn add_records(&mut self, planned: PlannedRead, mut fetched: Fetched) {
-        let PartitionRead { log, from, stable, .. } = planned.read;
-        if let Some(download) = fetched.download.take() {
-            self.downloads.push(download);
-            return self.add_result(Ok((planned.bounds, fetched)));
-        }
-        let fetched = self.count(fetched, from, stable);
-        // The few records that fit into the rest of a response don't count as a turn.
-        if fetched.next >= stable || (planned.has_all_room && fetched.next > from) {
-            self.served.push(log.id);
-        } else {
-            self.passed_over.push(log.id);
-        }
-        // These bounds are taken after the records, so that no record is past the reported stable offset.
-        let bounds = Bounds::of(&log);
-        self.awaited.push((planned.number, fetched.next.min(bounds.stable)));
-        self.add_result(Ok((bounds, fetched)));
-    }
-
-    /// Adds the result of the next partition. Compression begins once it is clear that the attempt will be sent.
-    fn add_result(&mut self, result: Result<Found, Failure>) {
-        let position = self.found.len();
-        if let Ok(Some(codec)) = self.topics[self.partitions[position].topic] {
-            self.compressions.plan(position, codec);
-        }
-        self.is_final |= result.is_err();
-        self.found.push(result);
-        if self.is_enough() {
-            self.compressions.start(&mut self.found);
-        }
-    }
-
-    fn plan(
-        &self,
-        log: &LogHandle,
-        from: Offset,
-        stable: Offset,
-        own_limit: usize,
-        codec: Option<BatchCodec>,
-    ) -> PartitionRead {
-        let options = BatchOptions {
-            max_bytes: self.room().min(own_limit),
-            // The first record of a response may exceed the limits, because its consumer could otherwise never get
-            // past it.
-            needs_record: self.n_bytes == 0,
-            is_append_time: log.time_rules().is_append_time,
-        };
-        // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until it is
-        // large enough, and give up beyond a limit that may be as low as that of the whole fetch.
-        let max_bytes = own_limit.min(self.requested_bytes / 4);
-        // `LogAppendTime` replaces the timestamps that the producers have compressed.
-        let stored = match codec {
-            Some(codec) if !options.is_append_time => Some(StoredBatchRule { codec, max_bytes }),
-            _ => None,
-        };
-        PartitionRead { log: log.clone(), from, stable, options, stored }
-    }
-
-    const fn room(&self) -> usize {
-        self.max_bytes.saturating_sub(self.n_bytes + self.skipped_bytes)
-    }
-
-    /// Adds the records of a partition to the totals. They were read from `from`, when the stable offset was `end`.
-    fn count(&mut self, mut fetched: Fetched, from: Offset, end: Offset) -> Fetched {
-        self.skipped_bytes += fetched.skipped_bytes;
-        if fetched.batches.plain_bytes == 0 && fetched.left_out_bytes > 0 {
-            self.is_final = true;
-            self.is_full = fetched.left_out_bytes > self.room();
-            return Fetched::nothing(from);
-        }
-        // The offsets up to `next` have only aborted records, or none, as after a repair. An abort marker moves the
-        // consumer past them. Without it, the consumer's position would never reach the end of the log.
-        if fetched.batches.plain_bytes == 0 && fetched.next > from {
-            fetched.batches.bytes = abort_marker(fetched.next.0 - 1);
-            fetched.batches.plain_bytes = fetched.batches.bytes.len();
-        }
-        self.is_final |= fetched.next < end;
-        self.n_bytes += fetched.batches.plain_bytes;
-        self.memory_bytes += fetched.batches.bytes.len();
-        self.n_stored_records += fetched.batches.n_stored_records;
-        self.n_built_records += fetched.batches.n_records - fetched.batches.n_stored_records;
-        fetched
-    }
 }
 
 /// An upper bound on the length of a response without its batches.
