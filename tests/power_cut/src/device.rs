@@ -20,8 +20,9 @@ impl From<CutOff> for Errno {
     }
 }
 
-/// The time after which a round counts as stuck.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time after which a round counts as stuck. A backup begins again each time that compaction overtakes it, which can
+/// take a debug build more than a minute.
+const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The moment of the power cut.
 #[derive(Clone, Copy, Debug)]

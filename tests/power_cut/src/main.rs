@@ -193,8 +193,8 @@ fn work_on(
 }
 
 /// Copies the log of a failed round to a temporary directory, and returns its path.
-fn keep(disk: &Disk, seed: u64, number: u64) -> String {
-    let to = std::env::temp_dir().join(format!("proglog-power-cut-{seed}-{number}"));
+fn keep(disk: &Disk, id: u64, number: u64) -> String {
+    let to = std::env::temp_dir().join(format!("proglog-power-cut-{id}-{number}"));
     copy(disk, disk::ROOT, &to)
         .map_or_else(|error| error.to_string(), |()| to.display().to_string())
 }
