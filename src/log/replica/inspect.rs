@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::config::ReplicaConfig;
-use super::open::{check, lock_wal};
+use super::open::{check, check_named, lock_wal};
 use super::round::{Command, Round};
 use super::wal_entry::{EntryKind, WalEntry};
 use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
@@ -49,13 +49,16 @@ impl MemberLog {
     }
 
     /// Whether the stopped node in `dir` has lost data that it had acknowledged, or has a damaged Raft file. Takes no
-    /// lock, so the result is meaningless while the node runs.
+    /// lock, so the result is meaningless while the node runs. For the directory of a named log, only that log counts.
     pub(crate) fn has_lost_data(dir: &Path) -> Result<bool, LogError> {
         let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
-        let checked = RaftDir::of(&dir).has_wal().and_then(|has_wal| match has_wal {
-            true => check(&dir).map(drop),
-            false => losses::check(&dir),
-        });
+        let checked = match dir.as_named() {
+            Some((root, id)) => check_named(&root, &dir, id),
+            None => RaftDir::of(&dir).has_wal().and_then(|has_wal| match has_wal {
+                true => check(&dir).map(drop),
+                false => losses::check(&dir),
+            }),
+        };
         match checked {
             Err(
                 LogError::NodeDamaged { .. }

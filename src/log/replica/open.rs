@@ -53,6 +53,19 @@ pub(super) fn check(
     Ok((checkpoint, segments))
 }
 
+/// Checks one named log, if it belongs to a stopped node.
+pub(super) fn check_named(root: &LogDir, dir: &LogDir, id: LogId) -> Result<(), LogError> {
+    let raft = RaftDir::of(root);
+    // The log can be checked even if the WAL is missing.
+    if !raft.has_wal()? || root.wal().has_writer().unwrap_or(false) {
+        return Ok(());
+    }
+    let checkpoint = Checkpoint::load(&raft)?;
+    let Some(log) = checkpoint.logs.get(&id) else { return Ok(()) };
+    let staged = replacement::find(dir, &checkpoint)?;
+    checks::check_log(root, staged.as_ref().unwrap_or(dir), log).map(drop)
+}
+
 /// Returns the WAL, or fails if it is damaged, since a node that may have lost entries must not vote. The error names
 /// the node's directory rather than the WAL's.
 pub(super) fn intact(wal: MemberLog, root: &LogDir) -> Result<MemberLog, LogError> {

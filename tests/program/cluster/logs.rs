@@ -131,6 +131,29 @@ async fn a_replaced_node_copies_all_logs_whatever_its_own_limits_are() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
+async fn info_calls_a_named_log_of_a_stopped_node_damaged_only_if_it_has_lost_records() {
+    let mut servers = Servers::start().await;
+    expect(&servers, 0, "PUT /v1/logs/orders", "", 201).await;
+    expect(&servers, 0, "POST /v1/logs/orders/records", "first", 201).await;
+    servers.wait_for_status(0, "/v1/logs/orders/records/0", 200).await;
+    servers.end(0, Signal::TERM);
+    let dir = servers.log_dir(0);
+    let command = ["-d", dir.to_str().expect("text"), "--log=orders", "--output=json", "info"];
+    let info = async || {
+        let printed = proglog(&command).await.expect("a report");
+        serde_json::from_str::<serde_json::Value>(&printed).expect("JSON")
+    };
+    let intact = info().await;
+    assert_eq!(intact["damaged"], 0, "{intact}");
+    for file in ["0.store", "0.index"] {
+        let log_dir = Path::new(intact["dir"].as_str().expect("a path"));
+        fs::write(log_dir.join(file), "").expect("an emptied file");
+    }
+    assert_eq!(info().await["state"], "damaged");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_log_is_deleted_on_a_nearly_full_disk() {
     let mut servers = Servers::start().await;
     expect(&servers, 0, "PUT /v1/logs/large", "", 201).await;
