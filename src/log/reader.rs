@@ -147,7 +147,7 @@ impl LogReader {
     /// in the directory.
     ///
     /// # Errors
-    /// `OutOfRange`, or a failed read.
+    /// `OutOfRange`, `Evicted`, or a failed read.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
         let mut scan = Scan::stable(&self.view, from)?;
         if from >= self.view.stable() {

@@ -141,6 +141,11 @@ impl LogStart for EvictionWatch {
         }
     }
 
+    fn evicted_end(&self) -> Result<Offset, LogError> {
+        let eviction = self.look()?;
+        Ok(if eviction.has_records() { eviction.end } else { Offset(0) })
+    }
+
     fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError> {
         let offset = self.log_start(first_local)?;
         if offset < first_local && timestamp_us <= self.look()?.last_timestamp_us {

@@ -87,6 +87,11 @@ impl PackHead {
         if self.n_records == 0 { Offset(u64::MAX) } else { self.compacted_to.max(self.base) }
     }
 
+    /// Whether some of its offsets have no record.
+    pub(in crate::log) fn has_gaps(&self) -> bool {
+        self.n_records < self.end.since(self.base)
+    }
+
     pub(in crate::log) fn has_marker_below(&self, offset: Offset) -> bool {
         self.first_marker_or_batch < offset.min(self.end)
     }

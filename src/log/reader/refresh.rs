@@ -57,7 +57,7 @@ impl LogReader {
     /// Whether a read has found since the last refresh that the oldest segments were removed.
     fn has_seen_truncation(&self) -> bool {
         let segments = self.view.segments();
-        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest_stored())
+        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest_in_segments())
     }
 
     /// Decides whether a log that has become shorter stays so. A writer that is just opening the
@@ -196,6 +196,7 @@ impl LogReader {
         }
         self.view.set_segments((*view.segments()).clone());
         self.view.set_next(next);
+        self.view.start_after_evicted()?;
         Ok(recovery)
     }
 

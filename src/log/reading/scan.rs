@@ -145,6 +145,7 @@ impl Scan {
     /// - `Corrupt` at a damaged record, at every call until [`Scan::skip_corrupt`].
     /// - `OutOfRange` if [`Log::truncate_before`](crate::log::Log::truncate_before) has removed the
     ///   next record.
+    /// - `Evicted` if the next record is only in a server's bucket.
     /// - `Replaced` if a [`LogReader`](crate::log::LogReader) finds that the directory holds
     ///   another log by now.
     /// - `Io` if a read fails.
@@ -305,6 +306,10 @@ impl Scan {
         };
         if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {
             return Err(self.view.replaced(self.at));
+        }
+        // The segment may have been packed since the last refresh.
+        if files.pack.as_ref().is_some_and(|pack| pack.head.has_gaps()) {
+            self.view.check_gap(self.at)?;
         }
         let opened = ScanPosition::open(segment, files, self.at..next);
         let mut opened = opened.map_err(|error| self.view.unless_removed(self.at, error))?;

@@ -53,6 +53,9 @@ impl SegmentInfo {
 pub(in crate::log) trait LogStart: Debug + Send + Sync {
     fn log_start(&self, first_local: Offset) -> Result<Offset, LogError>;
 
+    /// The offset after the evicted records; 0 if there are none, or if the catalog can't be read.
+    fn evicted_end(&self) -> Result<Offset, LogError>;
+
     /// Fails with `Evicted` if an evicted record may have this time or a later one.
     fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError>;
 
@@ -73,7 +76,8 @@ pub(in crate::log) struct View {
     dir: PathBuf,
     shared: Arc<Shared>,
     next: AtomicU64,
-    /// The log start offset: no record below it is visible, even if it exists. Only raised in a cluster node's log.
+    /// The log start offset: no record below it is visible, even if it exists. Only set in a cluster node's log,
+    /// and for a `LogReader` of a log with evicted records.
     log_start: AtomicU64,
     /// The newest timestamp that was appended; 0 if there is none. Only a writer sets it.
     last_timestamp_us: AtomicU64,
@@ -153,7 +157,38 @@ impl View {
     /// The log start offset, whatever the file `outcomes` says.
     pub(in crate::log) fn lowest_stored(&self) -> Offset {
         let log_start = self.log_start.load(Ordering::Acquire);
-        Offset(self.shared.lowest.load(Ordering::Acquire).max(log_start))
+        self.lowest_in_segments().max(Offset(log_start))
+    }
+
+    /// The offset at which the segments begin, which may be below the log start offset.
+    pub(in crate::log) fn lowest_in_segments(&self) -> Offset {
+        Offset(self.shared.lowest.load(Ordering::Acquire))
+    }
+
+    /// Fails if a `LogReader` has found a gap in a pack, and the record at `offset` is evicted.
+    ///
+    /// A cluster may evict up to an offset inside a follower's segment, and packing then drops the records below that
+    /// offset. A reader must not skip them like the gaps that compaction leaves.
+    pub(super) fn check_gap(&self, offset: Offset) -> Result<(), LogError> {
+        let Some(end) = self.evicted_end_after(offset)? else { return Ok(()) };
+        self.raise_log_start(end);
+        Err(self.out_of_range(offset))
+    }
+
+    /// Lets a `LogReader` begin after the evicted records, if a pack may have dropped some. This can lower the log
+    /// start offset, since the directory may hold another log by now.
+    pub(in crate::log) fn start_after_evicted(&self) -> Result<(), LogError> {
+        let segments = self.segments();
+        let with_gaps = segments.iter().find(|it| it.pack.as_ref().is_some_and(|it| it.has_gaps()));
+        let end = with_gaps.map_or(Ok(None), |pack| self.evicted_end_after(pack.base))?;
+        self.log_start.store(end.unwrap_or_default().0, Ordering::Release);
+        Ok(())
+    }
+
+    /// For a `LogReader`: the end of the evicted records, if `offset` is below it.
+    fn evicted_end_after(&self, offset: Offset) -> Result<Option<Offset>, LogError> {
+        let Some(start) = &self.start else { return Ok(None) };
+        Ok(Some(start.evicted_end()?.min(self.next())).filter(|end| offset < *end))
     }
 
     /// Hides the records below `log_start`, which the cluster has agreed to remove.
@@ -270,9 +305,12 @@ impl View {
         }
         let segments = self.shared.segments.load();
         match segments.holding(offset) {
-            Some(segment) => segment
-                .with_record(offset, then)
-                .map_err(|error| self.unless_removed(offset, error)),
+            Some(segment) => segment.with_record(offset, then).or_else(|error| {
+                if matches!(error, LogError::Compacted { .. }) {
+                    self.check_gap(offset)?;
+                }
+                Err(self.unless_removed(offset, error))
+            }),
             None => Err(self.missing(&segments, offset)),
         }
     }

@@ -1,5 +1,6 @@
-//! The catalog's fields for a bucket, in rounds and in the checkpoint.
+//! The catalog's fields for a bucket, in rounds, in the checkpoint, and for readers of the directory.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::history::{self, History};
@@ -8,7 +9,7 @@ use super::node;
 use crate::log::catalog::{BucketState, Eviction, ObjectId};
 use crate::log::member::Boundary;
 use crate::log::replica::{Checkpoint, Command, Round};
-use crate::log::{Catalog, LogId, LogName, Offset};
+use crate::log::{Catalog, LogError, LogId, LogName, LogReader, Offset, PackOptions};
 
 const ROUND: &[u8] = include_bytes!("../../../../tests/data/round-with-bucket");
 const CHECKPOINT: &[u8] = include_bytes!("../../../../tests/data/checkpoint-with-bucket");
@@ -75,4 +76,36 @@ fn a_node_gets_the_fields_from_its_wal_and_then_from_its_checkpoint() {
     replica.close().unwrap();
     drop(replica);
     assert_eq!(node::open(&disk).unwrap().catalog(), applied);
+}
+
+#[test]
+fn a_reader_of_the_directory_reports_evicted_records_that_a_pack_has_dropped() {
+    let mut history = History::empty();
+    history.push_unmodelled(vec![history::append(LogId::default(), 0, 3)]);
+    history.push_unmodelled(commands());
+    history.push_unmodelled(vec![(LogId::default(), Command::Trim(EVICTION.end))]);
+    let disk = MemoryDisk::new(false);
+    let replica = node::create(&disk);
+    (0..3).for_each(|_| node::receive(&replica, &history).unwrap());
+    node::apply_all(&replica).unwrap();
+    let log = replica.log(LogId::default()).unwrap();
+    replica.seal(&log).unwrap();
+    let open_reader = || LogReader::open_on(Arc::new(disk.clone()), node::dir()).unwrap();
+    let [opened_before, of_one_record] = [open_reader(), open_reader()];
+
+    let before = replica.prepare_pass(&log, log.extent().next, &mut true, 0).unwrap();
+    let options = PackOptions { compress: true, before, ..PackOptions::default() };
+    let control = &mut |_| ControlFlow::Continue(());
+    replica.with_log(&log, |open| replica.pack((&log, open), &options, 0, control)).unwrap();
+
+    assert_eq!(open_reader().lowest_offset(), EVICTION.end, "SKIPPED");
+    let evicted = of_one_record.read(EVICTION.start);
+    assert!(matches!(evicted, Err(LogError::Evicted { .. })), "SKIPPED: {evicted:?}");
+    for reader in [opened_before, open_reader()] {
+        let first_from = |offset| Ok(reader.scan(offset)?.next_record().unwrap()?.offset);
+        let evicted = first_from(EVICTION.start);
+        assert!(matches!(evicted, Err(LogError::Evicted { .. })), "SKIPPED: {evicted:?}");
+        assert_eq!(first_from(EVICTION.end).unwrap(), EVICTION.end);
+        assert_eq!(reader.log_start().unwrap(), EVICTION.start);
+    }
 }
