@@ -10,8 +10,12 @@ mod rules;
 mod source;
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use source::Source;
+
+/// Most tests look at all of `src`, which takes seconds to parse.
+static SRC: LazyLock<Vec<Source>> = LazyLock::new(|| sources("src"));
 
 /// All Rust files of one of the project's folders, their paths relative to it.
 fn sources(folder: &str) -> Vec<Source> {
@@ -44,19 +48,19 @@ fn assert_none(violations: Vec<String>) {
 
 #[test]
 fn arrows_between_layers_point_down() {
-    assert_none(sources("src").iter().flat_map(rules::upward_imports).collect());
+    assert_none(SRC.iter().flat_map(rules::upward_imports).collect());
 }
 
 #[test]
 fn folders_import_only_those_below() {
-    let imports = imports::imports(&sources("src"));
+    let imports = imports::imports(&SRC);
     assert!(imports.len() > 300, "only {} modules were found", imports.len());
     assert_none(imports::upward(&imports));
 }
 
 #[test]
 fn there_is_no_import_cycle() {
-    assert_none(imports::cycles(&imports::imports(&sources("src"))));
+    assert_none(imports::cycles(&imports::imports(&SRC)));
 }
 
 #[test]
@@ -70,12 +74,12 @@ fn large_layers_have_few_loose_files() {
 
 #[test]
 fn only_fs_calls_the_file_system_in_the_log() {
-    assert_none(sources("src").iter().flat_map(rules::file_system_calls).collect());
+    assert_none(SRC.iter().flat_map(rules::file_system_calls).collect());
 }
 
 #[test]
 fn only_the_listed_files_are_unsafe() {
-    assert_none(sources("src").iter().flat_map(rules::unsafe_code).collect());
+    assert_none(SRC.iter().flat_map(rules::unsafe_code).collect());
 }
 
 #[test]
@@ -84,7 +88,7 @@ fn the_log_depends_on_little() {
     let dependencies = rules::dependencies(&manifest.expect("Cargo.toml"));
     assert!(dependencies.contains(&"crc_fast".to_owned()), "{dependencies:?}");
     let check = |source| rules::foreign_crates(source, &dependencies);
-    assert_none(sources("src").iter().flat_map(check).collect());
+    assert_none(SRC.iter().flat_map(check).collect());
 }
 
 #[test]
@@ -95,5 +99,5 @@ fn every_file_says_what_it_is() {
 
 #[test]
 fn a_line_binds_one_thing() {
-    assert_none(sources("src").iter().flat_map(rules::tuple_bindings).collect());
+    assert_none(SRC.iter().flat_map(rules::tuple_bindings).collect());
 }
