@@ -369,6 +369,7 @@ fn metadata_lists_as_many_replicas_as_were_asked_for_or_assigned() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topic_keeps_its_factor_when_the_cluster_grows() {
     let mut servers = block_on(Servers::with_kafka(2, &[]));
     let address = &servers.kafka[0].clone();

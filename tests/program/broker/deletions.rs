@@ -173,6 +173,7 @@ fn a_log_that_has_lost_its_end_hides_no_new_record() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn only_an_exact_start_ends_a_rollback_and_that_outlasts_its_topic() {
     let is_possible = |broker: &mut Broker| {
         broker.0.flags[0].retain(|flag| !flag.starts_with("--compatible-with"));

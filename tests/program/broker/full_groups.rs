@@ -15,6 +15,7 @@ fn try_join(consumer: &mut Consumer, n_bytes: usize) -> Result<(), i16> {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_full_group_rejects_only_newcomers() {
     let broker = Broker::start();
     let mut leader = Consumer::with_instance(broker.address(), "static");
@@ -56,6 +57,7 @@ fn a_rebalance_does_not_wait_for_a_rejected_newcomer_that_has_an_id() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_newcomer_that_the_catalog_has_no_room_for_disturbs_nobody() {
     const N_PARTITIONS: i32 = 100;
     let broker = Broker::start();

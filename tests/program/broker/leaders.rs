@@ -55,6 +55,7 @@ fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_leader_hands_over_and_names_its_successor_before_it_drains() {
     let (servers, old) = start_cluster(&["--grace=5m", "--body-timeout=5m"]);
     let mut upload = begin_upload(&servers.http[old]);

@@ -160,6 +160,7 @@ fn a_log_that_is_created_again_has_none_of_the_evicted_records() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_directory_keeps_its_evicted_records_as_a_cluster_node() {
     let mut server = Server::stopped_with_evicted();
     server.on_directory("cluster init --node-name a").success();

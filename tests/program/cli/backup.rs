@@ -188,6 +188,7 @@ fn damage_fails_the_backup_and_what_was_copied_is_usable() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_repair_of_the_source_does_not_make_it_another_log() {
     from_both(|source| {
         source.append("@default", 0..4);

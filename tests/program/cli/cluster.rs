@@ -168,6 +168,7 @@ fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn recover_finds_a_damaged_record_that_a_start_does_not_read() {
     let place = killed_with_three_segments();
     let path = place.log().join("20.store");

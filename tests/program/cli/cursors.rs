@@ -68,6 +68,7 @@ fn of_two_readers_only_one_advances_the_cursor() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_poison_record_is_named_and_skipped() {
     in_both_modes(|place, to| {
         place.run(&format!("logs create jobs{to}")).success();

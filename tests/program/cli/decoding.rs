@@ -299,6 +299,7 @@ fn registry() -> (SocketAddr, Receiver<String>) {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_registry_is_asked_in_the_topics_context_and_not_for_each_record() {
     in_both_modes(|place, to| {
         fill(place, to);

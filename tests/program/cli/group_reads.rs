@@ -40,6 +40,7 @@ fn next_line(child: &mut Child) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn only_what_was_printed_or_filtered_out_is_committed() {
     in_both_modes(|place, to| {
         let read = |flags: &str| place.run(&format!("{READ}{flags}{to}")).success();

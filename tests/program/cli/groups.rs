@@ -43,6 +43,7 @@ fn a_group_is_moved_to_a_word_an_offset_or_by_a_number() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_group_loses_only_the_topic_that_is_named() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

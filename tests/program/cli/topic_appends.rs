@@ -179,6 +179,7 @@ fn a_replay_warns_of_old_times_or_replaces_them() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topic_is_truncated_by_time_or_emptied_up_to_its_holds() {
     with_topic("--partitions 3", |topic| {
         let old = export(30);

@@ -40,6 +40,7 @@ fn a_hint_reads_the_topic_that_was_named() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_hint_appends_to_the_topic_that_was_named() {
     in_both_modes(|place, to| {
         place.run(&format!("topics create t --partitions 3{to}")).success();
@@ -51,6 +52,7 @@ fn a_hint_appends_to_the_topic_that_was_named() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_hint_manages_topics_and_groups() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));

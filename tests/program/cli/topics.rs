@@ -43,6 +43,7 @@ pub(crate) fn assert_notes(output: RunOutput, words: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topic_is_created_grown_and_deleted() {
     in_both_modes(|place, to| {
         let run = |words: &str| place.run(&format!("{words}{to}"));
@@ -304,6 +305,7 @@ fn partitions_are_merged_by_time() {
 
 /// Each partition takes several buffers, and some records exceed one.
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_long_merge_has_each_record_once_and_in_order() {
     in_both_modes(|place, to| {
         place.run(&format!("topics create t --partitions 2{to}")).success();
@@ -320,6 +322,7 @@ fn a_long_merge_has_each_record_once_and_in_order() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_tailing_reader_gets_new_partitions_and_ends_with_the_topic() {
     in_both_modes(|place, to| {
         fill(place, to);
@@ -358,6 +361,7 @@ fn a_tailing_reader_continues_after_a_restart() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_tailing_reader_ends_if_a_restored_partition_is_shorter_or_has_regrown() {
     for regrown in ["", "x\ny\n"] {
         let place = Place::new();

@@ -65,6 +65,7 @@ fn a_truncation_stops_at_an_open_transaction_and_says_so() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_repair_aborts_an_open_transaction_only_if_that_may_lose_records() {
     for (damaged, outcome, expected) in [
         ("plain", Ok(()), "committed\nopen\nbehind\n"),

@@ -132,6 +132,7 @@ async fn start_all(nodes: &Nodes) -> Vec<Result<Node, LogError>> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn an_initial_voter_without_its_disk_waits_until_the_others_have_opened_theirs() {
     let large_segments = |node| NodeConfig { log: LogConfig::default(), ..node };
     let mut nodes = Nodes::bootstrap_with(&["a", "b", "c"], large_segments).await;

@@ -67,6 +67,7 @@ async fn what_was_acknowledged_survives_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_leader_that_stops_transfers_leadership_and_no_append_fails() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
@@ -180,6 +181,7 @@ async fn a_node_whose_disk_is_full_does_not_keep_leading() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn damage_on_the_leader_costs_no_record_and_an_intact_node_takes_over() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;

@@ -133,6 +133,7 @@ fn roles(nodes: &Nodes, name: &str) -> Vec<bool> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_takes_a_vote_by_itself_and_is_not_ready_before() {
     let nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let [first, second] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));

@@ -36,6 +36,7 @@ async fn content(node: &Node) -> (Offset, Vec<String>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_node_that_is_left_becomes_a_cluster_without_the_others() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     nodes.append(0, &["before", "the loss"]).await;

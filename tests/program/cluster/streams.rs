@@ -31,6 +31,7 @@ fn n_in_order(values: &[Vec<u8>]) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
 async fn nothing_follows_a_batch_that_the_leader_rejects() {
     let mut servers = Servers::start_with(&["--max-record-bytes=1KiB"]).await;
     let leader = servers.leader().await;

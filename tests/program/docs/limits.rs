@@ -272,6 +272,7 @@ async fn of_a_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn of_a_batch_in_a_cluster() {
     // A debug build on a busy machine takes seconds for such a batch, which must not count as a stall.
     let timing = Timing { heartbeat: Duration::from_secs(2), election: Duration::from_secs(6) };

@@ -51,6 +51,7 @@ async fn a_reader_that_returns_gets_the_audit_lines_and_the_number_of_dropped_on
 }
 
 #[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_signal_stops_a_server_whose_reader_never_returns() {
     let dir = tempfile::tempdir().expect("a directory");
     let server = flooded(&dir).await;

@@ -91,6 +91,7 @@ fn a_password_works_in_the_file_of_kafkas_tools_and_in_that_of_kcat() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_client_certificate_works_and_a_java_key_store_is_named() {
     let source = Secured::start(&format!("{TLS} --tls-client-ca @/ca.pem"));
     let trust = "security.protocol=ssl\nssl.ca.location=@/ca.pem\n";
@@ -103,6 +104,7 @@ fn a_client_certificate_works_and_a_java_key_store_is_named() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_topic_that_an_acl_hides_is_not_pruned_and_one_that_it_denies_fails() {
     let mut source = Secured::start("--users-file @/users --acl-policy-file @/policy");
     let denied = source.moving.backup(&source.config(&password("bob", "right")));

@@ -63,6 +63,7 @@ fn line((offset, record): &(i64, Record)) -> String {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_server_on_the_copy_has_what_a_read_committed_consumer_saw_in_kafka() {
     for (topic, setting) in [
         ("transactions", ("cleanup.policy", "delete")),

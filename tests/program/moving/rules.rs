@@ -155,6 +155,7 @@ fn a_record_that_is_too_large_fails_its_topic_with_its_offset() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_backup_is_incomplete_until_a_discarded_partition_is_copied_again() {
     let moving = Move::start(&["--max-record-bytes", "8MiB"]);
     let settings = [

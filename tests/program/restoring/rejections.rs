@@ -30,6 +30,7 @@ fn a_source_has_to_be_whole_and_unused() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn records_beyond_a_retention_need_another_limit_or_consent() {
     let scene = Scene::standalone(&["--retain-age", "1d"]);
     scene.source.run("topics create old").success();

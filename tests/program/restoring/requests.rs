@@ -201,6 +201,7 @@ fn a_standalone_server_rejects_delayed_and_malformed_requests() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_leader_rejects_delayed_and_malformed_requests() {
     assert_only_timely_requests_count(&Scene::cluster());
 }

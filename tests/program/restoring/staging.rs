@@ -141,6 +141,7 @@ fn deleting_a_staged_topic_cancels_its_restore() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_command_sends_again_what_a_crashed_server_has_lost() {
     let mut scene = Scene::standalone(&[]);
     scene.source.run("topics create t").success();

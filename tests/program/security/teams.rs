@@ -74,6 +74,7 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
 }
 
 #[test]
+#[ignore = "slow; .ci/run runs it"]
 fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
     let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
     let dir = server.servers.log_dir(0).display().to_string();
