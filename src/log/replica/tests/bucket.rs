@@ -8,7 +8,7 @@ use super::memory_disk::MemoryDisk;
 use super::node;
 use crate::log::catalog::{BucketState, Eviction, ObjectId};
 use crate::log::member::Boundary;
-use crate::log::replica::{Checkpoint, Command, Round};
+use crate::log::replica::{Checkpoint, Command, Replica, Round};
 use crate::log::{Catalog, LogError, LogId, LogName, LogReader, Offset, PackOptions};
 
 const ROUND: &[u8] = include_bytes!("../../../../tests/data/round-with-bucket");
@@ -37,6 +37,17 @@ fn commands() -> Vec<(LogId, Command<'static>)> {
     commands.map(|command| (LogId::default(), command)).into()
 }
 
+fn node_after_eviction(disk: &MemoryDisk) -> Replica {
+    let mut history = History::empty();
+    history.push_unmodelled(vec![history::append(LogId::default(), 0, 3)]);
+    history.push_unmodelled(commands());
+    history.push_unmodelled(vec![(LogId::default(), Command::Trim(EVICTION.end))]);
+    let replica = node::create(disk);
+    (0..3).for_each(|_| node::receive(&replica, &history).unwrap());
+    node::apply_all(&replica).unwrap();
+    replica
+}
+
 #[test]
 fn a_round_with_a_bucket_is_written_and_read_as_ever() {
     let round = Round { id: 1, after: 0, commands: commands() };
@@ -58,14 +69,8 @@ fn a_checkpoint_with_a_bucket_is_written_and_read_as_ever() {
 
 #[test]
 fn a_node_gets_the_fields_from_its_wal_and_then_from_its_checkpoint() {
-    let mut history = History::empty();
-    history.push_unmodelled(vec![history::append(LogId::default(), 0, 3)]);
-    history.push_unmodelled(commands());
-    history.push_unmodelled(vec![(LogId::default(), Command::Trim(EVICTION.end))]);
     let disk = MemoryDisk::new(false);
-    let replica = node::create(&disk);
-    (0..3).for_each(|_| node::receive(&replica, &history).unwrap());
-    node::apply_all(&replica).unwrap();
+    let replica = node_after_eviction(&disk);
     let applied = replica.catalog();
     assert_eq!(
         (&applied.bucket, applied.eviction(&LogName::default())),
@@ -80,14 +85,8 @@ fn a_node_gets_the_fields_from_its_wal_and_then_from_its_checkpoint() {
 
 #[test]
 fn a_reader_of_the_directory_reports_evicted_records_that_a_pack_has_dropped() {
-    let mut history = History::empty();
-    history.push_unmodelled(vec![history::append(LogId::default(), 0, 3)]);
-    history.push_unmodelled(commands());
-    history.push_unmodelled(vec![(LogId::default(), Command::Trim(EVICTION.end))]);
     let disk = MemoryDisk::new(false);
-    let replica = node::create(&disk);
-    (0..3).for_each(|_| node::receive(&replica, &history).unwrap());
-    node::apply_all(&replica).unwrap();
+    let replica = node_after_eviction(&disk);
     let log = replica.log(LogId::default()).unwrap();
     replica.seal(&log).unwrap();
     let open_reader = || LogReader::open_on(Arc::new(disk.clone()), node::dir()).unwrap();
