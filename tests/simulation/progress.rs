@@ -5,6 +5,7 @@ use std::time::Duration;
 use proglog::service::CommitLog;
 
 use crate::cluster::Cluster;
+use crate::world::DISK_WAIT;
 
 /// How long a quorum may take to resume: a connection's timeouts, a leader's stepping down, and an election.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(45);
@@ -15,7 +16,14 @@ impl Cluster {
         let begun = self.elapsed();
         self.run_until_appended(5);
         let took = self.elapsed() - begun;
-        assert!(took < RESUME_TIMEOUT, "STANDSTILL: no appends for {took:?}");
+        // A leader with a slow disk keeps leading, and every append waits for that disk several times. Only the
+        // general time limit applies then.
+        let is_in_time = took < RESUME_TIMEOUT || self.has_slow_leader();
+        assert!(is_in_time, "STANDSTILL: five appends took {took:?}");
+    }
+
+    fn has_slow_leader(&self) -> bool {
+        self.leader().is_some_and(|name| self.world.state().hosts[name].disk_wait > DISK_WAIT)
     }
 
     /// Demands that appends continue, and that all nodes get them and are ready.
