@@ -13,13 +13,18 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(45);
 impl Cluster {
     /// Demands that more appends are acknowledged, whatever is wrong with a minority.
     pub(crate) fn demand_appends(&mut self) {
-        let begun = self.elapsed();
-        self.run_until_appended(5);
-        let took = self.elapsed() - begun;
-        // A leader with a slow disk keeps leading, and every append waits for that disk several times. Only the
-        // general time limit applies then.
-        let is_in_time = took < RESUME_TIMEOUT || self.has_slow_leader();
-        assert!(is_in_time, "STANDSTILL: five appends took {took:?}");
+        let enough = self.world.state().n_acknowledged + 5;
+        let mut took = Duration::ZERO;
+        while self.world.state().n_acknowledged < enough {
+            let (begun, had_slow_leader) = (self.elapsed(), self.has_slow_leader());
+            self.run_until_appended(1);
+            // A leader with a slow disk keeps leading, and every append waits for several of its disk operations. Only
+            // the general time limit applies then.
+            if !(had_slow_leader && self.has_slow_leader()) {
+                took += self.elapsed() - begun;
+            }
+        }
+        assert!(took < RESUME_TIMEOUT, "STANDSTILL: five appends took {took:?}");
     }
 
     fn has_slow_leader(&self) -> bool {
