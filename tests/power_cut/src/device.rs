@@ -20,8 +20,7 @@ impl From<CutOff> for Errno {
     }
 }
 
-/// The time after which a round counts as stuck. A backup begins again each time that compaction overtakes it, which can
-/// take a debug build more than a minute.
+/// The time after which a round counts as stuck. A round may have several backups, which are slow in a debug build.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The moment of the power cut.

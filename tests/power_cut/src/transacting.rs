@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
 
 use crate::device::{CutPlan, Device};
 use crate::disk::{Disk, Node, ROOT};
@@ -43,6 +45,10 @@ const POLICIES: [&str; 3] = ["never", "always", "interval:200ms"];
 
 /// A server that commits this often without a cut will never reach the moment.
 const MAX_COMMITS: u64 = 1000;
+
+/// The workload pauses after this many commits during one backup. The backup of a compacted log ends only once it has
+/// caught up with compaction, and a debug build on this disk can be slower than the workload.
+const MAX_COMMITS_PER_BACKUP: u64 = 50;
 
 /// One disk, with its server, its backups and its workload.
 struct Life {
@@ -162,7 +168,18 @@ impl Life {
 
     fn back_up(&mut self) -> Result<(), String> {
         let at_least = self.threads.workload.ledger().positions();
-        match self.source(&self.program.dir).back_up(&self.backup_dir())? {
+        let n_committed = || self.threads.workload.ledger().counts.n_committed;
+        let pause_at = n_committed() + MAX_COMMITS_PER_BACKUP;
+        let is_complete = thread::scope(|scope| {
+            let backup = scope.spawn(|| self.source(&self.program.dir).back_up(&self.backup_dir()));
+            while n_committed() < pause_at && !backup.is_finished() {
+                thread::sleep(Duration::from_millis(5));
+            }
+            // Every task of the workload needs the ledger, so holding its lock pauses them.
+            let _paused = self.threads.workload.ledger();
+            backup.join().expect("no panic")
+        });
+        match is_complete? {
             true => self.backed_up = Some(at_least),
             false => self.begin_new_backup(),
         }
