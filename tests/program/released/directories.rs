@@ -57,7 +57,7 @@ pub(super) fn verify(dir: &Path) -> Option<i32> {
     proglog(dir, "verify --all").output().expect("proglog runs").status.code()
 }
 
-fn until(what: &str, mut check: impl FnMut() -> Result<(), String>) {
+pub(super) fn until(what: &str, mut check: impl FnMut() -> Result<(), String>) {
     let begun = Instant::now();
     while let Err(found) = check() {
         assert!(begun.elapsed() < Duration::from_secs(60), "{what}: {found}");

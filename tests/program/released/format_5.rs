@@ -125,7 +125,7 @@ pub(super) fn assert_evicted_records_are_kept(version: &str, responses: &str) {
     let words = format!("serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0 --bucket {url}");
     let server = Serving::start(&mut command(dir.path(), &words));
     assert_responds_as_released(&server, responses);
-    if version == "0.1.4" {
+    if version >= "0.1.4" {
         // That directory was written with a bucket of another name.
         let mut confirm = Command::new(env!("CARGO_BIN_EXE_proglog"));
         run(confirm.args(["bucket", "confirm", "--server", &server.grpc.to_string()]));
