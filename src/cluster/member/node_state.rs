@@ -332,6 +332,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 9));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 10));
     }
 }

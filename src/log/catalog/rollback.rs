@@ -11,16 +11,17 @@ pub(crate) enum Release {
     V0_1_3,
     V0_1_4,
     V0_1_5,
+    V0_1_6,
 }
 
 impl Release {
-    pub(crate) const CURRENT: Release = Release::V0_1_5;
+    pub(crate) const CURRENT: Release = Release::V0_1_6;
 
     /// The release to which a rollback returns, unless `--compatible-with` names another one.
-    pub(crate) const PREVIOUS: Release = Release::V0_1_4;
+    pub(crate) const PREVIOUS: Release = Release::V0_1_5;
 
     /// The releases that `--compatible-with` accepts.
-    pub(crate) const OLDER: [Release; 2] = [Release::V0_1_3, Release::V0_1_4];
+    pub(crate) const OLDER: [Release; 3] = [Release::V0_1_3, Release::V0_1_4, Release::V0_1_5];
 
     /// The highest version of the peer protocol, which also says which versions of Kafka's APIs the release has.
     pub(crate) const fn protocol(self) -> u32 {
@@ -28,6 +29,7 @@ impl Release {
             Release::V0_1_3 => 7,
             Release::V0_1_4 => 8,
             Release::V0_1_5 => 9,
+            Release::V0_1_6 => 10,
         }
     }
 
@@ -36,6 +38,7 @@ impl Release {
             Release::V0_1_3 => "0.1.3",
             Release::V0_1_4 => "0.1.4",
             Release::V0_1_5 => "0.1.5",
+            Release::V0_1_6 => "0.1.6",
         }
     }
 }

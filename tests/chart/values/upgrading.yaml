@@ -1,1 +1,1 @@
-compatibleWith: "0.1.4"
+compatibleWith: "0.1.5"

@@ -19,14 +19,6 @@ fn ten_records() -> Vec<u8> {
     Batch::of(&Vec::from_iter((0..10).map(|_| Record::of(b"order")))).encode()
 }
 
-/// Makes the servers store counts, which version 0.1.4 can't read.
-fn compress_topic(servers: &Servers) {
-    block_on(servers.run(0, &format!("topics set {TOPIC} --compress"))).expect("set");
-    until("the rollback ends", || {
-        (rollback(servers, 0, "info")["possible"] == false).then_some(())
-    });
-}
-
 fn restart_without_flag(servers: &mut Servers, number: usize) {
     assert!(servers.end(number, Signal::TERM));
     servers.flags[number].retain(|flag| flag != FLAG);
@@ -35,7 +27,7 @@ fn restart_without_flag(servers: &mut Servers, number: usize) {
 }
 
 #[test]
-fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
+fn newer_features_are_off_until_the_flag_is_removed() {
     let mut broker = Broker::start_with(&[FLAG]);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(0));
@@ -43,35 +35,39 @@ fn a_rollback_ends_only_without_the_flag_and_is_announced_once() {
     assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
 
     restart_without_flag(&mut broker.0, 0);
+    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
     let status = rollback(&broker.0, 0, "info");
     assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
-    assert!(!broker.0.said(0).contains("rollback"));
-    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
-    assert_eq!(rollback(&broker.0, 0, "info")["possible"], true, "0.1.4 reads an exact start");
-    compress_topic(&broker.0);
-    until("the end is logged", || broker.0.said(0).contains("rollback").then_some(()));
-
-    restart_without_flag(&mut broker.0, 0);
-    assert_eq!(broker.connect().delete_records(TOPIC, 7), Ok(7));
     assert!(broker.0.end(0, Signal::TERM));
-    assert_eq!(broker.0.said(0).lines().filter(|line| line.contains("rollback")).count(), 1);
+    assert!(!broker.0.said(0).contains("rollback"), "0.1.5 reads an exact start");
     let dir = broker.0.log_dir(0).display().to_string();
     let info = block_on(proglog(&["--dir", &dir, "info"])).expect("printed");
-    assert!(info.contains("to 0.1.4 isn't possible") && info.contains("size limits"), "{info}");
+    assert!(info.contains("to 0.1.5 is possible"), "{info}");
 }
 
 #[test]
-fn an_end_just_before_a_stop_is_announced_and_so_is_a_flag_that_comes_too_late() {
+fn the_features_of_the_previous_release_stay_on_under_its_flag() {
+    let broker = Broker::start_with(&["--compatible-with=0.1.5"]);
+    assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
+    assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
+    let status = rollback(&broker.0, 0, "info");
+    assert_eq!(status["version"], "0.1.5");
+    assert!(status["possible"] == true && status["new_formats"] == false, "{status}");
+}
+
+#[test]
+fn a_flag_that_comes_too_late_is_announced() {
     let mut broker = Broker::start_with(&[]);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
-    compress_topic(&broker.0);
     assert!(broker.0.end(0, Signal::TERM));
-    assert!(broker.0.said(0).contains("from now on, a rollback"));
 
     broker.0.flags[0].push(FLAG.to_owned());
     broker.0.start_one(0);
     until("a warning", || broker.0.said(0).contains("despite --compatible-with").then_some(()));
+    block_on(broker.0.wait_for_status(0, "/readyz", 200));
+    let info = block_on(broker.0.run(0, "info")).expect("printed");
+    assert!(info.contains("to 0.1.3 isn't possible") && info.contains("DeleteRecords"), "{info}");
 }
 
 #[test]
@@ -97,15 +93,12 @@ fn one_node_with_the_flag_keeps_its_cluster_compatible() {
 
     restart_without_flag(&mut servers, 2);
     until("the start is exact", || (append_and_delete_at(&servers, 0, "a") == 5).then_some(()));
-    compress_topic(&servers);
-    for number in 0..3 {
-        until("the end is logged", || servers.said(number).contains("rollback").then_some(()));
-        assert_eq!(rollback(&servers, number, "cluster status")["possible"], false);
-    }
+    let status = rollback(&servers, 0, "cluster status");
+    assert!(status["possible"] == true && status["new_formats"] == true, "{status}");
 }
 
 #[test]
 fn an_older_release_is_rejected_with_those_that_can_be_named() {
     let checked = block_on(proglog(&["serve", "--check-config", "--compatible-with", "0.1.2"]));
-    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.3, 0.1.4")), "{checked:?}");
+    assert!(checked.as_ref().is_err_and(|error| error.contains("0.1.4, 0.1.5")), "{checked:?}");
 }

@@ -83,6 +83,7 @@ fn a_restore_ends_the_rollback_unless_the_server_stays_compatible() {
     scene.kill_and_restart();
     scene.restore("t").success();
     scene.run("topics delete t --yes").success();
+    scene.servers.flags[0].push("--compatible-with=0.1.4".to_owned());
     scene.kill_and_restart();
     assert!(scene.run("info").success().contains("`topics restore` has been used"));
 }

@@ -74,21 +74,6 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
 }
 
 #[test]
-#[ignore = "slow; .ci/run runs it"]
-fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
-    let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
-    let dir = server.servers.log_dir(0).display().to_string();
-    let info = || block_on(proglog(&["--dir", &dir, "--log", "t", "info"])).ok();
-    until("a topic", || run(&server, "root", "topics create t").ok());
-    assert!(until("the topic's own checkpoint", info).contains("was possible"));
-    until("the rollback ends", || {
-        run(&server, "root", "topics set t --compress").ok()?;
-        run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
-    });
-    until("another checkpoint", || info().filter(|said| said.contains("isn't possible")));
-}
-
-#[test]
 fn a_compatible_server_stores_a_cursor_as_the_previous_release_does() {
     let server = Guarded::start_by(POLICY, |flags| {
         block_on(Servers::standalone(&[flags, &["--compatible-with", "0.1.3"]].concat()))
