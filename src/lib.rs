@@ -44,6 +44,8 @@
 //! To append to the log of a server, start at [`client`]. [`server`] serves a log over HTTP and gRPC, and [`cluster`]
 //! replicates one with Raft. Kafka's protocol is served only by the program, with `proglog serve --kafka-addr`.
 
+// Clippy exceeds the default limit of 128 on this crate's deeply nested types.
+#![recursion_limit = "256"]
 // The default build still reports unused code.
 #![cfg_attr(
     not(feature = "program"),

@@ -38,8 +38,7 @@ pub(crate) async fn finish_changes(member: Member) {
 
 impl Member {
     /// Waits until a node has responded, and has everything that was committed before the call. A leadership transfer
-    /// needs this: openraft can't cancel one, and a target that declined would leave the cluster leaderless for
-    /// seconds.
+    /// needs this: if its target declines, the cluster accepts no appends until the next election.
     pub(crate) async fn wait_until_caught_up(&self, id: u64, name: &str) -> Changed {
         let begun = Instant::now();
         let end = self.consensus.committed_end();

@@ -159,7 +159,6 @@ impl NodeState {
             channels: Arc::clone(&self.channels),
             peer_table: Arc::clone(&self.peer_table),
             damage: Arc::new(Damage::new(self.vitals.scrub.clone())),
-            reads: Default::default(),
             quorum: Default::default(),
         };
         let replica = Arc::new(replica);

@@ -1,6 +1,7 @@
 //! The handle of a running Raft node: start, proposals, read index, log compaction, shutdown.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ClientWriteError, Fatal, RaftError};
+use openraft::errors::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
 use tokio::sync::{Mutex, watch};
@@ -17,7 +18,6 @@ use tokio::task::JoinHandle;
 
 use super::network::check_quorum::CheckQuorum;
 use super::network::links::Links;
-use super::network::pending_reads::PendingReads;
 use super::options::{Timing, options};
 use super::storage::log_store::LogStore;
 use super::storage::shared_log::{SharedLog, Visible};
@@ -53,7 +53,6 @@ pub(crate) struct Consensus {
     pub(crate) leader_timeout: Duration,
     thread: TaskThread,
     pub(crate) quorum: CheckQuorum,
-    reads: PendingReads,
     /// Held during a membership change.
     pub(crate) changing: Arc<Mutex<()>>,
     /// Held during a leadership transfer that this node has begun by itself.
@@ -73,7 +72,6 @@ impl Consensus {
         let store = LogStore::new(log.clone(), Some(links.clone()))?;
         let machine = StateMachine(log.clone());
         let peer_table = Arc::clone(&links.peer_table);
-        let reads = links.reads.clone();
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft spawns its tasks on the runtime that creates it.
@@ -89,7 +87,6 @@ impl Consensus {
             leader_timeout,
             thread,
             quorum,
-            reads,
             changing: Arc::default(),
             transferring: Arc::default(),
         };
@@ -189,7 +186,6 @@ impl Consensus {
         if let Some(index) = self.log.read_index_if_alone() {
             return Ok(index);
         }
-        let _pending = self.reads.begin();
         let asked = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
         asked.map(|read| read.read_log_id().index()).map_err(|_| ProposeError::NotLeader)
     }
@@ -232,6 +228,6 @@ impl Consensus {
     }
 }
 
-fn stopped(error: Fatal<Types>) -> io::Error {
+fn stopped(error: impl Display) -> io::Error {
     io::Error::other(cause_of(&error))
 }

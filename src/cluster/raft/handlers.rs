@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::{Stream, StreamExt};
+use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::mpsc;
 use tonic::Status;
 
@@ -44,7 +45,7 @@ impl Consensus {
         self.spawn(async move {
             let mut appended = pin!(raft.stream_append(requests));
             while let Some(response) = appended.next().await {
-                let response = response.map(|response| messages::from_appended(response.into()));
+                let response = response.map(messages::from_appended);
                 if sender.send(response.map_err(stopped)).await.is_err() {
                     return;
                 }
@@ -61,7 +62,8 @@ impl Consensus {
         request: peers::VoteRequest,
     ) -> Result<peers::VoteResponse, Status> {
         let is_pre_vote = request.is_pre_vote;
-        let request = messages::to_vote_request(request)?;
+        let own = self.raft.metrics().borrow_watched().vote;
+        let request = messages::to_vote_request(request, own)?;
         let voted = if is_pre_vote {
             self.raft.pre_vote(request).await
         } else {

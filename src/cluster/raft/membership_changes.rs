@@ -71,8 +71,8 @@ impl Consensus {
         Ok(lock)
     }
 
-    /// Waits until this leader has committed an entry of its term. Before that, another node may hold a membership
-    /// change that conflicts with a new one, and this version of openraft doesn't check for it.
+    /// Waits until this leader has committed an entry of its term. Before that, openraft rejects a membership change,
+    /// and the leader doesn't know yet which peers respond.
     async fn wait_for_first_commit(&self) -> Changed {
         let is_decided = |metrics: &RaftMetrics<Types>| {
             let term = metrics.cluster_committed.map(|id| id.leader_id.term);

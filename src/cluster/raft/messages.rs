@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
+    VoteResponse,
 };
 use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, VoteOf};
@@ -123,31 +124,33 @@ pub(crate) fn to_append(
     })
 }
 
-pub(crate) fn from_appended(
-    response: AppendEntriesResponse<Types>,
-) -> peers::AppendEntriesResponse {
+/// Leaves out the hint of a conflict, which the peer protocol doesn't carry. The leader searches without it.
+pub(crate) fn from_appended(result: AppendResult<Types>) -> peers::AppendEntriesResponse {
     use append_entries_response::Outcome;
-    let outcome = match response {
-        AppendEntriesResponse::Success => Some(Outcome::Appended(Done {})),
-        AppendEntriesResponse::PartialSuccess(last) => {
-            last.map(|last| Outcome::AppendedTo(from_id(last)))
-        }
-        AppendEntriesResponse::Conflict => Some(Outcome::Conflict(Done {})),
-        AppendEntriesResponse::HigherVote(vote) => Some(Outcome::HigherVote(from_vote(&vote))),
+    let outcome = match result {
+        Ok(_) => Outcome::Appended(Done {}),
+        Err(AppendError::Conflict { log_id: _, hint: _ }) => Outcome::Conflict(Done {}),
+        Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(from_vote(&vote)),
     };
-    peers::AppendEntriesResponse { outcome, incarnation: None }
+    peers::AppendEntriesResponse { outcome: Some(outcome), incarnation: None }
 }
 
+/// Converts the response to a request whose entries follow `previous` and end with `last`.
 pub(crate) fn to_appended(
     response: peers::AppendEntriesResponse,
-) -> Result<AppendEntriesResponse<Types>, Status> {
+    previous: Option<LogIdOf<Types>>,
+    last: Option<LogIdOf<Types>>,
+) -> Result<AppendResult<Types>, Status> {
     use append_entries_response::Outcome;
     Ok(match response.outcome {
-        Some(Outcome::Appended(Done {})) => AppendEntriesResponse::Success,
-        Some(Outcome::AppendedTo(last)) => AppendEntriesResponse::PartialSuccess(Some(to_id(last))),
-        None => AppendEntriesResponse::PartialSuccess(None),
-        Some(Outcome::Conflict(Done {})) => AppendEntriesResponse::Conflict,
-        Some(Outcome::HigherVote(vote)) => AppendEntriesResponse::HigherVote(to_vote(Some(vote))?),
+        Some(Outcome::Appended(Done {})) => Ok(last),
+        Some(Outcome::AppendedTo(matched)) => Ok(Some(to_id(matched))),
+        None => Ok(None),
+        Some(Outcome::Conflict(Done {})) => {
+            let log_id = previous.ok_or_else(|| missing("entry that could conflict"))?;
+            Err(AppendError::Conflict { log_id, hint: None })
+        }
+        Some(Outcome::HigherVote(vote)) => Err(AppendError::HigherVote(to_vote(Some(vote))?)),
     })
 }
 
@@ -160,14 +163,22 @@ pub(crate) fn from_vote_request(
         route: Some(route),
         vote: Some(from_vote(&request.vote)),
         last: request.last_log_id.map(from_id),
-        is_leadership_transfer: request.leadership_transfer,
+        is_leadership_transfer: request.leadership_transfer_from.is_some(),
         is_pre_vote,
     }
 }
 
-pub(crate) fn to_vote_request(request: peers::VoteRequest) -> Result<VoteRequest<Types>, Status> {
-    let mut vote = VoteRequest::new(to_vote(request.vote)?, request.last.map(to_id));
-    vote.leadership_transfer = request.is_leadership_transfer;
+/// `own` is this node's vote. The message doesn't name the leader that has asked for a leadership transfer, but that is
+/// always the leader of the term before the candidate's. A delayed request thus can't depose a later leader.
+pub(crate) fn to_vote_request(
+    request: peers::VoteRequest,
+    own: VoteOf<Types>,
+) -> Result<VoteRequest<Types>, Status> {
+    let mut vote = VoteRequest::<Types>::new(to_vote(request.vote)?, request.last.map(to_id));
+    let is_next_term = vote.vote.leader_id.term.checked_sub(1) == Some(own.leader_id.term);
+    if request.is_leadership_transfer && own.committed && is_next_term {
+        vote.leadership_transfer_from = Some(own);
+    }
     Ok(vote)
 }
 
@@ -241,4 +252,17 @@ pub(crate) fn to_transfer(
         request.successor,
         request.last.map(to_id),
     ))
+}
+
+#[test]
+fn a_transfer_overrides_only_the_lease_of_the_leader_that_has_asked_for_it() {
+    let is_authorized = |own, is_leadership_transfer| {
+        let vote = Some(peers::RaftVote { term: 8, id: 2, committed: false });
+        let request = peers::VoteRequest { vote, is_leadership_transfer, ..Default::default() };
+        to_vote_request(request, own).expect("a request").leadership_transfer_from == Some(own)
+    };
+    let leader_of = |term| openraft::Vote::new_committed(term, 1);
+    assert!(is_authorized(leader_of(7), true));
+    assert!(!is_authorized(leader_of(7), false));
+    assert!(!is_authorized(leader_of(8), true));
 }

@@ -42,7 +42,7 @@ pub(crate) fn options(timing: Timing) -> Config {
         max_in_snapshot_log_to_keep: u64::MAX,
         // The reader bounds a message in bytes.
         max_payload_entries: 65_536,
-        backoff: "20ms 50ms 100ms ...200ms".to_owned(),
+        backoff: Some("20ms 50ms 100ms ...200ms".to_owned()),
         ..Config::default()
     }
 }

@@ -56,8 +56,10 @@ impl RaftStatus {
 
 /// Notifies when the Raft status may have changed. Keep one for a whole loop: a new one fires at once.
 pub(crate) struct Changes {
-    /// The part of the metrics that rarely changes.
+    /// The part of the metrics that rarely changes, apart from the time of the leader's last message.
     server: WatchReceiverOf<Types, RaftServerMetrics<Types>>,
+    /// What `server` had at the last notification, without that time.
+    announced: Option<RaftServerMetrics<Types>>,
     /// The metrics that the status is read from. openraft publishes them after `server`.
     all: WatchReceiverOf<Types, RaftMetrics<Types>>,
 }
@@ -65,11 +67,19 @@ pub(crate) struct Changes {
 impl Changes {
     /// Returns once the status shows the next change.
     pub(crate) async fn next(&mut self) {
-        // The sender is gone once openraft has stopped, and then nothing changes any more.
-        if self.server.changed().await.is_err() {
-            std::future::pending::<()>().await;
+        while self.announced.as_ref() == Some(&self.current()) {
+            // The sender is gone once openraft has stopped, and then nothing changes any more.
+            if self.server.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
         }
+        let current = self.current();
         while !self.is_published() && self.all.changed().await.is_ok() {}
+        self.announced = Some(current);
+    }
+
+    fn current(&self) -> RaftServerMetrics<Types> {
+        RaftServerMetrics { last_leader_contact: None, ..self.server.borrow_watched().clone() }
     }
 
     fn is_published(&self) -> bool {
@@ -232,7 +242,7 @@ impl Consensus {
     }
 
     pub(crate) fn changes(&self) -> Changes {
-        Changes { server: self.raft.server_metrics(), all: self.raft.metrics() }
+        Changes { server: self.raft.server_metrics(), announced: None, all: self.raft.metrics() }
     }
 }
 
@@ -254,11 +264,20 @@ mod tests {
             vote: elected.vote,
             state: elected.state,
             current_leader: None,
+            last_leader_contact: None,
             membership_config: elected.membership_config.clone(),
             committed_membership_config: elected.committed_membership_config.clone(),
         });
-        let mut changes = Changes { server, all };
+        let mut changes = Changes { server, announced: None, all };
+        changes.next().await;
         let mut next = pin!(changes.next());
+
+        let contact = Some(Types::now().into());
+        server_sender.send_if_modified(|server| {
+            server.last_leader_contact = contact;
+            true
+        });
+        assert!((&mut next).now_or_never().is_none(), "a heartbeat changes no status");
 
         server_sender.send_if_modified(|server| server.current_leader.replace(2).is_none());
         assert!((&mut next).now_or_never().is_none(), "the status has no leader yet");

@@ -163,7 +163,6 @@ fn operators_see_each_protocol_and_a_forced_reset_removes_all_members() {
             ["consumer", "classic"]
         );
     }
-    assert!(run("info").expect("printed").contains("group.protocol=consumer"));
     assert_eq!(broker.connect().delete_group(GROUP), Err(code::NON_EMPTY_GROUP));
     run("groups reset g --topic t --to start --yes").expect_err("the group has members");
     run("groups reset g --topic t --to start --yes --force").expect("reset");

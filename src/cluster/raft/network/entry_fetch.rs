@@ -1,7 +1,7 @@
 //! Fetches entries from peers when this node's copy is damaged.
 //!
-//! A leader reads old entries for followers that lag. openraft stops if such a read fails, so the read waits until a
-//! peer has supplied a copy. Entries that are committed, or have the same index and term, are identical on all nodes.
+//! A leader reads old entries for followers that lag. openraft stops if such a read fails, so the read asks the peers
+//! for a copy. Entries that are committed, or have the same index and term, are identical on all nodes.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,22 +21,24 @@ use crate::wire::peers::EntriesRequest;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 impl Links {
-    /// Returns a non-empty prefix of the range. Retries until a peer has it. `term` is the first entry's term.
+    /// Returns a prefix of the range. `term` is the first entry's term.
+    ///
+    /// The prefix is empty if no peer has the entry. openraft then sends a heartbeat, and reads again. The read must not
+    /// wait for a copy: openraft holds back a purge, and all its later commands, until the read has ended.
     pub(crate) async fn fetch_entries(
         &self,
         range: Range<u64>,
         term: Option<u64>,
     ) -> Vec<EntryOf<Types>> {
-        loop {
-            for id in self.peer_table.ids() {
-                match self.fetch_entries_from(id, &range, term).await {
-                    Ok(entries) if !entries.is_empty() => return entries,
-                    Ok(_) => {}
-                    Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
-                }
+        for id in self.peer_table.ids() {
+            match self.fetch_entries_from(id, &range, term).await {
+                Ok(entries) if !entries.is_empty() => return entries,
+                Ok(_) => {}
+                Err(error) => tracing::debug!(%error, "no copy of entry {}", range.start),
             }
-            sleep(RETRY_PAUSE).await;
         }
+        sleep(RETRY_PAUSE).await;
+        Vec::new()
     }
 
     async fn fetch_entries_from(

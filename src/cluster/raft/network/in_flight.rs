@@ -100,12 +100,6 @@ impl InFlightRequests {
         Some(sent)
     }
 
-    /// Whether the next request also ends with this entry. openraft would then count the earlier response for both, and
-    /// so confirm leadership as of the later request. No read index may rely on that.
-    pub(crate) fn ends_with(&self, last: Option<LogIdOf<Types>>) -> bool {
-        self.messages.front().is_some_and(|next| next.last == last)
-    }
-
     /// How long a response has been outstanding.
     pub(crate) fn silence(&self) -> Duration {
         if self.is_empty() { Duration::ZERO } else { self.since.elapsed() }
@@ -127,20 +121,6 @@ mod tests {
             committed: Some(3),
             n_bytes,
         }
-    }
-
-    #[test]
-    fn a_response_does_not_count_for_a_later_message_with_the_same_end() {
-        let mut in_flight = InFlightRequests::new();
-        // The second one only carries the commit index.
-        for indexes in [(1, 5), (5, 5), (5, 6)] {
-            in_flight.add(sent(indexes, 0));
-        }
-        let mut is_covered = || {
-            let last = in_flight.take().expect("a message").last;
-            in_flight.ends_with(last)
-        };
-        assert_eq!([is_covered(), is_covered(), is_covered()], [true, false, false]);
     }
 
     #[test]

@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use openraft::errors::{RPCError, Unreachable};
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesResponse, VoteRequest, VoteResponse};
+use openraft::raft::{AppendError, AppendResult, VoteRequest, VoteResponse};
 use tokio::time::timeout;
 use tonic::{Response, Status};
 
 use super::check_quorum::CheckQuorum;
 use super::in_flight::SentRange;
-use super::pending_reads::PendingReads;
 use crate::cluster::peers::channels::{Channels, Lane};
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
@@ -37,7 +36,6 @@ pub(crate) struct Links {
     pub(crate) channels: Arc<Channels>,
     pub(crate) peer_table: Arc<PeerTable>,
     pub(crate) damage: Arc<Damage>,
-    pub(crate) reads: PendingReads,
     pub(crate) quorum: CheckQuorum,
 }
 
@@ -90,11 +88,6 @@ impl Link {
         self.links.to(self.to, &self.peer, lane).map_err(unreachable)
     }
 
-    /// Whether a read index request waits for a quorum.
-    pub(crate) fn is_read_pending(&self) -> bool {
-        !self.links.reads.is_empty()
-    }
-
     /// The route of a Raft call. Older nodes reject it, so this node leads only with a quorum of upgraded ones.
     pub(crate) fn route(&self) -> Route {
         Route { lowest_protocol: WAL_PROTOCOL, ..self.links.route(self.to) }
@@ -119,13 +112,14 @@ impl Link {
         &self,
         response: peers::AppendEntriesResponse,
         sent: &SentRange,
-    ) -> Result<AppendEntriesResponse<Types>, Unreachable<Types>> {
+    ) -> Result<AppendResult<Types>, Unreachable<Types>> {
         self.check_incarnation(response.incarnation)?;
-        let response = messages::to_appended(response).map_err(unreachable)?;
+        let response =
+            messages::to_appended(response, sent.previous, sent.last).map_err(unreachable)?;
         let peer_table = &self.links.peer_table;
         peer_table.note_response(self.to);
-        match (&response, sent.previous) {
-            (AppendEntriesResponse::Success, _) => {
+        match &response {
+            Ok(last) if *last == sent.last => {
                 peer_table.note_matched(
                     self.to,
                     sent.term,
@@ -133,7 +127,7 @@ impl Link {
                 );
                 peer_table.acknowledge(self.to, sent.committed().map_or(0, |index| index + 1));
             }
-            (AppendEntriesResponse::Conflict, Some(previous))
+            Err(AppendError::Conflict { log_id: previous, .. })
                 if peer_table.note_missing(self.to, sent.term, previous.index) =>
             {
                 return Err(Unreachable::from_string("it has lost entries"));

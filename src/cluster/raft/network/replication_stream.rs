@@ -5,7 +5,7 @@ use std::task::Poll;
 
 use futures_util::{Stream, StreamExt, stream};
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::mpsc;
 use tokio::time::{Duration, Interval, MissedTickBehavior, interval};
 use tonic::{Status, Streaming};
@@ -78,20 +78,14 @@ where
     }
 
     /// The next response. Meanwhile further requests are sent. `None` once all have a response and no more will come.
-    pub(crate) async fn next(
-        &mut self,
-    ) -> Option<Result<StreamAppendResult<Types>, RPCError<Types>>> {
+    pub(crate) async fn next(&mut self) -> Option<Result<AppendResult<Types>, RPCError<Types>>> {
         while !self.is_complete || !self.in_flight.is_empty() {
             let sends_more = !self.is_complete && self.in_flight.has_capacity();
             tokio::select! {
                 biased;
                 response = self.responses.message() => match response {
                     Ok(Some(response)) if is_keepalive(&response) => self.in_flight.note_keepalive(),
-                    response => match self.take(response) {
-                        Ok(Ok(last))
-                            if self.in_flight.ends_with(last) && self.link.is_read_pending() => {}
-                        taken => return Some(taken),
-                    },
+                    response => return Some(self.take(response)),
                 },
                 request = self.requests.next(), if sends_more => match request {
                     Some(request) => if let Err(status) = self.send(request).await {
@@ -124,12 +118,11 @@ where
     fn take(
         &mut self,
         response: Result<Option<peers::AppendEntriesResponse>, Status>,
-    ) -> Result<StreamAppendResult<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let ended = || Status::unavailable("the call for entries has ended");
         let response =
             response.and_then(|response| response.ok_or_else(ended)).map_err(unreachable)?;
         let sent = self.in_flight.take().ok_or_else(|| unreachable(ended()))?;
-        let response = self.link.appended(response, &sent)?;
-        Ok(response.into_stream_result(sent.previous, sent.last))
+        Ok(self.link.appended(response, &sent)?)
     }
 }

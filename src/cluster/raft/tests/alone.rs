@@ -39,7 +39,6 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
         channels: Arc::new(Channels::new(None, thread.runtime().clone())),
         peer_table: Arc::default(),
         damage: Arc::default(),
-        reads: Default::default(),
         quorum: Default::default(),
     };
     let log = Arc::new(log.expect("a new member"));
@@ -196,14 +195,15 @@ async fn a_sole_member_that_another_node_deposes_keeps_what_it_has_written() {
     let dir = tempfile::tempdir().expect("a directory");
     let consensus = bootstrap_on(Arc::new(OsFileSystem), &dir.path().join("log")).await;
     append(&consensus, 0..20).await;
+    let term = consensus.status().term + 1;
     let request = VoteRequest {
-        vote: Some(RaftVote { term: 99, id: 9, committed: false }),
-        last: Some(EntryId { term: 98, index: 1000 }),
+        vote: Some(RaftVote { term, id: 9, committed: false }),
+        last: Some(EntryId { term: term - 1, index: 1000 }),
         is_leadership_transfer: true,
         ..VoteRequest::default()
     };
-    consensus.vote(request).await.expect("a response");
-    let leads = || consensus.status().term > 99 && consensus.leader() == Some(7);
+    assert!(consensus.vote(request).await.expect("a response").granted);
+    let leads = || consensus.status().term > term && consensus.leader() == Some(7);
     until("it leads again", || leads().then_some(())).await;
     append(&consensus, 20..40).await;
     assert_eq!(consensus.status().failure, None);

@@ -42,7 +42,7 @@ pub(super) fn config() -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         // Only what is asked for is purged.
         max_in_snapshot_log_to_keep: u64::MAX,
-        backoff: "20ms 50ms ...200ms".to_owned(),
+        backoff: Some("20ms 50ms ...200ms".to_owned()),
         ..Config::default()
     }
 }

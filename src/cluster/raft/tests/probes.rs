@@ -216,8 +216,8 @@ async fn no_entry_is_acknowledged_by_the_next_leaders_vote() {
     tokio::time::timeout(a_while, &mut voted).await.expect_err("nor is the vote");
 
     cluster.device(follower).resume();
-    written.await.expect("a response").expect("the entry is written");
-    voted.await.expect("a response").expect("the vote is saved");
+    written.await.expect("a response").expect("Raft runs").expect("the entry is written");
+    voted.await.expect("a response").expect("Raft runs").expect("the vote is saved");
     cluster.cut_power(follower, |_| 0).await;
     cluster.start(follower).await;
     assert_eq!(cluster.log(follower).last(), Some(EntryId { index, ..before }));

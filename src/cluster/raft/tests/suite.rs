@@ -204,6 +204,7 @@ mod possible {
         get_initial_state_membership_from_sm_inlog_is_smaller
         get_initial_state_membership_from_log_insm_is_smaller
         get_initial_state_re_apply_committed
+        get_initial_state_log_ids
         save_vote
         get_log_entries
         limited_get_log_entries
@@ -251,7 +252,5 @@ mod impossible {
         get_initial_state_last_log_gt_sm
         get_initial_state_inverted_log_order
         get_initial_state_conflict_at_same_index
-        // An entry was purged, and never applied.
-        get_initial_state_log_ids
     }
 }
