@@ -15,9 +15,9 @@ COPY deploy/licenses deploy/ca-certificates deploy/
 # The C library is linked statically. Packed relocations save a megabyte.
 # Whoever runs the program can write to /data.
 RUN sed -i '/^resolver = /d' Cargo.toml \
-    && cargo rustc --release --locked --bin proglog -- \
+    && cargo rustc --profile dist --locked --bin proglog -- \
         -C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs \
-    && install -D target/release/proglog /image/proglog \
+    && install -D target/dist/proglog /image/proglog \
     && deploy/licenses /image/licenses \
     && deploy/ca-certificates /image \
     && install -d -m 0777 /image/data
