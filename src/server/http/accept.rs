@@ -1,5 +1,7 @@
 //! Content negotiation: chooses the media type of a response by the `Accept` header.
 
+use std::cmp::Reverse;
+
 use hyper::HeaderMap;
 use hyper::header::ACCEPT;
 
@@ -14,7 +16,8 @@ pub(super) const HTML: &str = "text/html";
 /// The formats of a list of records.
 pub(super) const LISTS: &[&str] = &[NDJSON, JSON, EVENTS];
 
-/// Chooses the type that the client prefers: the first of equals, and the first of all without a header.
+/// Chooses the type that the client prefers. At equal quality, a type that it names beats one that only a wildcard
+/// covers. The first of equals wins, and so does the first of all without a header.
 pub(super) fn choose(
     headers: &HeaderMap,
     offered: &'static [&'static str],
@@ -22,14 +25,12 @@ pub(super) fn choose(
     let ranges: Vec<Range<'_>> = ranges(headers).collect();
     let is_silent =
         headers.get_all(ACCEPT).iter().all(|field| field.as_bytes().trim_ascii().is_empty());
-    let mut best = (0, None);
-    for &media_type in offered {
-        let quality = if is_silent { 1000 } else { quality(media_type, &ranges) };
-        if quality > best.0 {
-            best = (quality, Some(media_type));
-        }
-    }
-    best.1.ok_or(RequestError::NotAcceptable { offered })
+    let ranked = offered.iter().filter_map(|&media_type| {
+        let rank = if is_silent { Rank::default() } else { rank(media_type, &ranges)? };
+        Some((media_type, rank))
+    });
+    let best = ranked.min_by_key(|(_, rank)| Reverse(*rank));
+    best.map(|(media_type, _)| media_type).ok_or(RequestError::NotAcceptable { offered })
 }
 
 /// Whether the client is a browser that shows the response to a person: its header names web pages. So does the default
@@ -81,10 +82,18 @@ impl<'a> Range<'a> {
     }
 }
 
-/// The quality of a type, from the range that matches it most closely.
-fn quality(media_type: &str, ranges: &[Range<'_>]) -> u32 {
+/// How much a client wants a type. The quality counts first.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    quality: u32,
+    closeness: u32,
+}
+
+/// The rank of a type, from the range that matches it most closely. `None` if the client doesn't take the type.
+fn rank(media_type: &str, ranges: &[Range<'_>]) -> Option<Rank> {
     let fitting = ranges.iter().map(|range| (range.closeness(media_type), range.quality));
-    fitting.filter(|(closeness, _)| *closeness > 0).max().map_or(0, |(_, quality)| quality)
+    let (closeness, quality) = fitting.max()?;
+    (closeness > 0 && quality > 0).then_some(Rank { quality, closeness })
 }
 
 #[cfg(test)]
@@ -114,7 +123,11 @@ mod tests {
             (&["text/html", "*/*;q=0.1"], NDJSON),
             (&["application/*, application/x-ndjson;q=0"], JSON),
             (&["application/json;q=0.5, text/event-stream;Q=0.7"], EVENTS),
-            (&["application/json;q=1, */*;q=1"], NDJSON),
+            (&["application/json, text/plain, */*"], JSON),
+            (&["*/*, text/event-stream"], EVENTS),
+            (&["application/*, application/json"], JSON),
+            (&["application/json;q=0.9, */*"], NDJSON),
+            (&["application/json, application/x-ndjson"], NDJSON),
         ] {
             assert_eq!(chosen(accept), Some(expected), "{accept:?}");
         }
