@@ -200,7 +200,7 @@ async fn serve(
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
         notifier.status(&addresses);
         notifier.ready();
-        addresses.announce(context, out).await?;
+        addresses.announce(context, out).await;
         if let Some(embedding) = embedding {
             (embedding.on_ready)(addresses.for_clients());
         }

@@ -279,3 +279,21 @@ fn a_benchmark_that_is_stopped_leaves_nothing_behind() {
     assert_eq!(wait(&mut child).code(), Some(130));
     assert_eq!(n_entries(), 0);
 }
+
+#[test]
+fn a_server_serves_although_its_output_is_on_a_full_disk() {
+    let place = Place::new();
+    place.run_with("append", b"kept\n").success();
+    let full = std::fs::File::options().write(true).open("/dev/full").expect("a device");
+    let words = "serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0".split(' ');
+    let mut server = place.command(words).stdout(full).spawn().expect("proglog starts");
+    let mut log =
+        BufReader::new(server.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+    let warning = log.find(|line| line.contains("can't write to standard output"));
+    let warning = warning.expect("a warning");
+    let address = warning.split_once("grpc on ").and_then(|(_, rest)| rest.split(' ').next());
+    let read = place.run(&format!("read --server {}", address.expect(&warning)));
+    signal(&server, Signal::TERM);
+    assert_eq!(wait(&mut server).code(), Some(0));
+    assert_eq!(read.success(), "kept\n");
+}

@@ -63,8 +63,9 @@ impl BoundAddresses {
         }
     }
 
-    /// Prints that the server is ready, and its addresses. It doesn't matter if standard output was closed.
-    pub(super) async fn announce(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
+    /// Prints that the server is ready, and its addresses. Clients don't depend on that line, so the server goes on if
+    /// standard output is closed, or is a file on a full disk.
+    pub(super) async fn announce(&self, context: &Context, out: &mut impl Write) {
         // Whoever has read this line also finds the warnings of the start.
         let _ = spawn_blocking(flush_stderr).await;
         // A write that blocks would keep a signal from stopping the server.
@@ -91,9 +92,10 @@ impl BoundAddresses {
         } else {
             writeln!(out, "serving {dir}: {self}").and_then(|()| out.flush())
         };
-        match printed {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-            printed => printed,
+        if let Err(error) = printed
+            && error.kind() != io::ErrorKind::BrokenPipe
+        {
+            tracing::warn!(%error, "can't write to standard output; serving {dir}: {self}");
         }
     }
 }
