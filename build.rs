@@ -71,6 +71,7 @@ const ADDED_FIELDS: &[(&str, &str)] = &[
     ("GetLogResponse", "log_id"),
     ("ConsumeBatchRequest", "filter"),
     ("ConsumeBatchResponse", "next_offset"),
+    ("Filter", "inverted_grep"),
 ];
 
 /// The messages that contain one of those, so that `wire::extended` needs its own version of them, too.

@@ -262,8 +262,10 @@ impl Records {
         let after_missing = missing.last().map(|missing| missing.offsets.end);
         let next = after_records.max(after_missing).max(message.next_offset.map(Offset));
         self.position = self.position.max(next.unwrap_or_default());
-        // A server of 0.1.0 has ignored the filter.
-        if let (Some(filter), None) = (&self.filter, message.next_offset) {
+        // A server of 0.1.0 has ignored the filter, and one before 0.1.6 its inverted pattern.
+        if let Some(filter) = &self.filter
+            && (message.next_offset.is_none() || filter.inverted_grep.is_some())
+        {
             records.retain(|record| filter.matches(&record.borrowed()));
         }
         Ok(Chunk { records, missing, next: self.position })
@@ -276,10 +278,13 @@ fn request(
     filter: Option<&RecordFilter>,
 ) -> extended::ConsumeBatchRequest {
     let header = |Header { name, value }| extended::Header { name, value: value.into() };
-    let filter = filter.cloned().map(|RecordFilter { key, headers, grep }| extended::Filter {
-        key: key.map(Into::into),
-        headers: headers.into_iter().map(header).collect(),
-        grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+    let filter = filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep }| {
+        extended::Filter {
+            key: key.map(Into::into),
+            headers: headers.into_iter().map(header).collect(),
+            grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+            inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
+        }
     });
     extended::ConsumeBatchRequest {
         filter,
@@ -289,5 +294,39 @@ fn request(
         max_records: options.max_records,
         max_bytes: options.max_bytes,
         skip_corrupt: options.skip_corrupt,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::ClientConfig;
+
+    #[tokio::test]
+    async fn an_inverted_pattern_holds_although_an_older_server_ignores_it() {
+        let filter = RecordFilter::default().inverted_grep("DEBUG").expect("a pattern");
+        let options = RecordsOptions::default();
+        let sent = request(Offset(0), &options, Some(&filter)).filter.expect("a filter");
+        assert_eq!(sent.grep, "", "an older server would send only the matches");
+        assert_eq!(sent.inverted_grep.as_deref(), Some("DEBUG"));
+
+        let record = |offset, value: &'static str| extended::Record {
+            offset,
+            value: value.into(),
+            ..Default::default()
+        };
+        let unfiltered = extended::ConsumeBatchResponse {
+            records: vec![record(0, "ERROR"), record(1, "DEBUG")],
+            missing: Vec::new(),
+            next_offset: Some(2),
+        };
+        // The client needs an address, although it sends no request.
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        let client = Client::lazy(&address, ClientConfig::default()).expect("an address");
+        let mut records = client.records(Offset(0), options).matching(filter);
+        let chunk = records.chunk(unfiltered).expect("in order");
+        assert_eq!(Vec::from_iter(chunk.records.iter().map(|record| record.offset)), [Offset(0)]);
+        assert_eq!(chunk.next, Offset(2));
     }
 }

@@ -39,20 +39,23 @@ impl<'a> DecodedRecord<'a> {
         }
     }
 
-    /// A pattern has to match the value as it is shown, or with Protobuf's defaults. A key may be given in any form.
+    /// A pattern has to match the value as it is shown, or with Protobuf's defaults; an inverted one must match
+    /// neither. A key may be given in any form.
     pub(crate) fn matches(&self, filter: &RecordFilter) -> bool {
         let key = match filter.key.as_deref() {
             Some(wanted) if self.decoded.has_key(wanted) => Some(wanted),
             _ => self.stored.key,
         };
         let matches = |value| filter.matches(&RecordRef { key, value, ..self.stored });
-        matches(self.shown().value) || self.decoded.value.json_with_defaults().is_some_and(matches)
+        let forms = [Some(self.shown().value), self.decoded.value.json_with_defaults()];
+        let mut forms = forms.into_iter().flatten();
+        forms.clone().any(matches) && !forms.any(|value| filter.excludes(value))
     }
 
     /// Whether a filter sees bytes where it should have seen JSON, so that it may miss this record.
     pub(crate) fn is_undecoded_for(&self, filter: &RecordFilter) -> bool {
         let lacks_key = filter.key.is_some() && self.decoded.key.error().is_some();
-        let lacks_value = filter.grep.is_some() && self.decoded.value.error().is_some();
+        let lacks_value = filter.has_pattern() && self.decoded.value.error().is_some();
         (lacks_key || lacks_value) && filter.matches_headers(&self.stored)
     }
 

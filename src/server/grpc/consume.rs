@@ -141,13 +141,18 @@ pub(super) async fn in_batches(
 pub(super) fn filter_of(
     request: &extended::ConsumeBatchRequest,
 ) -> Result<Option<RecordFilter>, Status> {
-    let Some(extended::Filter { key, headers, grep }) = &request.filter else { return Ok(None) };
+    let Some(extended::Filter { key, headers, grep, inverted_grep }) = &request.filter else {
+        return Ok(None);
+    };
     let mut filter = RecordFilter { key: key.as_deref().map(Vec::from), ..RecordFilter::default() };
     filter =
         headers.iter().fold(filter, |filter, header| filter.header(&header.name, &*header.value));
     filter.check_size().map_err(bad_filter)?;
     if !grep.is_empty() {
         filter = filter.grep(grep).map_err(|error| bad_filter(&error.to_string()))?;
+    }
+    if let Some(pattern) = inverted_grep {
+        filter = filter.inverted_grep(pattern).map_err(|error| bad_filter(&error.to_string()))?;
     }
     Ok(filter.if_any())
 }

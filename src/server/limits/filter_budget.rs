@@ -30,9 +30,10 @@ impl FilterBudget {
 
 fn memory_bytes(filter: &RecordFilter) -> usize {
     let headers = filter.headers.iter().map(|header| header.name.len() + header.value.len());
+    let patterns = filter.grep.iter().chain(&filter.inverted_grep);
     filter.key.as_ref().map_or(0, Vec::len)
         + headers.sum::<usize>()
-        + filter.grep.as_ref().map_or(0, |pattern| pattern.compiled_bytes)
+        + patterns.map(|pattern| pattern.compiled_bytes).sum::<usize>()
 }
 
 #[cfg(test)]
@@ -45,7 +46,8 @@ mod tests {
         let grep = |pattern| RecordFilter::default().grep(pattern).expect("a pattern");
         let long_key = RecordFilter::default().key(vec![0; 1 << 20]);
         let long_header = RecordFilter::default().header("name", vec![0; 1 << 20]);
-        for filter in [long_key, long_header, grep(r"\w{10}")] {
+        let inverted = RecordFilter::default().inverted_grep(r"\w{10}").expect("a pattern");
+        for filter in [long_key, long_header, grep(r"\w{10}"), inverted] {
             let held = Vec::from_iter((0..9).map_while(|_| budget.reserve(Some(&filter)).ok()));
             assert!((2..9).contains(&held.len()), "{}", held.len());
             let plain = budget.reserve(Some(&grep("refund [0-9]+"))).expect("it is small");

@@ -356,3 +356,20 @@ fn a_registry_that_hangs_up_is_an_error_and_moves_no_cursor() {
     }
     assert_eq!(place.run("read --log orders --cursor c --decode -n 1").success(), "{\"id\":1}\n");
 }
+
+#[test]
+fn an_inverted_pattern_sees_the_defaults_of_protobuf() {
+    let place = Place::new();
+    for topic in ["_schemas", "payments"] {
+        place.run(&format!("topics create {topic}")).success();
+    }
+    append(&place, "_schemas", &schema_line("payments-value", 1, PAYMENT), "");
+    // The first payment has the default method, which isn't printed.
+    let payments = value_lines(&[b"\0\0\0\0\x01\0\x08\x01", b"\0\0\0\0\x01\0\x08\x02\x10\x01"]);
+    append(&place, "payments", &payments, "");
+    for (method, offsets) in [("CASH", "1\n"), ("CARD", "0\n")] {
+        let words =
+            format!("read --topic payments --decode --format %o --invert-match -g {method}");
+        assert_eq!(place.run(&words).success(), offsets);
+    }
+}

@@ -320,3 +320,36 @@ fn append_and_read_accept_both_spellings_of_a_header() {
         }
     });
 }
+
+#[test]
+fn an_inverted_pattern_leaves_its_matches_out() {
+    let place = Place::new();
+    place.run("topics create app").success();
+    place.run_with("append --topic app -K :", b"a:DEBUG\na:error\nb:info\nc:debug\n").success();
+    let serving = place.serve();
+    for to in [String::new(), format!(" --server {}", serving.grpc)] {
+        for (flags, printed) in [
+            ("--log app --grep DEBUG", "error\ninfo\ndebug\n"),
+            ("--topic app --grep DEBUG -i", "error\ninfo\n"),
+            ("--log app --grep DEBUG --key a", "error\n"),
+            ("--log app --grep o --latest", "debug\n"),
+            ("--log app --grep DEBUG --follow -n 1", "error\n"),
+            ("--log app --grep=", ""),
+        ] {
+            let read = place.run(&format!("read --invert-match {flags}{to}"));
+            assert_eq!(read.success(), printed, "{flags}{to}");
+        }
+    }
+    assert_fails(place.run("read --invert-match"), 2, "needs --grep");
+    for path in ["logs/app", "topics/app"] {
+        let get = |query: &str, status| {
+            call(serving.http, &format!("GET /v1/{path}/records?{query}"), &[], "", status)
+        };
+        for (is_inverted, offsets) in [(true, [0, 3]), (false, [1, 2])] {
+            let page = get(&format!("grep=o&invert_match={is_inverted}"), 200);
+            let records = page["records"].as_array().expect("records");
+            assert_eq!(Vec::from_iter(records.iter().map(offset_of)), offsets, "{path}");
+        }
+        assert!(get("invert_match=true", 400).to_string().contains("needs the parameter `grep`"));
+    }
+}

@@ -39,6 +39,13 @@ pub(super) struct FilterArgs {
     #[arg(short = 'F', long)]
     fixed_strings: bool,
 
+    /// With --grep: only records whose value has no match, as with `grep -v`
+    ///
+    /// --key and --header aren't inverted. There is no short form, since -v is --verbose. A server before 0.1.6 sends
+    /// the other records, too, and this command leaves them out.
+    #[arg(long)]
+    invert_match: bool,
+
     #[arg(skip)]
     filter: RecordFilter,
 }
@@ -56,6 +63,9 @@ impl FilterArgs {
         self.filter.key = self.key.take().map(OsString::into_vec).or(binary_key);
         self.filter.headers = mem::take(&mut self.header);
         let Some(text) = self.grep.take() else {
+            if self.invert_match {
+                return Err(Failure::usage("--invert-match needs --grep").hint("add --grep TEXT"));
+            }
             return match self.ignore_case || self.fixed_strings {
                 true => Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT")),
                 false => Ok(()),
@@ -63,7 +73,8 @@ impl FilterArgs {
         };
         let pattern = if self.fixed_strings { regex::escape(&text) } else { text };
         let flags = if self.ignore_case { "(?i)" } else { "" };
-        self.filter = self.filter.clone().grep(&format!("{flags}{pattern}")).map_err(|error| {
+        let add = if self.invert_match { RecordFilter::inverted_grep } else { RecordFilter::grep };
+        self.filter = add(self.filter.clone(), &format!("{flags}{pattern}")).map_err(|error| {
             let failure = Failure::usage(format!("invalid value for --grep: {error}"));
             if self.fixed_strings {
                 failure
@@ -77,8 +88,9 @@ impl FilterArgs {
     /// Removes the conditions on the key and the value, and returns them. Those on headers stay.
     #[cfg(feature = "program")]
     pub(super) fn take_key_and_pattern(&mut self) -> Option<RecordFilter> {
-        let key = self.filter.key.take();
-        RecordFilter { key, grep: self.filter.grep.take(), headers: Vec::new() }.if_any()
+        let mut taken = mem::take(&mut self.filter);
+        self.filter.headers = mem::take(&mut taken.headers);
+        taken.if_any()
     }
 
     /// `None` without a filter.

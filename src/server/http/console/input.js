@@ -76,12 +76,13 @@ export function withZone(typed) {
  * The parameters of a read for those of a view; `undefined` without a condition.
  * @param {import("./links.js").Parameters} parameters
  */
-export function filterOf({ text, grep, key, header }) {
+export function filterOf({ text, grep, invert, key, header }) {
   if (!(text || grep || key || header)) return undefined;
   if ([key, header].some((typed) => typed?.length > MAX_CHIP_CHARACTERS))
     throw badInput("the key or header is too long to search for");
   return {
     grep: grep || (text && patternOf(text)),
+    invert_match: Boolean(invert && (text || grep)),
     key: key && rawOf(bytesOf(key)),
     header: header && headerFilter(header),
   };

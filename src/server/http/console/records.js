@@ -95,8 +95,8 @@ export class RecordsView {
 
   /** @param {Query} place */
   #href(place) {
-    const { text, grep, key, header, partition, offset } = this.#parameters;
-    return this.#source.link({ text, grep, key, header, partition, offset, ...place });
+    const { text, grep, invert, key, header, partition, offset } = this.#parameters;
+    return this.#source.link({ text, grep, invert, key, header, partition, offset, ...place });
   }
 
   /**

@@ -39,6 +39,7 @@ use crate::service::{LogHandle, ServiceError};
         ("key" = Option<String>, Query, description = "Only records with exactly this key; a binary key is percent-encoded, such as %00%2A"),
         ("header" = Option<Vec<String>>, Query, description = "Only records with this header, as NAME=VALUE; up to 16 times"),
         ("grep" = Option<String>, Query, description = "Only records whose value has a match of this regular expression; at most 1,024 bytes"),
+        ("invert_match" = Option<bool>, Query, description = "With `grep`: only records whose value has no match; `key` and `header` aren't inverted"),
         ("decode" = Option<String>, Query, description = "true adds `decoded` to records of Avro, Protobuf and JSON Schema, which `key` and `grep` then match; text does the same, with the JSON as a string"),
         ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
         ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),

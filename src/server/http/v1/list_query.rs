@@ -31,6 +31,7 @@ const KNOWN: &[&str] = &[
     "key",
     "header",
     "grep",
+    "invert_match",
     "decode",
     "print_defaults",
     "debezium_types",
@@ -177,7 +178,7 @@ impl ListQuery {
 /// `None` without a condition.
 pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
     let bad_header = |reason| RequestError::BadParameter { name: "header", reason };
-    let filter = RecordFilter {
+    let mut filter = RecordFilter {
         key: query.bytes("key").next().map(Vec::from),
         headers: query
             .bytes("header")
@@ -185,7 +186,15 @@ pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError
             .collect::<Result<_, _>>()
             .map_err(bad_header)?,
         grep: query.get("grep", parse_pattern)?,
+        inverted_grep: None,
     };
+    if query.get("invert_match", truth)?.unwrap_or(false) {
+        let Some(pattern) = filter.grep.take() else {
+            let reason = "needs the parameter `grep`".to_owned();
+            return Err(RequestError::BadParameter { name: "invert_match", reason });
+        };
+        filter.inverted_grep = Some(pattern);
+    }
     filter.check_size().map_err(|reason| bad_header(reason.to_owned()))?;
     Ok(filter.if_any())
 }
