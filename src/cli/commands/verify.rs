@@ -1,6 +1,7 @@
-//! `proglog verify`: reads the whole log and lists what is wrong; changes nothing.
+//! `proglog verify`: reads whole logs and lists what is wrong; changes nothing.
 
 mod all;
+mod directory;
 
 use std::io::Write;
 use std::path::Path;
@@ -10,6 +11,7 @@ use serde::Serialize;
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::replace_node;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
@@ -21,11 +23,15 @@ Checks every frame, checksum, offset and timestamp, and that each index agrees w
 that the outcomes of the log's transactions are known. Safe while a writer runs; records that it has
 not made visible yet aren't checked.
 
+Without --log or --topic, it checks every log of the directory. `--log @default` checks only the default
+log. If there are named logs, the last line and JSON's `verdict` and `findings` are about all logs, and
+JSON has the report of each in `logs`. Its other fields are about the default log.
+
 Exit codes: 0 intact (`sound`), 7 intact but needs recovery (the next writer does it), 3 damaged.
 
 Examples:
   proglog verify
-  proglog verify --all
+  proglog verify --log @default
   proglog verify --topic orders
   proglog --dir backup verify --output json | jq .findings";
 
@@ -33,13 +39,17 @@ Examples:
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct VerifyArgs {
-    /// Check the default log and all named logs
+    /// Check all logs even if --log names one; with --output json, print one document for each
     #[arg(long)]
     pub(crate) all: bool,
 
     /// Check all partitions of this topic
     #[arg(long, value_name = "NAME", value_parser = LogName::parse_topic, conflicts_with = "all")]
     pub(crate) topic: Option<LogName>,
+
+    /// Whether `--log` is set, even if to the default log.
+    #[arg(skip)]
+    pub(crate) has_log: bool,
 }
 
 /// Prints the findings, then a summary in one line.
@@ -51,19 +61,32 @@ pub(crate) fn run(
     if args.all || args.topic.is_some() {
         // --all wins over a topic from the configuration file.
         let topic = if args.all { None } else { args.topic.as_ref() };
-        return all::verify(topic, context, out, |context, verify, out| {
-            show(&with_progress(context, verify)?, context, true, out)
-        });
+        let exits =
+            all::verify(topic, context, |report, context| show(&report, context, true, out))?;
+        return Ok(all::worst(&exits));
+    }
+    let n_others = named_log::n_others(context);
+    if !args.has_log && matches!(n_others, Ok(1..)) {
+        return directory::verify(context, out);
     }
     let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
+    check_exists(&report, context)?;
     let exit = show(&report, context, false, out)?;
-    // A damaged catalog fails here.
-    if let Some(others) = named_log::mention(named_log::n_others(context)?) {
+    // A damaged catalog fails only here, so that the default log is still checked.
+    if let Some(others) = named_log::mention(n_others?) {
         context.note(&format!(
             "only the default log was checked, and `proglog verify --all` checks all: {others}"
         ));
     }
     Ok(exit)
+}
+
+/// Fails if a report is that of a directory without a log.
+fn check_exists(report: &Report, context: &Context) -> Result<(), Failure> {
+    if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
+        return Err(log_dir::failure(&context.dir));
+    }
+    Ok(())
 }
 
 /// Prints the report of one log. `is_named` makes the output say which.
@@ -73,9 +96,6 @@ fn show(
     is_named: bool,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    if report.segments == 0 && !report.live_writer && report.verdict() != Verdict::Damaged {
-        return Err(log_dir::failure(&context.dir).into());
-    }
     let log = is_named.then(|| context.log.as_str());
     if context.is_json() {
         print_json(out, &VerifyDocument { log, ..VerifyDocument::new(report) })?;
@@ -83,11 +103,15 @@ fn show(
         print_text(report, &log.map(|log| format!("{log}: ")).unwrap_or_default(), out)?;
         advise(report, context);
     }
-    Ok(match report.verdict() {
+    Ok(exit_of(report))
+}
+
+fn exit_of(report: &Report) -> Exit {
+    match report.verdict() {
         Verdict::Sound => Exit::Done,
         Verdict::NeedsRecovery => Exit::NeedsRecovery,
         Verdict::Damaged => Exit::Damaged,
-    })
+    }
 }
 
 /// Shows a progress bar while `verify` reads the whole log.
@@ -114,11 +138,21 @@ fn store_bytes(dir: &Path) -> Option<u64> {
     )
 }
 
-const fn word(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Sound => "sound",
-        Verdict::NeedsRecovery => "needs recovery",
-        Verdict::Damaged => "damaged",
+/// The verdict that an exit code stands for, as text shows it.
+const fn word(exit: Exit) -> &'static str {
+    match exit {
+        Exit::Done => "sound",
+        Exit::NeedsRecovery => "needs recovery",
+        Exit::Damaged => "damaged",
+        _ => "unchecked",
+    }
+}
+
+/// The same verdict in JSON.
+const fn json_word(exit: Exit) -> &'static str {
+    match exit {
+        Exit::NeedsRecovery => "needs_recovery",
+        _ => word(exit),
     }
 }
 
@@ -144,7 +178,7 @@ fn sentence(report: &Report) -> String {
         counted(report.segments, "segment"),
         counted(report.records, "record"),
         binary_bytes(report.store_bytes),
-        word(report.verdict())
+        word(exit_of(report))
     );
     if !report.findings.is_empty() {
         let n_findings = report.findings.len() as u64 + report.untold;
@@ -208,6 +242,8 @@ struct VerifyDocument<'a> {
 
 #[derive(Serialize)]
 struct FindingDocument<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    log: Option<&'a str>,
     kind: &'static str,
     damage: bool,
     segment: u64,
@@ -220,10 +256,7 @@ impl<'a> VerifyDocument<'a> {
     fn new(report: &'a Report) -> VerifyDocument<'a> {
         VerifyDocument {
             log: None,
-            verdict: match report.verdict() {
-                Verdict::NeedsRecovery => "needs_recovery",
-                verdict => word(verdict),
-            },
+            verdict: json_word(exit_of(report)),
             segments: report.segments,
             records: report.records,
             bytes: report.store_bytes,
@@ -241,6 +274,7 @@ impl<'a> VerifyDocument<'a> {
 impl<'a> FindingDocument<'a> {
     fn new(finding: &'a Finding) -> FindingDocument<'a> {
         FindingDocument {
+            log: None,
             kind: finding.kind.as_str(),
             damage: finding.kind.is_damage(),
             segment: finding.segment.0,

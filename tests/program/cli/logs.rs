@@ -134,15 +134,46 @@ fn a_damaged_catalog_stops_named_logs_and_its_hint_brings_them_back() {
 }
 
 #[test]
-fn verify_all_finds_damage_in_a_named_log() {
+fn verify_finds_damage_in_a_named_log() {
     let place = golden();
     let store = place.log().join("logs/orders@df5a7d3d6d9dd762/0.store");
     let mut bytes = fs::read(&store).expect("a store");
     bytes[12] ^= 1;
     fs::write(store, bytes).expect("written");
-    let alone = place.run("verify");
+    let alone = place.run("verify --log @default");
     assert!(alone.exit == Some(0) && alone.stderr.contains("verify --all"), "{}", alone.stderr);
-    assert_eq!(place.run("verify --all").exit, Some(3));
+    let all = place.run("verify --all");
+    assert_eq!(all.exit, Some(3));
+    let whole = place.run("verify");
+    assert_eq!(whole.exit, Some(3));
+    let last_line = whole.stdout.strip_prefix(&all.stdout).expect(&whole.stdout);
+    assert!(last_line.ends_with(" logs: damaged; see log orders\n"), "{last_line}");
+
+    let document = |words: &str| -> serde_json::Value {
+        serde_json::from_str(&place.run(words).stdout).expect("one document")
+    };
+    let whole = document("verify --output json");
+    assert_eq!(whole["verdict"], "damaged");
+    assert_eq!(whole["findings"][0]["log"], "orders");
+    assert_eq!(whole["records"], document("verify --log @default --output json")["records"]);
+    let lines = place.run("verify --all --output json").stdout;
+    assert_eq!(whole["logs"].to_string(), {
+        let each = lines.lines().map(|line| serde_json::from_str(line).expect("JSON"));
+        serde_json::Value::Array(each.collect()).to_string()
+    });
+}
+
+#[test]
+fn verify_calls_a_directory_sound_only_if_it_has_checked_every_log() {
+    let place = golden();
+    assert!(place.run("verify").success().ends_with(" logs: sound\n"));
+    fs::remove_dir_all(place.log().join("logs/orders@df5a7d3d6d9dd762")).expect("removed");
+    let said = place.run("verify --output json");
+    let document: serde_json::Value = serde_json::from_str(&said.stdout).expect("one document");
+    assert_eq!(document["verdict"], "damaged");
+    let logs = document["logs"].as_array().expect("logs");
+    assert!(logs.contains(&serde_json::json!({"log": "orders", "verdict": "damaged"})), "{logs:?}");
+    assert_fails(said, 3, "orders");
 }
 
 fn golden() -> Place {

@@ -1,25 +1,27 @@
-//! `verify --all` and `--topic`: checks the catalog, and each log of a directory or of a topic.
+//! Checks the catalog, and each log of a directory or of a topic.
 
-use std::io::Write;
-
+use super::{check_exists, with_progress};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stderr;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
-use crate::log::{CatalogReader, LogEntry, LogError, LogName, Report};
+use crate::log::{CatalogReader, LogEntry, LogError, LogName, Report, Verdict};
 
-/// Verifies one log, and reports its progress.
-type Verify<'a> = dyn Fn(&(dyn Fn(u64) + Sync)) -> Result<Report, LogError> + 'a;
+/// The result of one log's check.
+pub(super) struct LogExit {
+    pub(super) log: LogName,
+    pub(super) exit: Exit,
+}
 
-/// Checks each log, or each one of a topic, with `verify_one`, even after one has failed. The exit code is the worst one.
-pub(super) fn verify<W: Write>(
+/// Checks each log, or each one of a topic, even after one has failed. `take` gets each report with the context of its
+/// log, and returns its exit code.
+pub(super) fn verify(
     topic: Option<&LogName>,
     context: &Context,
-    out: &mut W,
-    verify_one: impl Fn(&Context, &Verify<'_>, &mut W) -> anyhow::Result<Exit>,
-) -> anyhow::Result<Exit> {
+    mut take: impl FnMut(Report, &Context) -> anyhow::Result<Exit>,
+) -> anyhow::Result<Vec<LogExit>> {
     let reader = CatalogReader::open(&context.root)?;
     let catalog = reader.load()?;
     let logs = match topic {
@@ -30,26 +32,50 @@ pub(super) fn verify<W: Write>(
     for &entry in &logs {
         let context =
             Context { dir: reader.path_of(entry), log: entry.name.clone(), ..context.clone() };
-        let verified = reader.locate(entry).map_err(Into::into).and_then(|_| {
-            let exit = verify_one(&context, &|progress| reader.verify(entry, progress), out)?;
+        let report = check(&reader, entry, &context);
+        let is_sound = report.as_ref().is_ok_and(|report| report.verdict() == Verdict::Sound);
+        if !is_sound && is_deleted(&reader, entry) {
+            context.note(&format!("log {} was deleted during the check", entry.name));
+            continue;
+        }
+        let verified = report.map_err(Into::into).and_then(|report| {
+            let exit = take(report, &context)?;
             note_cursors(&reader, entry, &context)?;
             Ok(exit)
         });
-        exits.push(match verified.map_err(Failure::from_error) {
+        let exit = match verified.map_err(Failure::from_error) {
             Ok(exit) => exit,
             Err(Some(failure)) => failure.report(context.output, &mut stderr()),
             // Nobody reads the output, but the exit code still counts.
             Err(None) => Exit::Failed,
-        });
+        };
+        exits.push(LogExit { log: context.log, exit });
     }
     if topic.is_none() {
         note_unlisted(&reader, context)?;
     }
     note_holes(logs.iter().map(|log| &log.name), context);
+    Ok(exits)
+}
+
+/// The exit code of a check of several logs.
+pub(super) fn worst(exits: &[LogExit]) -> Exit {
+    let exits = Vec::from_iter(exits.iter().map(|checked| checked.exit));
     let worst = [Exit::Damaged, Exit::Failed, Exit::NeedsRecovery]
         .into_iter()
         .find(|exit| exits.contains(exit));
-    Ok(worst.or_else(|| exits.into_iter().find(|exit| *exit != Exit::Done)).unwrap_or(Exit::Done))
+    worst.or_else(|| exits.into_iter().find(|exit| *exit != Exit::Done)).unwrap_or(Exit::Done)
+}
+
+fn check(reader: &CatalogReader, entry: &LogEntry, context: &Context) -> Result<Report, Failure> {
+    let report = with_progress(context, |progress| reader.verify(entry, progress))?;
+    check_exists(&report, context)?;
+    Ok(report)
+}
+
+/// Whether the catalog no longer has a log. A server may delete one at any time, and its missing files are no damage.
+fn is_deleted(reader: &CatalogReader, entry: &LogEntry) -> bool {
+    reader.load().is_ok_and(|catalog| catalog.find(&entry.name, Some(entry.id)).is_err())
 }
 
 /// Reports the directories of logs that the catalog doesn't have.
@@ -83,4 +109,33 @@ fn note_cursors(
         ));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::cli::args::Cli;
+    use crate::log::{LogConfig, LogSet, LogSettings};
+
+    #[test]
+    fn a_log_that_is_deleted_during_the_check_is_no_damage() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let set = LogSet::open(dir.path(), LogConfig::default()).expect("opened");
+        let [first, second] = ["a", "b"].map(|name| LogName::new(name).expect("a name"));
+        for name in [&first, &second] {
+            set.create(name, LogSettings::default()).expect("created");
+        }
+        let words = ["proglog", "-q", "verify", "-d", dir.path().to_str().expect("text")];
+        let exits = verify(None, &Cli::parse_from(words).global.context(), |_, context| {
+            if context.log == first {
+                set.delete(&second)?;
+            }
+            Ok(Exit::Done)
+        });
+        let exits = exits.expect("checked");
+        assert_eq!(worst(&exits), Exit::Done);
+        assert_eq!(exits.last().map(|checked| &checked.log), Some(&first));
+    }
 }
