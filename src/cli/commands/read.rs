@@ -15,10 +15,12 @@ mod latest;
 mod merge;
 #[cfg(not(feature = "program"))]
 mod no_decoding;
+mod output;
 mod printer;
 #[cfg(feature = "program")]
 mod server;
 mod setup;
+mod terminal;
 mod topic;
 pub(crate) mod watchdog;
 
@@ -30,6 +32,7 @@ use self::chomp::ChompWriter;
 use self::latest::Latest;
 #[cfg(not(feature = "program"))]
 use self::no_decoding as decoding;
+use self::output::RecordOutput;
 use self::setup::{advise, printer, render, start_time};
 use crate::cli::parsing::local_time;
 use crate::cli::reporting::context::Context;
@@ -55,7 +58,8 @@ pub(crate) fn run(
         args.decoding.decoder(log, &mut args.filter, &args.server, args.skip_corrupt, context)?;
     let decoder = decoder.map(Arc::new);
     args.decoder.clone_from(&decoder);
-    let exit = read(args, context, out)?;
+    let mut out = RecordOutput::new(out, args.format.as_ref());
+    let exit = read(args, context, &mut out)?;
     if let Some(decoder) = decoder {
         decoder.finish();
     }

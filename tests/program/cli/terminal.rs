@@ -45,3 +45,19 @@ fn help_is_as_wide_as_the_terminal_also_in_a_pager() {
         assert!(seen.contains(line), "{seen}");
     }
 }
+
+#[test]
+fn a_record_cannot_control_the_terminal() {
+    let place = Place::new();
+    let record = "\x1b[31mred\x1b[0m\x1b[2J";
+    place.run("topics create t").success();
+    place.run_with("append --topic t", record.as_bytes()).success();
+    for flags in ["--log t", "--topic t --format %v", "--log t --cursor c", "--topic t --group g"] {
+        let seen = on_terminal(&place, &format!("$P read {flags}"));
+        assert_eq!(seen, "\x1b[31mred\x1b[0m\\u001b[2J\r\n", "{flags}");
+    }
+    for flags in ["| cat", "--format raw", "--cursor d -- cat"] {
+        let seen = on_terminal(&place, &format!("$P read --log t {flags}"));
+        assert!(seen.contains(record), "{flags}: {seen:?}");
+    }
+}
