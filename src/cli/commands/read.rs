@@ -11,6 +11,7 @@ mod filter_args;
 mod follow;
 mod group;
 mod group_offsets;
+mod hints;
 mod latest;
 mod merge;
 #[cfg(not(feature = "program"))]
@@ -29,6 +30,7 @@ use std::sync::Arc;
 
 pub(crate) use self::args::ReadArgs;
 use self::chomp::ChompWriter;
+use self::hints::Hints;
 use self::latest::Latest;
 #[cfg(not(feature = "program"))]
 use self::no_decoding as decoding;
@@ -59,7 +61,11 @@ pub(crate) fn run(
     let decoder = decoder.map(Arc::new);
     args.decoder.clone_from(&decoder);
     let mut out = RecordOutput::new(out, args.format.as_ref());
+    let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
     let exit = read(args, context, &mut out)?;
+    if let Some(hints) = hints {
+        hints.give();
+    }
     if let Some(decoder) = decoder {
         decoder.finish();
     }

@@ -9,6 +9,7 @@
 //! - `directories`: those without a log, links to nowhere, and logs that were replaced
 //! - `own_files`: a log's files as input or output, and the modes of new ones
 //! - `messages`: foreign text, typos, and advice
+//! - `notes`: why a command shows nothing, and flags that have no effect
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
@@ -56,6 +57,7 @@ mod kafka;
 mod logs;
 mod messages;
 mod nonblocking_streams;
+mod notes;
 mod own_files;
 mod pack;
 mod pack_kills;

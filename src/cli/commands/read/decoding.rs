@@ -9,7 +9,9 @@ mod notes;
 mod outside_runtime;
 mod registry;
 mod schema_file;
+mod suggestion;
 mod topic;
 
 pub(super) use self::args::DecodeArgs;
 pub(super) use self::decoder::Decoder;
+pub(super) use self::suggestion::suggest;

@@ -6,7 +6,9 @@ use super::filter_args::FilterArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::target::Target;
 use crate::log::{LogName, RecordRef};
+use crate::text::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 
 #[derive(Args, Clone, Debug)]
@@ -15,6 +17,9 @@ pub(super) struct DecodeArgs {}
 /// There is none.
 #[derive(Debug)]
 pub(super) enum Decoder {}
+
+/// This build has no `--decode` to suggest.
+pub(super) fn suggest(_: &Target, _: Option<&LogName>, _: &RecordFilter, _: &Context) {}
 
 impl DecodeArgs {
     pub(super) fn decoder(

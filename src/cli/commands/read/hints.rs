@@ -1,0 +1,71 @@
+//! Notes on why a read shows nothing: the records are in a topic, or a search needs `--decode`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use super::args::ReadArgs;
+use super::decoding;
+use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::context::Context;
+use crate::log::LogName;
+use crate::text::filter::RecordFilter;
+
+/// How long `--follow` waits for a first record before the notes are due.
+const FOLLOW_DELAY: Duration = Duration::from_secs(1);
+
+/// What the notes need to know about a read.
+pub(super) struct Hints {
+    context: Context,
+    server: ServerArgs,
+    topic: Option<LogName>,
+    /// The filter, if it sees the stored bytes.
+    undecoded_filter: Option<RecordFilter>,
+    has_written: Arc<AtomicBool>,
+}
+
+impl Hints {
+    /// Returns the hints to give once the read has ended. `--follow` has no end, so a thread gives them while it waits.
+    pub(super) fn start(
+        args: &ReadArgs,
+        context: &Context,
+        has_written: Arc<AtomicBool>,
+    ) -> Option<Hints> {
+        if context.quiet || args.count == Some(0) {
+            return None;
+        }
+        let hints = Hints {
+            context: context.clone(),
+            server: args.server.clone(),
+            topic: args.topic.clone(),
+            undecoded_filter: if args.decoder.is_none() { args.filter.to_filter() } else { None },
+            has_written,
+        };
+        if !args.follow {
+            return Some(hints);
+        }
+        // The read doesn't depend on this thread.
+        let _ = thread::Builder::new().name("proglog-hints".to_owned()).spawn(move || {
+            thread::sleep(FOLLOW_DELAY);
+            hints.give();
+        });
+        None
+    }
+
+    pub(super) fn give(self) {
+        // An inverted pattern that can't see into records lets them all pass, so its output proves nothing.
+        let is_inverted =
+            self.undecoded_filter.as_ref().is_some_and(|filter| filter.inverted_grep.is_some());
+        if self.has_written.load(Ordering::Relaxed) && !is_inverted {
+            return;
+        }
+        let Ok(target) = self.server.target(&self.context.root) else { return };
+        if self.topic.is_none() {
+            target.note_other_topics("read", &self.context);
+        }
+        if let Some(filter) = &self.undecoded_filter {
+            decoding::suggest(&target, self.topic.as_ref(), filter, &self.context);
+        }
+    }
+}

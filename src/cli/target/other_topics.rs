@@ -1,0 +1,75 @@
+//! Tells a user who reads the empty default log where the records are.
+
+use super::Target;
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::log::{LogName, LogSummary};
+
+/// The most topics that the note names. It spares a directory with thousands of logs from opening them all.
+const MAX_NAMED: usize = 5;
+
+impl Target {
+    /// If the context's log is the default one and is empty, names the topics that have records, and how `command`
+    /// shows them. It is only a note, so failures are ignored.
+    pub(crate) fn note_other_topics(&self, command: &str, context: &Context) {
+        if context.quiet || !context.log.is_default() {
+            return;
+        }
+        let topics = self.topics_beside_empty_default().unwrap_or_default();
+        let Some(first) = topics.first() else { return };
+        let names = Vec::from_iter(topics.iter().take(MAX_NAMED).map(LogName::as_str)).join(", ");
+        let others = match topics.len() {
+            1 => format!("the topic {names} has"),
+            ..=MAX_NAMED => format!("the topics {names} have"),
+            _ => format!("the topics {names} and others have"),
+        };
+        context.note(&format!(
+            "the default log is empty, but {others} records: try `proglog {command} --topic {first}{}`",
+            context.place_flags
+        ));
+    }
+
+    /// The first topics with records; none if the default log has records.
+    fn topics_beside_empty_default(&self) -> Result<Vec<LogName>, Failure> {
+        match self {
+            Target::Directory(dir) => {
+                let catalog = dir.catalog()?.load()?;
+                let is_filled = |name: &LogName| {
+                    catalog.get(name).is_ok_and(|log| has_records(&dir.summary(&catalog, log)))
+                };
+                if catalog.n_named() == 0 || is_filled(&LogName::default()) {
+                    return Ok(Vec::new());
+                }
+                Ok(first_topics(catalog.logs().map(|log| &log.name), is_filled))
+            }
+            #[cfg(feature = "program")]
+            Target::Server(_) => {
+                let default =
+                    self.bounds(&crate::log::LogEntry::default(), crate::log::Offset(0))?;
+                if default.offsets.start < default.append_offset {
+                    return Ok(Vec::new());
+                }
+                let logs = self.summaries()?;
+                let filled = logs.iter().filter(|log| has_records(log));
+                Ok(first_topics(filled.map(|log| &log.name), |_| true))
+            }
+        }
+    }
+}
+
+fn has_records(log: &LogSummary) -> bool {
+    log.lowest < log.append_offset
+}
+
+/// The topics of the logs that are filled, up to one more than the note names. Internal ones, such as `_schemas`, come
+/// last.
+fn first_topics<'a>(
+    logs: impl Iterator<Item = &'a LogName>,
+    is_filled: impl Fn(&LogName) -> bool,
+) -> Vec<LogName> {
+    let mut logs = Vec::from_iter(logs.filter(|log| !log.is_default()));
+    logs.sort_by_key(|log| (log.topic().starts_with('_'), log.topic()));
+    let topics = logs.chunk_by(|one, other| one.topic() == other.topic());
+    let filled = topics.filter(|logs| logs.iter().any(|log| is_filled(log)));
+    filled.take(MAX_NAMED + 1).map(|logs| logs[0].topic_name()).collect()
+}

@@ -1,0 +1,73 @@
+//! Notes that say why a command shows nothing, or why a flag has no effect.
+
+use std::io::{BufRead, BufReader};
+use std::sync::mpsc::channel;
+use std::thread;
+
+use crate::cli::decoding::{append, order_line};
+use crate::cli::logs::in_both_modes;
+use crate::cli::support::{PATIENCE, Place};
+
+/// Runs a command that has to succeed, and returns its standard error.
+#[track_caller]
+fn notes(place: &Place, words: &str) -> String {
+    let output = place.run(words);
+    assert_eq!(output.exit, Some(0), "{words}: {}", output.stderr);
+    output.stderr
+}
+
+/// The first line on standard error that has this text, of a command that doesn't end by itself.
+fn awaited_note(place: &Place, words: &str, text: &'static str) -> String {
+    let mut child = place.start(words);
+    let lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
+    let (sender, receiver) = channel();
+    thread::spawn(move || sender.send(lines.map_while(Result::ok).find(|it| it.contains(text))));
+    let note = receiver.recv_timeout(PATIENCE);
+    child.kill().expect("killed");
+    child.wait().expect("ended");
+    note.ok().flatten().expect(text)
+}
+
+#[test]
+fn an_empty_default_log_leads_to_the_topics_with_records() {
+    in_both_modes(|place, to| {
+        for topic in ["_schemas", "empty", "orders --partitions 2"] {
+            place.run(&format!("topics create {topic}{to}")).success();
+        }
+        assert_eq!(notes(place, &format!("read{to}")), "");
+        for log in ["_schemas", "orders~1"] {
+            place.run_with(&format!("append --log {log}{to}"), b"a\n").success();
+        }
+        let note = "the topics orders, _schemas have records: try `proglog read --topic orders --";
+        for flags in ["", " --latest", " --cursor c"] {
+            let said = notes(place, &format!("read{flags}{to}"));
+            assert!(said.contains(note), "{flags}: {said}");
+        }
+        assert_eq!(notes(place, &format!("read --topic empty{to}")), "");
+        if to.is_empty() {
+            assert!(notes(place, "dump-index").contains("`proglog dump-index --topic orders"));
+            assert!(awaited_note(place, "read --follow", "default log is empty").contains(note));
+        }
+        place.run_with(&format!("append{to}"), b"a\n").success();
+        assert_eq!(notes(place, &format!("read --offset end{to}")), "");
+    });
+}
+
+#[test]
+fn a_search_that_cannot_see_into_records_names_decode() {
+    in_both_modes(|place, to| {
+        place.run(&format!("topics create orders --partitions 2{to}")).success();
+        place.run_with(&format!("append --log orders{to}"), b"plain\n").success();
+        let names_decode =
+            |flags: &str| notes(place, &format!("read {flags}{to}")).contains("--decode");
+        assert!(!names_decode("--topic orders --grep PAID"));
+        append(place, "orders~1", &order_line(b'a', 1, &[2]), to);
+        for flags in ["--grep PAID", "--key a", "--grep PAID --invert-match"] {
+            assert!(names_decode(&format!("--topic orders {flags}")), "{flags}");
+        }
+        assert!(names_decode("--log orders~1 --grep PAID"));
+        for flags in ["--grep plain", "--header a=b", "--key-hex 00000000020262"] {
+            assert!(!names_decode(&format!("--topic orders {flags}")), "{flags}");
+        }
+    });
+}
