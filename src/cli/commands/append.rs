@@ -15,6 +15,7 @@ mod record_fault;
 mod server;
 mod sink;
 mod tally;
+mod writer_wait;
 
 use std::io::{ErrorKind, Write};
 

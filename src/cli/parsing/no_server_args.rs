@@ -2,6 +2,7 @@
 //! Without them, `PROGLOG_SERVER` would be ignored and records would go to a directory instead.
 
 use std::path::Path;
+use std::time::Duration;
 
 use clap::Args;
 
@@ -10,6 +11,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::log::LogName;
+use crate::text::time::parse_duration;
 
 /// An address of a server. There is none.
 #[derive(Clone, Debug)]
@@ -20,6 +22,10 @@ pub(crate) struct ServerArgs {
     #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", hide = true)]
     #[arg(value_parser = reject_server)]
     pub(crate) server: Option<Address>,
+
+    /// How long `append` waits for another writer of the directory; at least 2s
+    #[arg(long, env = "PROGLOG_RETRY_FOR", value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) retry_for: Option<Duration>,
 }
 
 impl ServerArgs {
@@ -38,7 +44,12 @@ impl ServerArgs {
     }
 }
 
-pub(crate) use ServerArgs as CallArgs;
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CallArgs {
+    #[arg(long, env = "PROGLOG_SERVER", value_name = "HOST:PORT", hide = true)]
+    #[arg(value_parser = reject_server)]
+    pub(crate) server: Option<Address>,
+}
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct HttpArgs {

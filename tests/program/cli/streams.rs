@@ -49,6 +49,7 @@ fn a_second_writer_is_rejected_and_readers_are_not() {
         let second = place.run(words);
         assert_eq!(second.exit, Some(6), "{words}: {}", second.stderr);
         assert!(second.stderr.contains("in use by another writer"), "{}", second.stderr);
+        assert_eq!(second.stderr.contains("--retry-for"), words == "append", "{}", second.stderr);
     }
     assert!(place.run("info").stdout.contains("at work"));
     assert_eq!(place.run("verify").exit, Some(0));
@@ -296,4 +297,40 @@ fn a_server_serves_although_its_output_is_on_a_full_disk() {
     signal(&server, Signal::TERM);
     assert_eq!(wait(&mut server).code(), Some(0));
     assert_eq!(read.success(), "kept\n");
+}
+
+/// Starts a second append with one line, and returns once it says that it waits for the first.
+fn waiting(place: &Place, flags: &str) -> Child {
+    let mut child = place.start(&format!("append --retry-for 1m {flags}"));
+    child.stdin.take().expect("piped").write_all(b"second\n").expect("written");
+    let note = line(&mut BufReader::new(child.stderr.as_mut().expect("piped")));
+    assert!(note.contains("waiting for as long as --retry-for allows"), "{note}");
+    child
+}
+
+#[test]
+fn retry_for_waits_for_another_writer() {
+    let place = Place::new();
+    let (mut first, mut input, mut offsets) = appending(&place);
+    input.write_all(b"first\n").expect("written");
+    assert_eq!(line(&mut offsets), "0\n");
+    let mut second = waiting(&place, "-");
+    drop(input);
+    assert_eq!([wait(&mut first).code(), wait(&mut second).code()], [Some(0); 2]);
+    assert_eq!(place.run("read").success(), "first\nsecond\n");
+}
+
+#[test]
+fn an_append_that_has_waited_sees_new_partitions() {
+    let place = Place::new();
+    place.run("topics create t").success();
+    let mut first = place.start("append --topic t --print-offsets");
+    let mut input = first.stdin.take().expect("piped");
+    input.write_all(b"first\n").expect("written");
+    assert_ne!(line(&mut BufReader::new(first.stdout.as_mut().expect("piped"))), "");
+    let mut second = waiting(&place, "--topic t --partition 1");
+    place.run("topics set t --partitions 2").success();
+    drop(input);
+    assert_eq!([wait(&mut first).code(), wait(&mut second).code()], [Some(0); 2]);
+    assert_eq!(place.run("read --log t~1").success(), "second\n");
 }

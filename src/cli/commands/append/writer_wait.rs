@@ -1,0 +1,59 @@
+//! Waits for another writer of a directory. The input of an append may exist only in its pipe, so giving up loses it.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use crate::cli::reporting::context::Context;
+use crate::cli::reporting::failure::Failure;
+use crate::log::LogError;
+
+/// The wait without `--retry-for`. Short appends from scripts may come at the same time.
+const MIN_WAIT: Duration = Duration::from_secs(2);
+
+const MANY_WRITERS: &str =
+    "a server takes records from many at once: `proglog serve` and `proglog append --server`";
+
+/// How long one command waits each time that it opens a log, or the set of them.
+pub(super) struct WriterWait<'a> {
+    context: &'a Context,
+    retry_for: Option<Duration>,
+    /// Whether a wait was so long that the user has got a note.
+    has_waited_long: Cell<bool>,
+}
+
+impl<'a> WriterWait<'a> {
+    pub(super) const fn new(retry_for: Option<Duration>, context: &'a Context) -> Self {
+        WriterWait { context, retry_for, has_waited_long: Cell::new(false) }
+    }
+
+    /// Calls `open` until no other writer is in its way, or the time is up.
+    pub(super) fn open<T>(&self, open: impl Fn() -> Result<T, LogError>) -> Result<T, Failure> {
+        let start = Instant::now();
+        loop {
+            // Each attempt waits a little by itself.
+            let error = match open() {
+                Err(error @ LogError::InUse { .. }) => error,
+                opened => return Ok(opened?),
+            };
+            let waited = start.elapsed();
+            if waited < MIN_WAIT {
+                continue;
+            }
+            if waited >= self.retry_for.unwrap_or_default() {
+                let advice = match self.retry_for {
+                    Some(_) => "a longer --retry-for waits longer for the other writer",
+                    None => "--retry-for 1m waits for the other writer",
+                };
+                return Err(Failure::from(error).hint(format!("{advice}; {MANY_WRITERS}")));
+            }
+            if !self.has_waited_long.replace(true) {
+                self.context.note(&format!("{error}; waiting for as long as --retry-for allows"));
+            }
+        }
+    }
+
+    /// Whether what was read before the wait should be read again.
+    pub(super) const fn has_waited_long(&self) -> bool {
+        self.has_waited_long.get()
+    }
+}
