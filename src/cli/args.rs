@@ -24,6 +24,7 @@ use super::commands::truncate::TruncateArgs;
 use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
 use super::parsing::settings::home;
+use super::parsing::typed_flags::{LOGIN_FLAGS, TypedFlags};
 use super::reporting::context::Context;
 use super::reporting::logging::LogFormat;
 use super::reporting::output::OutputFormat;
@@ -52,6 +53,9 @@ pub(crate) struct Cli {
 
     #[command(subcommand)]
     pub(crate) command: Command,
+
+    #[arg(skip)]
+    pub(crate) typed: TypedFlags,
 }
 
 /// Flags that may stand before or after any subcommand.
@@ -116,6 +120,34 @@ pub(crate) enum Command {
     Server(ServerCommand),
     Completions(CompletionsArgs),
     Man(ManArgs),
+}
+
+impl Cli {
+    /// Reports typed flags that the command doesn't use. The commands report those that depend on their own flags.
+    pub(crate) fn note_unused_flags(&mut self, context: &Context) {
+        let server = match &mut self.command {
+            Command::Append(args) => &args.server,
+            Command::Read(args) => &args.server,
+            Command::Info(args) => &args.server,
+            Command::Truncate(args) => &args.server,
+            Command::Logs(args) => &*args.server_mut(),
+            Command::Topics(args) => &*args.server_mut(),
+            Command::Cursors(args) => &*args.server_mut(),
+            Command::Groups(args) => &*args.server_mut(),
+            Command::Transactions(args) => &*args.server_mut(),
+            Command::Verify(args) if args.all => {
+                return self.typed.note_no_effect(&["--log"], "with --all", context);
+            }
+            _ => return,
+        };
+        if server.server.is_none() {
+            let mut flags = LOGIN_FLAGS.to_vec();
+            if !matches!(self.command, Command::Append(_)) {
+                flags.push("--retry-for");
+            }
+            self.typed.note_no_effect(&flags, "without --server", context);
+        }
+    }
 }
 
 impl Command {

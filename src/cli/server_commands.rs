@@ -16,6 +16,7 @@ use super::commands::top::{self, TopArgs};
 use super::commands::users::{self, UsersArgs};
 use super::parsing::log_target::LogTarget;
 use super::parsing::settings::{ConfigFile, Settings};
+use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
 use super::reporting::exit::Exit;
 
@@ -64,10 +65,11 @@ impl ServerCommand {
         matches: &ArgMatches,
         file: Option<&ConfigFile>,
     ) {
-        if let ServerCommand::Serve(args) = self
-            && args.check_config
-        {
-            args.settings = Settings::of(&command(), matches, file);
+        if let ServerCommand::Serve(args) = self {
+            args.typed = TypedFlags::of(matches);
+            if args.check_config {
+                args.settings = Settings::of(&command(), matches, file);
+            }
         }
         if let ServerCommand::Dev(args) = self {
             args.has_dir = matches.value_source("dir") == Some(ValueSource::CommandLine);

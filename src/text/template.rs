@@ -46,6 +46,11 @@ impl Template {
         Ok(template)
     }
 
+    /// Whether the delimiter follows each record.
+    pub(crate) const fn adds_delimiter(&self) -> bool {
+        self.adds_delimiter
+    }
+
     /// Whether the template has a `%p`.
     pub(crate) fn has_position(&self) -> bool {
         self.parts.contains(&Part::Position)

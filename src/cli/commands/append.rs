@@ -15,6 +15,7 @@ mod record_fault;
 mod server;
 mod sink;
 mod tally;
+mod unused_flags;
 mod writer_wait;
 
 use std::io::{ErrorKind, Write};
@@ -35,6 +36,7 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     args.check(&context.log)?;
+    unused_flags::note(&args, context);
     let inputs = Input::all(&args.files);
     inputs::check(&inputs).map_err(|failure| match &args.meant_record {
         Some(command) => failure.hint(format!("to append the words themselves, use `{command}`")),

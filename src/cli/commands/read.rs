@@ -23,6 +23,7 @@ mod server;
 mod setup;
 mod terminal;
 mod topic;
+mod unused_flags;
 pub(crate) mod watchdog;
 
 use std::io::Write;
@@ -60,6 +61,7 @@ pub(crate) fn run(
         args.decoding.decoder(log, &mut args.filter, &args.server, args.skip_corrupt, context)?;
     let decoder = decoder.map(Arc::new);
     args.decoder.clone_from(&decoder);
+    unused_flags::note(&args, context);
     let mut out = RecordOutput::new(out, args.format.as_ref());
     let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
     let exit = read(args, context, &mut out)?;

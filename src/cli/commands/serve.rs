@@ -28,6 +28,7 @@ mod scrub_args;
 mod security_args;
 mod service_manager;
 mod serving;
+mod unused_flags;
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -114,6 +115,13 @@ fn start(
     let peer_address = node.as_ref().map(ClusterNode::peer_address).transpose()?;
     let peers = node.as_ref().zip(peer_address.as_ref());
     let peers = peers.map(|(node, address)| node.look_up(address, args.insecure)).transpose()?;
+    let parts = unused_flags::Parts {
+        has_bucket: bucket.is_some(),
+        has_cluster: node.is_some(),
+        has_kafka: kafka.count() > 0,
+        has_tls: config.protection.tls.is_some(),
+    };
+    unused_flags::warn(&args.typed, &parts);
     if args.check_config {
         return check_config::run(&args.log, &args.settings, context, out);
     }

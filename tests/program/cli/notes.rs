@@ -71,3 +71,61 @@ fn a_search_that_cannot_see_into_records_names_decode() {
         }
     });
 }
+
+#[test]
+fn a_typed_flag_without_effect_gets_a_note() {
+    let place = Place::new();
+    place.run("topics create t --segment-bytes 1MiB").success();
+    for (words, note) in [
+        ("read --user a --retry-for 1s", "--user and --retry-for have no effect without --server"),
+        ("topics list --tls-ca ca.pem", "--tls-ca has no effect without --server"),
+        ("verify --all --log t", "--log has no effect with --all"),
+        ("append --partitioner murmur2", "--partitioner has no effect without --topic"),
+        ("append --topic t --partition 0 --partitioner murmur2", "--partitioner has no effect"),
+        ("append --timestamp input", "--timestamp has no effect"),
+        ("append --topic t --segment-bytes 2MiB", "--segment-bytes has no effect"),
+        ("append --log t --segment-bytes 2MiB", "own settings make it 1MiB"),
+        ("read --decode --format hex", "--decode has no effect"),
+        (r"read --format %v\n --delimiter ,", "--delimiter has no effect"),
+        ("read --cursor c --chomp --batch-records 1", "--batch-records has no effect"),
+        ("read -v --grep a", "-v means --verbose"),
+        ("-v read --grep a", "--invert-match"),
+        ("serve --check-config --bucket-keep 1d", "--bucket-keep has no effect without --bucket"),
+        ("serve --check-config --wal-bytes 1GiB", "--wal-bytes has no effect"),
+        ("serve --check-config --kafka-partitions 2", "no effect without --kafka-addr"),
+        ("serve --check-config --tls-handshake-timeout 1s", "no effect without --tls-cert"),
+    ] {
+        let said = notes(&place, words);
+        assert!(said.contains(note), "{words}: {said}");
+    }
+    for words in [
+        "append --retry-for 1s --segment-bytes 2MiB",
+        "append --topic t --partitioner murmur2",
+        "read -v --grep a --invert-match",
+        "read --decode --format hex --grep a",
+        "serve --check-config --kafka-addr 127.0.0.1:0 --kafka-partitions 2",
+    ] {
+        let said = notes(&place, words);
+        assert!(!said.contains("no effect") && !said.contains("-v means"), "{words}: {said}");
+    }
+    let by_default = place.command(["read"]).env("PROGLOG_RETRY_FOR", "1s").output();
+    assert_eq!(by_default.expect("proglog runs").stderr, b"");
+}
+
+#[test]
+fn an_offset_that_a_cursor_or_a_group_overrides_gets_a_note() {
+    let place = Place::new();
+    place.run("topics create t").success();
+    place.run_with("append --topic t", b"a\n").success();
+    for (reader, command) in
+        [("--log t --cursor c", "cursors set c"), ("--topic t --group g", "groups reset g")]
+    {
+        assert_eq!(notes(&place, &format!("read {reader} --offset start")), "");
+        assert_eq!(notes(&place, &format!("read {reader}")), "");
+        let again = place.run(&format!("read {reader} --offset start"));
+        let said = again.stderr.clone();
+        assert!(said.contains("--offset has no effect") && said.contains(command), "{said}");
+        assert_eq!(again.success(), "");
+    }
+    assert_eq!(notes(&place, "read --log t --cursor c --offset :1"), "");
+}

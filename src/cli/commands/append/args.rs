@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{Header, LogName};
 use crate::text::decode::InputFormat;
@@ -140,6 +141,9 @@ pub(crate) struct AppendArgs {
     /// Flags about the records that the environment sets, to be named in a note.
     #[arg(skip)]
     pub(super) from_environment: Vec<&'static str>,
+
+    #[arg(skip)]
+    pub(crate) typed: TypedFlags,
 }
 
 impl AppendArgs {

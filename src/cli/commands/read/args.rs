@@ -9,6 +9,7 @@ use super::decoding::{DecodeArgs, Decoder};
 use super::filter_args::FilterArgs;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::log::{Cursor, GroupChange, LogName};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
@@ -138,6 +139,9 @@ pub(crate) struct ReadArgs {
 
     #[arg(skip)]
     pub(super) decoder: Option<Arc<Decoder>>,
+
+    #[arg(skip)]
+    pub(crate) typed: TypedFlags,
 }
 
 impl ReadArgs {

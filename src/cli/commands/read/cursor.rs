@@ -12,6 +12,7 @@ use super::chomp::ChompWriter;
 use super::command::{CommandFailure, CommandInput};
 use super::follow;
 use super::setup::{printer, start_time, sync_output, without_start};
+use super::unused_flags::note_overridden_start;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -65,6 +66,11 @@ pub(super) fn read(
     // Each run would deliver the same records, and only then fail to move the cursor.
     cursor.iter().try_for_each(|cursor| target.check_movable(&log, cursor))?;
     let stored = cursor.map(|cursor| cursor.offset);
+    if stored.is_some() {
+        let command =
+            format!("proglog cursors set {} OFFSET{}", quoted(name.as_ref()), context.place_flags);
+        note_overridden_start(args, &format!("the cursor {name}"), &command, context);
+    }
     // The start of `--offset` may be gone by now.
     let range = target
         .resolve(&log, if stored.is_some() { without_start(args.offset) } else { args.offset })?;

@@ -12,6 +12,7 @@ use super::group_offsets::GroupOffsets;
 use super::merge::{Merge, Partition};
 use super::setup::{sync_output, without_start};
 use super::topic;
+use super::unused_flags::note_overridden_start;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -80,6 +81,10 @@ impl<'a> Consumer<'a> {
         if offsets.is_empty() && start_time_us > Some(now_us) {
             let message = "a group can't start at a time in the future";
             return Err(Failure::usage(message).hint("use `--offset end`").into());
+        }
+        if !offsets.is_empty() {
+            let command = offsets.reset_command("--to OFFSET");
+            note_overridden_start(args, &format!("the group {group}"), &command, merge.context);
         }
         // A partition that was added later is read from its start, even with `--offset end`.
         let spec = if offsets.is_empty() { args.offset } else { without_start(args.offset) };

@@ -19,6 +19,7 @@ use super::scrub_args::ScrubArgs;
 use super::security_args::SecurityArgs;
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::settings::Settings;
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::log::{LogSettings, SyncPolicy};
 use crate::service::kafka_settings::topic_settings::{TopicDefaults, TopicSettings};
 use crate::text::time::parse_duration;
@@ -60,6 +61,9 @@ pub(crate) struct ServeArgs {
     /// The settings that `--check-config` prints. Empty without it.
     #[arg(skip)]
     pub(crate) settings: Settings,
+
+    #[arg(skip)]
+    pub(crate) typed: TypedFlags,
 
     /// `None` unless `dev` runs this server.
     #[arg(skip)]
