@@ -92,8 +92,8 @@ pub(in crate::server) struct Broker {
     /// Limits the memory for the decoded elements of fetches. A fetch holds that memory during its long poll, so
     /// fetches have a budget of their own and can't hold up other requests.
     pub(super) fetch_budget: ByteBudget,
-    /// Limits the memory for the partitions that connections remember between their fetches. A connection never waits
-    /// for this budget, but forgets its partitions if there is no room.
+    /// Limits the memory for the partitions that connections remember between their fetches, and for their fetch
+    /// sessions. A connection never waits for this budget, but does without either if there is no room.
     pub(super) watch_budget: ByteBudget,
     /// Limits how many batches are decompressed in advance. Each such batch holds one permit.
     pub(super) decompressions: Arc<Semaphore>,
@@ -104,6 +104,7 @@ pub(in crate::server) struct Broker {
     pub(super) rejections: RejectionLog,
     pub(super) started: Instant,
     n_connections: AtomicU64,
+    n_fetch_sessions: AtomicU64,
     /// The metrics of each API, in the order of [`ApiKey::ALL`]. One more entry counts all APIs that aren't offered.
     metrics: Vec<MethodMetrics>,
 }
@@ -139,6 +140,7 @@ impl Broker {
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),
             n_connections: AtomicU64::new(0),
+            n_fetch_sessions: AtomicU64::new(0),
             metrics: apis.map(of_api).collect(),
             config,
             logs,
@@ -176,6 +178,12 @@ impl Broker {
     pub(super) fn open_connection(&self) -> Opened {
         let term = self.coordinating_term();
         Opened { number: self.n_connections.fetch_add(1, Ordering::Relaxed), term }
+    }
+
+    /// Returns a positive id. It differs from those of other connections, in case a client uses several in turn.
+    pub(super) fn new_fetch_session_id(&self) -> i32 {
+        let number = self.n_fetch_sessions.fetch_add(1, Ordering::Relaxed);
+        (number % i32::MAX as u64) as i32 + 1
     }
 
     /// Returns once this server coordinates transactions in a term that began after a connection was opened.

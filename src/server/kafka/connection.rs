@@ -36,6 +36,7 @@ use super::broker::{Broker, Opened, method_name};
 use super::call::{Call, Client};
 use super::client_codecs::ClientCodecs;
 use super::decoded::DecodedRequest;
+use super::fetch_session::FetchSession;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader, write_response};
 use super::login::{Busy, Login, Reply, write_reply};
 use super::unacknowledged::Unacknowledged;
@@ -107,6 +108,7 @@ struct Connection<'a, S> {
     in_flight: VecDeque<InFlight>,
     unacknowledged: Arc<Unacknowledged>,
     watched: Watched,
+    fetch_session: FetchSession,
     login: Login<'a>,
     broker: &'a Broker,
     client: &'a Client,
@@ -141,6 +143,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         in_flight: VecDeque::new(),
         unacknowledged: Arc::default(),
         watched: Watched::default(),
+        fetch_session: FetchSession::default(),
         login: Login::new(&broker.admission, client, broker.config.header_read_timeout),
         header: Header::default(),
         is_ending: false,
@@ -414,7 +417,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             matches!(request, Other::FindCoordinator { .. }) && node.current().is_cut_off;
         tokio::select! {
             biased;
-            responded = api::respond(&call, request, &mut self.watched, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
+            responded = api::respond(&call, request, &mut self.watched, &mut self.fetch_session, out) => responded.ok_or_else(|| unavailable(self.broker, &self.header)),
             () = node.cut_off(), if needs_leader => Err(unavailable(self.broker, &self.header)),
             () = self.frames.closed(&mut self.stream), if may_wait => Err(End::Quiet),
             () = self.shutdown.requested(), if may_wait => Err(End::Quiet),

@@ -16,6 +16,7 @@
 //! fencing         rejects the requests of zombies, and those that a newer connection has overtaken
 //! read_order      gives each partition its turn in the fetches of a connection
 //! watched         remembers the partitions that a connection fetches, between its requests
+//! fetch_session   lets a connection's fetches name only the partitions that have changed
 //! decompressor    decompresses produced batches on all cores
 //! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
 //! api             the handlers of the requests
@@ -45,6 +46,7 @@ mod decoded;
 mod decompressor;
 mod failure;
 mod fencing;
+mod fetch_session;
 mod frames;
 mod groups;
 mod login;

@@ -48,7 +48,7 @@ pub(super) struct Fetched {
 }
 
 /// The offsets of a log that a response reports.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Bounds {
     pub(super) lowest: Offset,
     pub(super) stable: Offset,

@@ -164,10 +164,7 @@ impl Watched {
 
     /// Ends a request. The entries are kept for the next one, unless a waiter has failed or the budget has no room.
     pub(super) fn keep_within(&mut self, budget: &ByteBudget) {
-        let n_bytes = self.entries.len() * BYTES_PER_ENTRY;
-        // The size is compared because a reservation that exceeds the whole budget succeeds with fewer bytes.
-        let fits =
-            budget.resize(&mut self.memory, n_bytes).is_ok() && self.memory.n_bytes() == n_bytes;
+        let fits = budget.resize_exactly(&mut self.memory, self.entries.len() * BYTES_PER_ENTRY);
         if !fits || self.numbers.is_empty() {
             self.drop_entries();
         }

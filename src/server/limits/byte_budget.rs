@@ -135,6 +135,13 @@ impl ByteBudget {
         Ok(())
     }
 
+    /// Like [`ByteBudget::resize`], for memory that is optional. Returns whether the reservation has all `n_bytes`. If
+    /// not, it may have some of them, and the caller drops it.
+    pub(crate) fn resize_exactly(&self, reservation: &mut Reservation, n_bytes: usize) -> bool {
+        // A reservation that exceeds the whole budget succeeds with fewer bytes.
+        self.resize(reservation, n_bytes).is_ok() && reservation.n_bytes() == n_bytes
+    }
+
     /// Adds `n_bytes` to a reservation, up to the whole budget, without waiting.
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use super::reader::{Decoded, Malformed, Reader};
 use super::request::{
     Commit, ConfigChange, ConfigResource, ConsumerHeartbeat, Fetch, FetchPartition, GroupFilter,
     GroupsToDescribe, Header, Join, ListOffsets, MemberId, Membership, NewTopic, OffsetFetch,
-    Other, Produce, Request, Software, TopicRef, WantedOperations,
+    Other, Produce, Request, SessionUse, Software, TopicRef, WantedOperations,
 };
 use super::transactions::{InitProducerId, ProducerClaim, TransactionFilter, partitions};
 use super::unsupported;
@@ -156,8 +156,8 @@ fn fetch(r: &mut Reader) -> Decoded<Fetch> {
     let min_bytes = r.i32()?;
     let max_bytes = r.i32()?;
     let is_read_committed = r.bool()?;
-    let _session = r.since(7, Reader::i32)?;
-    let is_incremental = r.since(7, Reader::i32)? > 0;
+    let id = r.since(7, Reader::i32)?;
+    let epoch = r.since(7, |r| r.i32().map(Some))?;
     let topics = r.topics(|r| {
         let index = r.i32()?;
         let _leader_epoch = r.since(9, Reader::i32)?;
@@ -166,7 +166,15 @@ fn fetch(r: &mut Reader) -> Decoded<Fetch> {
         let _log_start = r.since(5, Reader::i64)?;
         Ok(FetchPartition { index, offset, max_bytes: r.i32()? })
     })?;
-    Ok(Fetch { max_wait_ms, min_bytes, max_bytes, is_read_committed, is_incremental, topics })
+    let session = match epoch {
+        None | Some(..0) => SessionUse::None,
+        Some(0) => SessionUse::New,
+        Some(epoch) => {
+            let forgotten = r.partition_numbers()?.unwrap_or_default();
+            SessionUse::Incremental { id, epoch, forgotten }
+        }
+    };
+    Ok(Fetch { max_wait_ms, min_bytes, max_bytes, is_read_committed, session, topics })
 }
 
 fn list_offsets(r: &mut Reader) -> Decoded<Other> {

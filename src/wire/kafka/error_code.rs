@@ -132,6 +132,7 @@ codes! {
     NON_EMPTY_GROUP = 68: "the group has members: stop them first",
     GROUP_ID_NOT_FOUND = 69: "the group has neither members nor offsets",
     FETCH_SESSION_ID_NOT_FOUND = 70,
+    INVALID_FETCH_SESSION_EPOCH = 71,
     UNSUPPORTED_COMPRESSION_TYPE = 76,
     MEMBER_ID_REQUIRED = 79,
     GROUP_MAX_SIZE_REACHED = 81: "the group can't grow: its members, or those of all groups together, \

@@ -139,9 +139,19 @@ pub(crate) struct Fetch {
     pub(crate) min_bytes: i32,
     pub(crate) max_bytes: i32,
     pub(crate) is_read_committed: bool,
-    /// Whether it continues a fetch session, and so names only the partitions that have changed.
-    pub(crate) is_incremental: bool,
+    pub(crate) session: SessionUse,
     pub(crate) topics: Topics<FetchPartition>,
+}
+
+/// How a fetch uses a fetch session.
+#[derive(Debug)]
+pub(crate) enum SessionUse {
+    /// The fetch names all its partitions, and wants no session.
+    None,
+    /// The fetch names all its partitions, and asks for a session that has them.
+    New,
+    /// The fetch names only the partitions that are added or changed, and those that leave the session.
+    Incremental { id: i32, epoch: i32, forgotten: Topics<i32> },
 }
 
 #[derive(Clone, Copy, Debug)]

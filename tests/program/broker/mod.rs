@@ -27,6 +27,7 @@
 //! - `logins`: SCRAM, PLAIN, lifetimes, and the connections of a removed user
 //! - `requests`: every version of every API, truncated, and with lengths that lie
 //! - `fetches`: what a connection keeps between its fetches is never stale
+//! - `fetch_sessions`: incremental fetches beside full ones; lost sessions, their memory, turns and the ACL
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
@@ -46,6 +47,7 @@ mod consumer_protocol;
 mod coordinator;
 mod definitions;
 mod deletions;
+mod fetch_sessions;
 mod fetcher;
 mod fetches;
 mod full_groups;

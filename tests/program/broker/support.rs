@@ -97,6 +97,12 @@ impl Guarded {
         Guarded { servers: start(&flags), files }
     }
 
+    /// Replaces the ACL of a standalone server, which reads it again soon.
+    pub(crate) fn set_policy(&self, policy: &str) {
+        write_private(&self.files, "policy", policy);
+        self.servers.signal(0, Signal::HUP);
+    }
+
     /// Issues a token that lasts for an hour.
     pub(crate) fn token(&self, who: &str) -> String {
         let key = self.files.path().join("key").display().to_string();

@@ -5,6 +5,7 @@ use super::{
     membership, metadata, offsets, reassignments, topics, transaction_admin, transactions,
 };
 use crate::server::kafka::call::Call;
+use crate::server::kafka::fetch_session::FetchSession;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::wire::kafka::request::Other;
@@ -17,12 +18,13 @@ pub(in crate::server::kafka) async fn respond(
     call: &Call<'_>,
     request: Other,
     watched: &mut Watched,
+    session: &mut FetchSession,
     out: &mut Writer,
 ) -> Option<ResponseReservation> {
     let _wait = (!may_take_long(&request)).then(|| call.broker.begin_wait());
     match request {
         Other::Fetch(request) => {
-            let memory = fetch::fetch(call, &request, watched, out).await;
+            let memory = fetch::fetch(call, &request, watched, session, out).await;
             watched.keep_within(&call.broker.watch_budget);
             return memory;
         }

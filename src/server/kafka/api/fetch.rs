@@ -1,9 +1,10 @@
-//! Fetch, with long polling. There are no fetch sessions, so each request names all its partitions.
+//! Fetch, with long polling.
 //!
 //! A fetch is served in these steps:
 //!
-//! 1. The logs of its partitions are looked up in [`Watched`], which remembers them from the connection's last fetch.
-//!    Those that earlier responses had no room for are put first.
+//! 1. An incremental fetch gets the rest of its partitions from its [`FetchSession`]. Their logs are looked up in
+//!    [`Watched`], which remembers them from the connection's last fetch. Those that earlier responses had no room for
+//!    are put first.
 //! 2. All partitions are read, and memory for the response is reserved. This is called an attempt. If the node's state
 //!    changes meanwhile, as when it stops leading, the attempt begins again.
 //! 3. The attempt is compressed and sent if it has at least `min_bytes` of records, if the wait is over, or if waiting
@@ -33,13 +34,14 @@ use super::topic_ids::with_names;
 use crate::log::{BatchCodec, Offset};
 use crate::server::admission::Action;
 use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::fetch_session::FetchSession;
 use crate::server::kafka::partition_read::Found;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::service::{Arrival, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
-use crate::wire::kafka::request::{Fetch, FetchPartition};
+use crate::wire::kafka::request::{Fetch, FetchPartition, SessionUse};
 use crate::wire::kafka::writer::Writer;
 
 pub(in crate::server::kafka) const MAX_WAIT: Duration = Duration::from_secs(30);
@@ -58,22 +60,45 @@ pub(super) async fn fetch(
     call: &Call<'_>,
     request: &Fetch,
     watched: &mut Watched,
+    session: &mut FetchSession,
     out: &mut Writer,
 ) -> Option<ResponseReservation> {
-    if request.is_incremental {
-        out.throttle(0).error(code::FETCH_SESSION_ID_NOT_FOUND).i32(0).count(0);
-        return Some(ResponseReservation::default());
-    }
+    let topics = match session.apply(call.broker, request) {
+        Ok(topics) => topics,
+        Err(error) => {
+            out.throttle(0).error(error).i32(0).count(0);
+            return Some(ResponseReservation::default());
+        }
+    };
+    let (found, memory) = long_poll(call, request, &topics, watched, out.version).await?;
+    write_response(out, request, &topics, session, found);
+    Some(memory)
+}
+
+/// Reads until a response is due. Returns the result for each partition in the order of `topics`, and their memory.
+async fn long_poll(
+    call: &Call<'_>,
+    request: &Fetch,
+    topics: &Topics<FetchPartition>,
+    watched: &mut Watched,
+    version: i16,
+) -> Option<(Vec<Result<Found, Failure>>, ResponseReservation)> {
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64).min(MAX_WAIT);
     let deadline = call.broker.started + coalesce(call.broker.started.elapsed(), max_wait);
     let mut node = call.set.backend.watch_state();
-    let topics = &*with_names(call, &request.topics);
+    let field_bytes = bytes_of_fields(topics);
+    let topics = &*with_names(call, topics);
     let partitions = partitions_in_turn(call, topics, watched).await;
+    let read = || async {
+        let topics = check_topics(call, topics, version);
+        Attempt::new(call, request, topics, &partitions).read_all().await
+    };
+    let memory_bytes = |attempt: &Attempt| attempt.memory_bytes + field_bytes;
     let mut may_wait = true;
     loop {
         let (attempt, memory) = tokio::select! {
             biased;
-            attempted = attempt(call, request, topics, &partitions, out.version) => attempted?,
+            attempted = call.broker.response_budget.read(None, read, memory_bytes) => attempted.ok()?,
             // An attempt may be waiting for other nodes. The next one tells the client if this node no longer leads.
             _ = node.changed() => continue,
         };
@@ -84,15 +109,10 @@ pub(super) async fn fetch(
             call.broker.fetched.in_stored_batches.inc_by(attempt.n_stored_records);
             call.broker.fetched.in_built_batches.inc_by(attempt.n_built_records);
             watched.order.note_response(partitions.len(), &attempt.served, &attempt.passed_over);
-            write_response(out, request, &partitions, found);
-            return Some(memory);
+            return Some((in_order_of_request(&partitions, found), memory));
         }
-        // A response with records isn't kept during the wait, because other fetches may need its memory.
-        let unchanged = Some(found).filter(|_| n_bytes == 0).map(|found| {
-            let mut response = out.clone();
-            write_response(&mut response, request, &partitions, found);
-            response
-        });
+        // Records aren't kept during the wait, because other fetches may need their memory.
+        let unchanged = Some(found).filter(|_| n_bytes == 0);
         drop((compressions, memory));
         let mut downloads = FuturesUnordered::from_iter(downloads.into_iter().map(Arrival::wait));
         let waited = tokio::select! {
@@ -102,9 +122,8 @@ pub(super) async fn fetch(
             _ = node.changed() => Ok(Ok(())),
             Some(()) = downloads.next() => Ok(Ok(())),
         };
-        if let (Err(_), Some(response)) = (&waited, unchanged) {
-            *out = response;
-            return Some(ResponseReservation::default());
+        if let (Err(_), Some(found)) = (&waited, unchanged) {
+            return Some((in_order_of_request(&partitions, found), ResponseReservation::default()));
         }
         may_wait = matches!(waited, Ok(Ok(()))) && Instant::now() < deadline;
     }
@@ -128,19 +147,11 @@ async fn partitions_in_turn(
     partitions.into()
 }
 
-/// Reads the records for a response of this version, and reserves their memory. Returns `None` if there is none.
-async fn attempt(
-    call: &Call<'_>,
-    fetch: &Fetch,
-    topics: &Topics<FetchPartition>,
-    partitions: &Arc<[Partition]>,
-    version: i16,
-) -> Option<(Attempt, ResponseReservation)> {
-    let read = || async {
-        Attempt::new(call, fetch, check_topics(call, topics, version), partitions).read_all().await
-    };
-    let n_bytes = |attempt: &Attempt| attempt.memory_bytes + bytes_of_fields(fetch);
-    call.broker.response_budget.read(None, read, n_bytes).await.ok()
+/// Undoes the order of [`partitions_in_turn`].
+fn in_order_of_request<T>(partitions: &[Partition], found: Vec<T>) -> Vec<T> {
+    let mut found = Vec::from_iter(partitions.iter().map(|it| it.place).zip(found));
+    found.sort_unstable_by_key(|(place, _)| *place);
+    found.into_iter().map(|(_, found)| found).collect()
 }
 
 /// Returns each topic's codec, or why it can't be read. While the request waited, leadership may have moved, or the
@@ -186,34 +197,49 @@ async fn wait_for_any(
 }
 
 /// An upper bound on the length of a response without its batches.
-fn bytes_of_fields(fetch: &Fetch) -> usize {
-    fetch.topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
+fn bytes_of_fields(topics: &Topics<FetchPartition>) -> usize {
+    topics.iter().map(|(name, it)| name.len() + (1 + it.len()) * PARTITION_BYTES).sum()
 }
 
-/// Writes the body of a response.
+/// Writes the body of a response. An incremental one leaves out the partitions about which it has nothing new.
 fn write_response(
     out: &mut Writer,
     fetch: &Fetch,
-    partitions: &[Partition],
+    topics: &Topics<FetchPartition>,
+    session: &mut FetchSession,
     found: Vec<Result<Found, Failure>>,
 ) {
-    out.bytes.reserve(bytes_of_fields(fetch));
-    out.throttle(0).since(7, |session| session.error(code::NONE).i32(0)).count(fetch.topics.len());
-    let mut found = Vec::from_iter(partitions.iter().map(|it| it.place).zip(found));
-    found.sort_unstable_by_key(|(place, _)| *place);
+    let is_full = !matches!(fetch.session, SessionUse::Incremental { .. });
     let mut found = found.into_iter();
-    for (name, requests) in &fetch.topics {
-        out.string(name).count(requests.len());
-        for (request, (_, read)) in requests.iter().zip(found.by_ref()) {
-            out.i32(request.index).outcome(Resource::Partition(name, request.index), &read);
-            write_partition(out, read.ok(), fetch.is_read_committed);
+    let mut named = Vec::new();
+    for (name, requests) in topics {
+        let mut partitions = Vec::new();
+        for (request, read) in requests.iter().zip(found.by_ref()) {
+            let bounds = read.as_ref().ok().map(|(bounds, _)| *bounds);
+            let has_news = session.note_bounds(name, request.index, bounds);
+            let has_batches = read.as_ref().is_ok_and(|(_, it)| !it.batches.bytes.is_empty());
+            if is_full || has_news || has_batches {
+                partitions.push((request.index, read));
+            }
         }
-        out.end();
+        if is_full || !partitions.is_empty() {
+            named.push((name, partitions));
+        }
     }
+    if is_full {
+        out.bytes.reserve(bytes_of_fields(topics));
+    }
+    out.throttle(0).since(7, |out| out.error(code::NONE).i32(session.id()));
+    out.array(named, |out, (name, partitions)| {
+        out.string(name).array(partitions, |out, (index, read)| {
+            out.i32(index).outcome(Resource::Partition(name, index), &read);
+            write_partition(out, read.ok(), fetch.is_read_committed)
+        })
+    });
 }
 
 /// Writes the fields of a partition that follow its error code.
-fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bool) {
+fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bool) -> &mut Writer {
     let (bounds, fetched) = found.unzip();
     let offsets = bounds.map(|it| [it.end, it.stable, it.lowest].map(|it| it.0.cast_signed()));
     let [end, stable, lowest] = offsets.unwrap_or([-1; 3]);
@@ -221,7 +247,7 @@ fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bo
     let has_aborted_list = is_read_committed && fetched.is_some();
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));
-    out.owned_bytes(fetched.unwrap_or_default().batches.bytes).end();
+    out.owned_bytes(fetched.unwrap_or_default().batches.bytes)
 }
 
 #[cfg(test)]

@@ -213,7 +213,14 @@ async fn a_request_takes_one_read_index() {
             codecs: <_>::default(),
             confirmed: <_>::default(),
         };
-        respond(&call, request, &mut Watched::default(), &mut header.response()).await;
+        respond(
+            &call,
+            request,
+            &mut Watched::default(),
+            &mut <_>::default(),
+            &mut header.response(),
+        )
+        .await;
         assert_eq!(counting.n_reads.swap(0, Ordering::Relaxed), n_reads, "{api:?}");
     }
 }

@@ -82,6 +82,7 @@ impl Attempt {
     ) -> Attempt {
         let broker = call.broker;
         let requested_bytes = fetch.max_bytes.max(0) as usize;
+        let is_final = topics.is_empty();
         Attempt {
             partitions: Arc::clone(partitions),
             topics,
@@ -93,7 +94,7 @@ impl Attempt {
             memory_bytes: 0,
             n_stored_records: 0,
             n_built_records: 0,
-            is_final: fetch.topics.is_empty(),
+            is_final,
             is_full: false,
             awaited: Vec::new(),
             downloads: Vec::new(),
