@@ -40,7 +40,7 @@ impl Compressions {
     pub(super) fn start(&mut self, found: &mut [Result<Found, Failure>]) {
         for (position, codec) in self.planned.drain(..) {
             let Ok((_, fetched)) = &mut found[position] else { continue };
-            if fetched.batches.plain_bytes - fetched.batches.stored_plain_bytes < MIN_BYTES {
+            if fetched.batches.n_bytes - fetched.batches.stored_bytes < MIN_BYTES {
                 continue;
             }
             let plain = mem::take(&mut fetched.batches.bytes);

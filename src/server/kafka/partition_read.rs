@@ -1,12 +1,13 @@
 //! Reads one partition for a fetch. Stored batches are sent as their producers have compressed them, if the consumer
 //! can take them. All other records go into new batches.
 //!
-//! All limits count bytes before compression. So compression never gives a consumer more records than its limits have
-//! room for, and a batch never exceeds what the client is willing to decompress.
+//! As in Kafka, a stored batch counts towards the limits with its length on the wire. New batches count with their
+//! length before compression, which is all that is known while they are built. In either case, no single batch is
+//! larger without compression than the consumer's limits, so it never exceeds what the client is willing to decompress.
 
 use crate::log::{BatchCodec, LogError, Offset, Scan, ScanItem, StoredBatch};
 use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
-use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, counted_bytes};
+use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
 
 /// What a fetch wants of a partition.
 pub(super) struct PartitionRead {
@@ -29,7 +30,7 @@ pub(super) struct StoredBatchRule {
 
 impl StoredBatchRule {
     fn allows(self, batch: &StoredBatch) -> bool {
-        batch.summary.codec == self.codec && counted_bytes(&batch.summary) <= self.max_bytes
+        batch.summary.codec == self.codec && plain_bytes(&batch.summary) <= self.max_bytes
     }
 }
 
@@ -146,7 +147,7 @@ fn write_frames(
         // A batch that doesn't fit waits for the next fetch, unless this response would have no records at all.
         let takes_whole = |batch: &StoredBatch| {
             rule.is_some_and(|rule| rule.allows(batch))
-                && (counted_bytes(&batch.summary) <= writer.room() || !writer.needs_record())
+                && (wire_bytes(&batch.summary) <= writer.room() || !writer.needs_record())
         };
         match scan.next_item(takes_whole) {
             Some(Ok(ScanItem::Record(record))) => {
@@ -159,7 +160,7 @@ fn write_frames(
                     return Ok((stored.batch.offset, n_bytes));
                 }
                 // The next batch is probably as large. Reading it only to leave it out would double the work.
-                if counted_bytes(&stored.batch.summary) > writer.room() {
+                if wire_bytes(&stored.batch.summary) > writer.room() {
                     break;
                 }
             }

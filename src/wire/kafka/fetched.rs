@@ -131,10 +131,10 @@ pub(crate) struct BatchOptions {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Batches {
     pub(crate) bytes: Vec<u8>,
-    /// Their length before compression.
-    pub(crate) plain_bytes: usize,
+    /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
+    pub(crate) n_bytes: usize,
     /// The part of that length which belongs to stored batches. Those are compressed already.
-    pub(crate) stored_plain_bytes: usize,
+    pub(crate) stored_bytes: usize,
     pub(crate) n_records: u64,
     /// How many of the records are in stored batches.
     pub(crate) n_stored_records: u64,
@@ -187,7 +187,7 @@ impl BatchWriter {
         fetched.encode(deltas.unwrap_or_default(), &mut length);
         let mut n_bytes = length + if deltas.is_some() { 0 } else { HEADER_BYTES };
         n_bytes.varint(length as i64);
-        if self.batches.plain_bytes + n_bytes > self.options.max_bytes && !self.needs_record() {
+        if self.batches.n_bytes + n_bytes > self.options.max_bytes && !self.needs_record() {
             return Err(n_bytes);
         }
         if deltas.is_none() {
@@ -201,13 +201,13 @@ impl BatchWriter {
 
     /// The bytes that fit within the limit.
     pub(crate) const fn room(&self) -> usize {
-        self.options.max_bytes.saturating_sub(self.batches.plain_bytes)
+        self.options.max_bytes.saturating_sub(self.batches.n_bytes)
     }
 
-    /// Adds a stored batch under a new header. If it exceeds the limit, the error has its [`counted_bytes`].
+    /// Adds a stored batch under a new header. If it exceeds the limit, the error has its [`wire_bytes`].
     pub(crate) fn push_stored(&mut self, stored: &StoredFrame<'_>) -> Result<(), usize> {
         let summary = &stored.batch.summary;
-        let n_bytes = counted_bytes(summary);
+        let n_bytes = wire_bytes(summary);
         if n_bytes > self.room() {
             return Err(n_bytes);
         }
@@ -225,8 +225,8 @@ impl BatchWriter {
         bytes.raw(&[0; HEADER_BYTES]);
         bytes.raw(stored.compressed);
         header.write_to(&mut bytes[start..]);
-        self.batches.plain_bytes += n_bytes;
-        self.batches.stored_plain_bytes += n_bytes;
+        self.batches.n_bytes += n_bytes;
+        self.batches.stored_bytes += n_bytes;
         self.batches.n_records += summary.n_records;
         self.batches.n_stored_records += summary.n_records;
         self.batches.content_bytes += summary.content_bytes;
@@ -243,7 +243,7 @@ impl BatchWriter {
             let headers = record.headers.iter();
             content_bytes += headers.map(|(name, value)| name.len() + value.len()).sum::<usize>();
         }
-        self.batches.plain_bytes += n_bytes;
+        self.batches.n_bytes += n_bytes;
         self.batches.n_records += 1;
         self.batches.content_bytes += content_bytes as u64;
     }
@@ -276,8 +276,13 @@ impl BatchWriter {
     }
 }
 
-/// What a stored batch counts towards the limits of a fetch: its length without compression, or with it if that is more.
-pub(crate) fn counted_bytes(summary: &BatchSummary) -> usize {
+/// The length of a stored batch in a response.
+pub(crate) const fn wire_bytes(summary: &BatchSummary) -> usize {
+    HEADER_BYTES + summary.compressed_bytes
+}
+
+/// The length of a stored batch without compression, or with it if that is more.
+pub(crate) fn plain_bytes(summary: &BatchSummary) -> usize {
     HEADER_BYTES + summary.plain_bytes.max(summary.compressed_bytes)
 }
 

@@ -174,19 +174,45 @@ fn a_consumer_in_the_middle_of_a_batch_gets_its_rest_and_then_stored_batches() {
 }
 
 #[test]
-fn min_bytes_counts_the_records_before_compression() {
+fn limits_count_a_stored_batch_as_it_is_sent_but_bound_its_plain_size() {
     let broker = Broker::start();
     let mut producer = broker.connect();
     let mut fetcher = Fetcher::new(broker.address(), "kgo");
     create_topic(&mut producer, 4);
-    fetcher.min_bytes = 4000;
-    fetcher.send(1, 30_000);
-    let started = std::time::Instant::now();
-    for _ in 0..2 {
-        producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    let batch = batch_of(&compressible(100), ZSTD).encode();
+    for _ in 0..10 {
+        producer.produce(TOPIC, &batch).expect("stored");
     }
-    let batches = fetcher.receive().expect("no error");
-    assert_eq!(batches.iter().map(|it| it.records.len()).sum::<usize>(), 40);
+    let plain_bytes = Batch::of(&compressible(100)).encode().len();
+    let n_fitting = plain_bytes / batch.len();
+    assert!((2..10).contains(&n_fitting), "{n_fitting}");
+    fetcher.max_bytes = (n_fitting * batch.len() + batch.len() / 2).max(plain_bytes) as i32;
+    // The first fetch begins with a record that has a frame of its own.
+    assert_eq!(fetcher.fetch(0).expect("no error").len(), 1 + n_fitting);
+    assert_eq!(fetcher.fetch(1).expect("no error").len(), n_fitting);
+    let n_sent = n_stored_records(&broker.0);
+    assert_eq!(n_sent, 200 * n_fitting as u64);
+    fetcher.max_bytes = plain_bytes as i32 - 1;
+    assert_eq!(fetcher.read_from(1).expect("no error").len(), 1000);
+    assert_eq!(n_stored_records(&broker.0), n_sent, "a batch exceeds the limit when decompressed");
+}
+
+#[test]
+fn min_bytes_counts_a_stored_batch_as_it_is_sent() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    let mut fetcher = Fetcher::new(broker.address(), "kgo");
+    create_topic(&mut producer, 4);
+    let batch = batch_of(&compressible(20), ZSTD).encode();
+    fetcher.min_bytes = 2 * batch.len() as i32;
+    producer.produce(TOPIC, &batch).expect("stored");
+    let started = std::time::Instant::now();
+    fetcher.send(1, 200);
+    assert_eq!(fetcher.receive().expect("no error").len(), 1);
+    assert!(started.elapsed().as_millis() >= 160, "the fetch hasn't waited");
+    fetcher.send(1, 30_000);
+    producer.produce(TOPIC, &batch).expect("stored");
+    assert_eq!(fetcher.receive().expect("no error").len(), 2);
     assert!(started.elapsed().as_secs() < 20, "the fetch has waited for more");
 }
 

@@ -185,8 +185,9 @@ impl Fetcher {
         loop {
             let batches = self.fetch(offset)?;
             let n_records: usize = batches.iter().map(|it| it.records.len()).sum();
-            let plain_bytes: usize = batches.iter().map(|it| it.plain_bytes).sum();
-            assert!(plain_bytes <= self.max_bytes as usize || n_records == 1, "{plain_bytes}");
+            let sent_bytes: usize = batches.iter().map(|it| HEADER_BYTES + it.sent.len()).sum();
+            let longest = batches.iter().map(|it| it.plain_bytes).fold(sent_bytes, usize::max);
+            assert!(longest <= self.max_bytes as usize || n_records == 1, "{longest}");
             for Fetched { records, is_append_time, .. } in batches {
                 all.extend(records.into_iter().map(|(at, record)| (at, record, is_append_time)));
             }

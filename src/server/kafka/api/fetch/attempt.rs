@@ -17,7 +17,7 @@ use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::request::{Fetch, FetchPartition};
 
-/// The most bytes of batches in a response before compression, unless its only record is longer.
+/// The most bytes of batches in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
 
 pub(super) struct Partition {
@@ -49,11 +49,12 @@ pub(super) struct Attempt {
     requested_bytes: usize,
     /// The limit on `n_bytes`.
     max_bytes: usize,
-    /// The length of the batches before compression. All limits and `min_bytes` are compared with this number.
+    /// The length of the batches, of which only the stored ones are compressed so far. All limits and `min_bytes` are
+    /// compared with this number.
     pub(super) n_bytes: usize,
     /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
     skipped_bytes: usize,
-    /// The memory of the batches, of which only the stored ones are compressed so far.
+    /// The memory of the batches.
     pub(super) memory_bytes: usize,
     pub(super) n_stored_records: u64,
     pub(super) n_built_records: u64,
@@ -251,19 +252,19 @@ impl Attempt {
     /// Adds the records of a partition to the totals. They were read from `from`, when the stable offset was `end`.
     fn count(&mut self, mut fetched: Fetched, from: Offset, end: Offset) -> Fetched {
         self.skipped_bytes += fetched.skipped_bytes;
-        if fetched.batches.plain_bytes == 0 && fetched.left_out_bytes > 0 {
+        if fetched.batches.n_bytes == 0 && fetched.left_out_bytes > 0 {
             self.is_final = true;
             self.is_full = fetched.left_out_bytes > self.room();
             return Fetched::nothing(from);
         }
         // The offsets up to `next` have only aborted records, or none, as after a repair. An abort marker moves the
         // consumer past them. Without it, the consumer's position would never reach the end of the log.
-        if fetched.batches.plain_bytes == 0 && fetched.next > from {
+        if fetched.batches.n_bytes == 0 && fetched.next > from {
             fetched.batches.bytes = abort_marker(fetched.next.0 - 1);
-            fetched.batches.plain_bytes = fetched.batches.bytes.len();
+            fetched.batches.n_bytes = fetched.batches.bytes.len();
         }
         self.is_final |= fetched.next < end;
-        self.n_bytes += fetched.batches.plain_bytes;
+        self.n_bytes += fetched.batches.n_bytes;
         self.memory_bytes += fetched.batches.bytes.len();
         self.n_stored_records += fetched.batches.n_stored_records;
         self.n_built_records += fetched.batches.n_records - fetched.batches.n_stored_records;
