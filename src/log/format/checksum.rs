@@ -2,6 +2,7 @@
 
 #[cfg(target_arch = "x86_64")]
 mod lanes;
+pub(in crate::log) mod splicing;
 
 use crc_fast::{CrcAlgorithm, Digest};
 

@@ -17,6 +17,7 @@ use std::ops::Range;
 pub(crate) use self::compressed_records::CompressedRecords;
 pub(in crate::log) use self::expansion::Expansion;
 use super::batch_codec::BatchCodec;
+use super::checksum::{self, splicing};
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
 use super::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use super::producer::ProducerStamp;
@@ -47,6 +48,9 @@ const MAX_GROWTH_BYTES: usize = 128;
 /// After damage, recovery ignores a frame whose offset is too high for the bytes before it. A denser batch could
 /// therefore make damage pass for a torn tail.
 const MIN_BYTES_PER_RECORD: u64 = PREFIX_BYTES;
+
+/// Deriving a checksum takes about as long as computing that of this many bytes.
+const MIN_DERIVED_BYTES: usize = 4 << 10;
 
 /// The most bytes of the frames to which a batch expands.
 pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
@@ -162,6 +166,24 @@ impl<'a> StoredFrame<'a> {
 
     pub(in crate::log) fn checksum(&self) -> u32 {
         self.bytes.last_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes))
+    }
+
+    /// The checksum of `head` and then the producer's records. It is derived from that of the frame, which saves a
+    /// second pass over the records.
+    pub(crate) fn checksum_after(&self, head: &[u8]) -> u32 {
+        if self.compressed.len() < MIN_DERIVED_BYTES {
+            return checksum::extend(checksum::of(head), self.compressed);
+        }
+        let records = self.records_in(self.bytes);
+        let tail = &self.bytes[records.end..self.bytes.len() - size_of::<u32>()];
+        let up_to_tail = splicing::without_tail(self.checksum(), tail);
+        splicing::with_other_head(up_to_tail, &self.bytes[..records.start], head, records.len())
+    }
+
+    /// The place of the producer's records in a buffer that has this frame.
+    pub(in crate::log) fn records_in(&self, buffer: &[u8]) -> Range<usize> {
+        let start = self.compressed.as_ptr().addr() - buffer.as_ptr().addr();
+        start..start + self.compressed.len()
     }
 
     /// Decompresses the records, and encodes a frame for each.

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::{Buf, BufMut};
 
-use crate::log::extend_checksum;
+use crate::log::{StoredFrame, extend_checksum};
 
 pub(super) const HEADER_BYTES: usize = 61;
 
@@ -56,8 +56,30 @@ impl BatchHeader {
         self.max_timestamp = self.max_timestamp.max(timestamp);
     }
 
+    /// The complete header under which the records of a stored batch are sent.
+    pub(super) fn of_stored(stored: &StoredFrame<'_>) -> [u8; HEADER_BYTES] {
+        let summary = &stored.batch.summary;
+        let base_timestamp = summary.base_timestamp_ms.cast_signed();
+        let header = BatchHeader {
+            last_delta: summary.n_records as i32 - 1,
+            max_timestamp: summary.max_timestamp_ms.cast_signed(),
+            count: summary.n_records as i32,
+            ..BatchHeader::new(stored.batch.offset.0, base_timestamp, summary.codec as i16)
+        };
+        let mut bytes = [0; HEADER_BYTES];
+        header.write_fields(&mut bytes);
+        let checksum = stored.checksum_after(&bytes[CHECKSUMMED_AT..]);
+        set_length_and_checksum(&mut bytes, HEADER_BYTES + stored.compressed.len(), checksum);
+        bytes
+    }
+
     /// Writes this header and the checksum into the start of a batch whose records are complete.
     pub(super) fn write_to(&self, batch: &mut [u8]) {
+        self.write_fields(batch);
+        seal(batch);
+    }
+
+    fn write_fields(&self, batch: &mut [u8]) {
         let mut header = &mut batch[..HEADER_BYTES];
         header.put_u64(self.base_offset);
         // Room for the length, no leader epoch, the magic byte, and room for the checksum.
@@ -71,16 +93,18 @@ impl BatchHeader {
         // No sequence.
         header.put_i32(-1);
         header.put_i32(self.count);
-        seal(batch);
     }
 }
 
 /// Sets the length and the checksum of a batch.
 pub(super) fn seal(batch: &mut [u8]) {
-    let length = (batch.len() - LENGTH.end) as u32;
-    batch[LENGTH].copy_from_slice(&length.to_be_bytes());
     let checksum = extend_checksum(0, &batch[CHECKSUMMED_AT..]);
-    batch[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
+    set_length_and_checksum(batch, batch.len(), checksum);
+}
+
+fn set_length_and_checksum(header: &mut [u8], batch_bytes: usize, checksum: u32) {
+    header[LENGTH].copy_from_slice(&((batch_bytes - LENGTH.end) as u32).to_be_bytes());
+    header[MAGIC_AT + 1..CHECKSUMMED_AT].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// Takes the first of several batches that the server has written.

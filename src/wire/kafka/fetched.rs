@@ -212,25 +212,19 @@ impl BatchWriter {
             return Err(n_bytes);
         }
         self.end_batch();
-        let base_timestamp = summary.base_timestamp_ms.cast_signed();
-        let header = BatchHeader {
-            last_delta: summary.n_records as i32 - 1,
-            max_timestamp: summary.max_timestamp_ms.cast_signed(),
-            count: summary.n_records as i32,
-            ..BatchHeader::new(stored.batch.offset.0, base_timestamp, summary.codec as i16)
-        };
-        let bytes = &mut self.batches.bytes;
-        let start = bytes.len();
-        bytes.reserve(HEADER_BYTES + stored.compressed.len());
-        bytes.raw(&[0; HEADER_BYTES]);
-        bytes.raw(stored.compressed);
-        header.write_to(&mut bytes[start..]);
-        self.batches.n_bytes += n_bytes;
-        self.batches.stored_bytes += n_bytes;
+        self.batches.bytes.reserve(n_bytes);
+        self.batches.bytes.raw(&BatchHeader::of_stored(stored));
+        self.batches.bytes.raw(stored.compressed);
+        self.count_stored(summary);
+        Ok(())
+    }
+
+    const fn count_stored(&mut self, summary: &BatchSummary) {
+        self.batches.n_bytes += wire_bytes(summary);
+        self.batches.stored_bytes += wire_bytes(summary);
         self.batches.n_records += summary.n_records;
         self.batches.n_stored_records += summary.n_records;
         self.batches.content_bytes += summary.content_bytes;
-        Ok(())
     }
 
     #[inline(always)]
