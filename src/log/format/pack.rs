@@ -10,6 +10,7 @@ use super::checksum;
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
 use super::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use super::protobuf::Fields;
+use super::stored_batch::StoredFrame;
 use crate::log::types::{CorruptReason, Offset};
 
 /// The first byte of the payload of each of a pack's frames.
@@ -254,6 +255,14 @@ impl BlockHeader {
             && !header.offsets.is_empty()
             && header.n_records <= header.offsets.end.since(header.offsets.start);
         if is_possible { Ok((header, data)) } else { Err(MALFORMED_PACK) }
+    }
+
+    /// The stored batch in the data of a block of that kind, if it has exactly the block's offsets. The block's
+    /// checksum covers that of the batch.
+    pub(in crate::log) fn batch_in<'a>(&self, data: &'a [u8]) -> Option<StoredFrame<'a>> {
+        let stored = StoredFrame::decode_verified(data)?;
+        let offsets = stored.batch.offset..stored.batch.end();
+        (self.offsets == offsets && self.is_dense()).then_some(stored)
     }
 
     /// Whether each offset has a record.

@@ -31,7 +31,7 @@ const TYPE_BATCH: u64 = 0x4254_4348;
 const MARK: [u8; 10] = [0x49, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, TAG_CRC];
 
 /// The bytes of the checksum with its tag.
-const CHECKSUM_FIELD_BYTES: usize = 5;
+pub(in crate::log) const CHECKSUM_FIELD_BYTES: usize = 5;
 
 /// More than a frame takes in addition to the compressed records.
 const MAX_OVERHEAD_BYTES: usize = 192;
@@ -192,8 +192,9 @@ impl<'a> StoredFrame<'a> {
     }
 }
 
+/// Whether these bytes end like the frame of a stored batch. Nothing is verified.
 #[inline(always)]
-fn has_mark(frame: &[u8]) -> bool {
+pub(in crate::log) fn has_mark(frame: &[u8]) -> bool {
     frame.last_chunk::<{ MARK.len() + 4 }>().is_some_and(|tail| tail[..MARK.len()] == MARK)
 }
 

@@ -125,7 +125,7 @@ impl Pack {
         BlockStart { offset: self.head.base, position: HEAD_BYTES }
     }
 
-    fn blocks_end(&self) -> u64 {
+    pub(in crate::log) fn blocks_end(&self) -> u64 {
         self.head.table_position.min(self.len)
     }
 
@@ -157,16 +157,8 @@ impl Pack {
 
     /// The nearest block at or before `offset` that the table leads to, or else the first one.
     fn span_before(&self, offset: Offset) -> io::Result<Span> {
-        let table_bytes = self.len.saturating_sub(self.head.table_position + HEAD_BYTES);
-        let (start, n_entries) = Table::entries_in(table_bytes);
-        let entry =
-            |number| self.entry_at(self.head.table_position + start + number * TABLE_ENTRY_BYTES);
-        let mut low = 0;
-        let mut high = n_entries;
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if entry(middle)?.offset <= offset { low = middle + 1 } else { high = middle }
-        }
+        let entry = |number| self.entry(number);
+        let mut low = self.count_entries_up_to(offset, entry)?;
         let mut step = 1;
         while low > 1 {
             match self.block_at(entry(low - 1)?.position) {
@@ -180,9 +172,38 @@ impl Pack {
         self.span_at(self.start())
     }
 
-    fn entry_at(&self, position: u64) -> io::Result<BlockStart> {
+    /// Where the table says that a block begins with exactly this offset. That block isn't checked.
+    pub(in crate::log) fn position_of(&self, offset: Offset) -> Option<u64> {
+        let entry = |number| self.entry(number);
+        let last = entry(self.count_entries_up_to(offset, entry).ok()?.checked_sub(1)?).ok()?;
+        (last.offset == offset).then_some(last.position)
+    }
+
+    /// The number of the table's entries whose blocks begin at or before `offset`.
+    fn count_entries_up_to(
+        &self,
+        offset: Offset,
+        entry: impl Fn(u64) -> io::Result<BlockStart>,
+    ) -> io::Result<u64> {
+        let mut low = 0;
+        let (_, mut high) = self.entries();
+        while low < high {
+            let middle = low + (high - low) / 2;
+            if entry(middle)?.offset <= offset { low = middle + 1 } else { high = middle }
+        }
+        Ok(low)
+    }
+
+    /// The position of the table's entries, and their number.
+    fn entries(&self) -> (u64, u64) {
+        let table_bytes = self.len.saturating_sub(self.head.table_position + HEAD_BYTES);
+        let (start, n_entries) = Table::entries_in(table_bytes);
+        (self.head.table_position + start, n_entries)
+    }
+
+    fn entry(&self, number: u64) -> io::Result<BlockStart> {
         let mut bytes = [0; TABLE_ENTRY_BYTES as usize];
-        read_full(&*self.store, &mut bytes, position)?;
+        read_full(&*self.store, &mut bytes, self.entries().0 + number * TABLE_ENTRY_BYTES)?;
         let entry = u128::from_be_bytes(bytes);
         Ok(BlockStart { offset: Offset((entry >> 64) as u64), position: entry as u64 })
     }

@@ -5,7 +5,7 @@
 //! length before compression, which is all that is known while they are built. In either case, no single batch is
 //! larger without compression than the consumer's limits, so it never exceeds what the client is willing to decompress.
 
-use crate::log::{BatchCodec, LogError, Offset, Scan, ScanItem, StoredBatch};
+use crate::log::{BatchCodec, LogError, Offset, RunEnd, Scan, ScanItem, StoredBatch};
 use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
 
@@ -109,7 +109,11 @@ impl PartitionRead {
             let mut writer = BatchWriter::new(options, n_expected);
             // A consumer with the smallest limit still gets past one aborted record.
             scan.limit_skipping(options.max_bytes.max(1) as u64);
-            let (next, left_out_bytes) = write_frames(&mut scan, stored, &mut writer)?;
+            let full = stored.and_then(|rule| write_in_place(&mut scan, rule, &mut writer));
+            let (next, left_out_bytes) = match full {
+                Some(left_out_bytes) => (scan.position(), left_out_bytes),
+                None => write_frames(&mut scan, stored, &mut writer)?,
+            };
             let skipped_bytes = scan.skipped_bytes() as usize;
             Ok(Fetched {
                 batches: writer.finish(),
@@ -133,6 +137,28 @@ impl PartitionRead {
         });
         let (next, left_out_bytes) = left_out.unwrap_or((chunk.next, 0));
         Ok(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
+    }
+}
+
+/// Takes the stored batches that the scan begins with, and moves it past them. If the next one doesn't fit, returns its
+/// size. Otherwise the scan has to go on.
+fn write_in_place(
+    scan: &mut Scan,
+    rule: StoredBatchRule,
+    writer: &mut BatchWriter,
+) -> Option<usize> {
+    loop {
+        let (next, end) = writer.push_run(&mut scan.batch_run()?, |batch| rule.allows(batch));
+        scan.skip_to(next.unwrap_or(scan.position()));
+        match end {
+            RunEnd::EndOfSegment => {}
+            RunEnd::NeedsScan => return None,
+            RunEnd::NoRoom(n_bytes) => {
+                // Some records of the batch are sent if the response needs one, or if no later fetch can take it whole.
+                let can_wait = !writer.needs_record() && n_bytes <= rule.max_bytes;
+                return (can_wait || !writer.is_empty()).then_some(n_bytes);
+            }
+        }
     }
 }
 

@@ -1,6 +1,10 @@
 //! Writes the record batches of a fetch response. A stored batch only gets a new header. Other batches are built from
 //! the stored records, which are borrowed from their frames.
 
+mod in_place;
+
+use std::ops::Range;
+
 use super::batch_header::{
     APPEND_TIME_BIT, BatchHeader, CONTROL_BIT, HEADER_BYTES, TRANSACTIONAL_BIT,
 };
@@ -131,6 +135,8 @@ pub(crate) struct BatchOptions {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Batches {
     pub(crate) bytes: Vec<u8>,
+    /// The place of each batch, if there are other bytes between them. Only stored batches are left like that.
+    pub(crate) pieces: Vec<Range<usize>>,
     /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
     pub(crate) n_bytes: usize,
     /// The part of that length which belongs to stored batches. Those are compressed already.
@@ -212,6 +218,7 @@ impl BatchWriter {
             return Err(n_bytes);
         }
         self.end_batch();
+        self.batches.close_gaps();
         self.batches.bytes.reserve(n_bytes);
         self.batches.bytes.raw(&BatchHeader::of_stored(stored));
         self.batches.bytes.raw(stored.compressed);
@@ -246,6 +253,7 @@ impl BatchWriter {
     #[cold]
     fn begin_batch(&mut self, header: BatchHeader, n_bytes: usize) {
         self.end_batch();
+        self.batches.close_gaps();
         if self.is_empty() {
             let expected_bytes = n_bytes.saturating_mul(self.n_expected);
             self.batches.bytes =
@@ -263,6 +271,7 @@ impl BatchWriter {
 
     pub(crate) fn finish(mut self) -> Batches {
         self.end_batch();
+        self.batches.limit_waste();
         // The buffer was sized by a range of offsets, of which a compacted log may have only a few records.
         let bytes = &mut self.batches.bytes;
         bytes.shrink_to(2 * bytes.len());

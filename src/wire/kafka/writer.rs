@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io::IoSlice;
+use std::ops::Range;
 
 use super::error_code::{ErrorCode, Failure, NONE};
 use super::spare_buffers::SPARE_BUFFERS;
@@ -13,8 +14,7 @@ const MAX_REJECTIONS: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
-    /// Buffers that are sent without being copied, each with its position in `bytes`.
-    attached: Vec<(usize, Vec<u8>)>,
+    attached: Vec<Attached>,
     pub(crate) version: i16,
     is_flexible: bool,
     /// The code for the metrics: the first error that is the server's fault, or else the first of any kind.
@@ -23,6 +23,16 @@ pub(crate) struct Writer {
     pub(crate) causes_retry: bool,
     /// The failures to log, each with the resource that it is about.
     pub(crate) rejections: Vec<(String, Failure)>,
+}
+
+/// A buffer that is sent without being copied.
+#[derive(Clone, Debug)]
+struct Attached {
+    /// Where it belongs in [`Writer::bytes`].
+    position: usize,
+    buffer: Vec<u8>,
+    /// The parts of the buffer that are sent.
+    pieces: Vec<Range<usize>>,
 }
 
 impl Writer {
@@ -52,7 +62,8 @@ impl Writer {
     }
 
     pub(crate) fn n_bytes(&self) -> usize {
-        self.bytes.len() + self.attached.iter().map(|(_, it)| it.len()).sum::<usize>()
+        let pieces = self.attached.iter().flat_map(|it| &it.pieces);
+        self.bytes.len() + pieces.map(Range::len).sum::<usize>()
     }
 
     /// Ends the response, and sets its length.
@@ -67,8 +78,9 @@ impl Writer {
     pub(crate) fn parts(&self) -> Vec<IoSlice<'_>> {
         let mut parts = Vec::with_capacity(2 * self.attached.len() + 1);
         let mut start = 0;
-        for (position, buffer) in &self.attached {
-            parts.extend([IoSlice::new(&self.bytes[start..*position]), IoSlice::new(buffer)]);
+        for Attached { position, buffer, pieces } in &self.attached {
+            parts.push(IoSlice::new(&self.bytes[start..*position]));
+            parts.extend(pieces.iter().map(|piece| IoSlice::new(&buffer[piece.clone()])));
             start = *position;
         }
         parts.push(IoSlice::new(&self.bytes[start..]));
@@ -77,7 +89,7 @@ impl Writer {
 
     /// Drops a response that was sent, and keeps its large buffers for later ones.
     pub(crate) fn recycle(self) {
-        self.attached.into_iter().for_each(|(_, buffer)| SPARE_BUFFERS.give_back(buffer));
+        self.attached.into_iter().for_each(|it| SPARE_BUFFERS.give_back(it.buffer));
     }
 
     /// Ends a structure. In the flexible encoding, this writes an empty list of tagged fields.
@@ -192,14 +204,22 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
-    /// Like [`Writer::bytes`], but keeps the buffer instead of copying it.
-    pub(crate) fn owned_bytes(&mut self, mut bytes: Vec<u8>) -> &mut Writer {
-        self.count(bytes.len());
-        if !bytes.is_empty() {
-            // The budget for responses counts only the length. A buffer that is nearly full isn't worth a reallocation.
-            bytes.shrink_to(bytes.len() + bytes.len() / 16);
-            self.attached.push((self.bytes.len(), bytes));
+    /// Like [`Writer::bytes`], but keeps the buffer instead of copying it. If there are `pieces`, only those are sent.
+    pub(crate) fn owned_bytes(
+        &mut self,
+        mut buffer: Vec<u8>,
+        mut pieces: Vec<Range<usize>>,
+    ) -> &mut Writer {
+        if buffer.is_empty() {
+            return self.count(0);
         }
+        if pieces.is_empty() {
+            // The budget for responses counts only the length. A buffer that is nearly full isn't worth a reallocation.
+            buffer.shrink_to(buffer.len() + buffer.len() / 16);
+            pieces.push(0..buffer.len());
+        }
+        self.count(pieces.iter().map(Range::len).sum());
+        self.attached.push(Attached { position: self.bytes.len(), buffer, pieces });
         self
     }
 
@@ -245,8 +265,10 @@ mod tests {
             let mut keeping = copying.clone();
             for (number, n_bytes) in (1..).zip([100_000, 0, 10, 70_000, 50_000]) {
                 copying.i32(-1).bytes(&vec![number; n_bytes]).end();
-                keeping.i32(-1).owned_bytes(vec![number; n_bytes]).end();
+                keeping.i32(-1).owned_bytes(vec![number; n_bytes], Vec::new()).end();
             }
+            copying.bytes(b"onetwo");
+            keeping.owned_bytes(b"-one--two-".to_vec(), vec![1..4, 6..9]);
             copying.finish();
             keeping.finish();
             assert!(keeping.bytes.len() < 100);

@@ -1,6 +1,8 @@
 //! A fetch of stored batches has the same records as one that is built from the log. A client that names no software
 //! never gets stored batches, so its fetches are the reference.
 
+use std::os::unix::fs::FileExt;
+
 use fastrand::Rng;
 
 use super::batches::{CODECS, Codec, zstd};
@@ -8,8 +10,9 @@ use super::fetcher::{
     CODEC_NAMES, Fetcher, TOPIC, batch_of, cluster, compressible, create_topic, n_stored_records,
     set,
 };
+use super::stored_batches::files_in;
 use super::support::{Broker, until};
-use crate::kafka::{Batch, Connection, LATEST, Record};
+use crate::kafka::{Batch, Connection, LATEST, Record, code};
 use crate::servers::Servers;
 
 const ZSTD: Codec = (4, zstd);
@@ -147,4 +150,52 @@ fn records_that_compaction_has_removed_are_not_served() {
     set(&mut producer, "max.compaction.lag.ms", "1");
     let left = until("a pass", || built.read_from(1).ok().filter(|records| records.len() == 3));
     assert_eq!(stored.read_from(1), Ok(left));
+}
+
+#[test]
+fn batches_of_all_sizes_are_sent_as_they_came_across_segments_and_before_other_records() {
+    let broker = Broker::start_with(&["--segment-bytes", "200000"]);
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    let sizes = [6, 6, 8000, 20, 300, 2000, 2000, 6, 2000, 2000];
+    let batches = sizes.map(|n_records| batch_of(&compressible(n_records), ZSTD));
+    for batch in &batches {
+        producer.produce(TOPIC, &batch.encode()).expect("stored");
+    }
+    let mut stored = Fetcher::new(broker.address(), "librdkafka");
+    let sent = stored.fetch(1).expect("no error").into_iter().map(|batch| batch.sent);
+    assert!(sent.eq(batches.map(|batch| batch.records)), "other bytes are sent");
+
+    producer.produce(TOPIC, &Batch::of(&compressible(20)).encode()).expect("stored");
+    producer.produce(TOPIC, &batch_of(&compressible(20), ZSTD).encode()).expect("stored");
+    let wanted = Fetcher::new(broker.address(), "").read_from(1);
+    for max_bytes in [1 << 20, 250_000, 40_000] {
+        stored.max_bytes = max_bytes;
+        assert!(stored.read_from(1) == wanted, "other records with {max_bytes} bytes");
+    }
+}
+
+#[test]
+fn a_fetch_ends_before_a_batch_with_a_flipped_bit() {
+    let broker = Broker::start();
+    let mut producer = broker.connect();
+    create_topic(&mut producer, 4);
+    let batches = [300, 301, 302].map(|n_records| batch_of(&compressible(n_records), ZSTD));
+    for batch in &batches {
+        producer.produce(TOPIC, &batch.encode()).expect("stored");
+    }
+    let path = files_in(&broker.0.log_dir(0)).into_iter().find(|it| it.ends_with("0.store"));
+    let path = path.expect("a store");
+    let store = std::fs::read(&path).expect("a store");
+    let second = &batches[1].records;
+    let start = store.windows(second.len()).position(|bytes| bytes == second).expect("the batch");
+    let file = std::fs::File::options().write(true).open(path).expect("a store");
+    file.write_all_at(&[second[1000] ^ 1], start as u64 + 1000).expect("written");
+
+    let mut fetcher = Fetcher::new(broker.address(), "librdkafka");
+    let mut sent =
+        |offset| fetcher.fetch(offset).map(|all| Vec::from_iter(all.into_iter().map(|it| it.sent)));
+    assert!(sent(1) == Ok(vec![batches[0].records.clone()]), "DAMAGE is sent");
+    assert_eq!(sent(301).err(), Some(code::CORRUPT_MESSAGE));
+    assert!(sent(602) == Ok(vec![batches[2].records.clone()]));
 }

@@ -4,6 +4,7 @@
 //! - `damage`: flipped bits, and indexes that are cut
 //! - `cache`: how often batches and large blocks are decompressed
 //! - `crashes`: kills and power cuts
+//! - `runs`: batches that are read into a caller's buffer
 //! - `golden`: the bytes
 //! - `producer`: encodes and compresses records, without the product's code
 
@@ -12,6 +13,7 @@ mod crashes;
 mod damage;
 mod golden;
 mod producer;
+mod runs;
 mod twins;
 
 use std::ops::Range;

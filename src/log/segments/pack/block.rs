@@ -31,12 +31,8 @@ pub(in crate::log) struct Block {
 impl Block {
     pub(in crate::log) fn decode(stored: Vec<u8>) -> Result<Block, CorruptReason> {
         let (header, data) = BlockHeader::decode(&stored)?;
-        if header.kind == BlockKind::Batch {
-            // The block's checksum covers that of the batch.
-            let batch = StoredFrame::decode_verified(data).ok_or(MALFORMED_PACK)?.batch;
-            if header.offsets != (batch.offset..batch.end()) || !header.is_dense() {
-                return Err(MALFORMED_PACK);
-            }
+        if header.kind == BlockKind::Batch && header.batch_in(data).is_none() {
+            return Err(MALFORMED_PACK);
         }
         Ok(Block { header, stored_bytes: stored.len() as u64, data_bytes: data.len(), stored })
     }

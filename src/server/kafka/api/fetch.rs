@@ -247,7 +247,8 @@ fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bo
     let has_aborted_list = is_read_committed && fetched.is_some();
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));
-    out.owned_bytes(fetched.unwrap_or_default().batches.bytes)
+    let batches = fetched.unwrap_or_default().batches;
+    out.owned_bytes(batches.bytes, batches.pieces)
 }
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ fn file(disk: &MemoryDisk, name: &str) -> Arc<dyn StorageFile> {
     disk.open(&Path::new(DIR).join(name), Access::ReadWrite).unwrap()
 }
 
-fn flip(disk: &MemoryDisk, position: u64) {
+pub(super) fn flip(disk: &MemoryDisk, position: u64) {
     let store = file(disk, "0.store");
     let mut byte = [0];
     store.read_at(&mut byte, position).unwrap();

@@ -265,7 +265,7 @@ impl Attempt {
         }
         self.is_final |= fetched.next < end;
         self.n_bytes += fetched.batches.n_bytes;
-        self.memory_bytes += fetched.batches.bytes.len();
+        self.memory_bytes += fetched.batches.memory_bytes();
         self.n_stored_records += fetched.batches.n_stored_records;
         self.n_built_records += fetched.batches.n_records - fetched.batches.n_stored_records;
         fetched
