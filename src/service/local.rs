@@ -174,6 +174,10 @@ impl LocalCopy for LocalLog {
     ) -> Result<(), ServiceError> {
         Ok(self.slot.with_log(|log| work(&log.appended()))?)
     }
+
+    fn try_with_records(&self, work: impl FnOnce(&CommittedLog)) {
+        self.slot.try_with_log(|log| work(&log.appended()));
+    }
 }
 
 impl CommitLog for LocalLog {

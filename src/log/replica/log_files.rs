@@ -35,6 +35,15 @@ impl Replica {
         done.map_err(|error| self.explain_loss(log, error))
     }
 
+    /// Like [`Replica::with_log`], but never waits. Does nothing unless the log is open.
+    pub(crate) fn try_with_log(&self, log: &AppliedLog, work: impl FnOnce(&Log)) {
+        self.open.try_with_log(log, |open| {
+            if log.check_exists().is_ok() {
+                work(open);
+            }
+        });
+    }
+
     fn open_log(&self, log: &AppliedLog) -> Result<Arc<Log>, LogError> {
         log.check_exists()?;
         self.check_working()?;

@@ -19,7 +19,7 @@ mod stream;
 use std::sync::Arc;
 
 use crate::log::format::frame::MIN_FRAME_BYTES;
-use crate::log::system::fs::StorageFile;
+use crate::log::system::fs::{ReadMode, StorageFile};
 use crate::log::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
@@ -76,13 +76,31 @@ impl Index {
     /// Like [`Index::exact`], but reads the file even if it is mapped. For a scan, which may outlive the lock, and for
     /// entries that may have been truncated.
     pub(in crate::log) fn exact_by_reading(&self, relative: u64) -> Option<Position> {
-        let file = match self {
-            Index::Mapped(index) => index.file(),
-            Index::Read(file) => file,
-            Index::Absent => return None,
-        };
-        let entry = read_entry(&**file, relative).ok().flatten()?;
+        let entry = read_entry(self.file()?, relative).ok().flatten()?;
         self.checked(relative, entry)
+    }
+
+    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but ignores the entries that are held. Their lock
+    /// may wait for the disk.
+    pub(in crate::log) fn exact_in_file(
+        &self,
+        relative: u64,
+        n_entries: u64,
+        mode: ReadMode,
+    ) -> Option<Position> {
+        let mut bytes = EntryBytes::default();
+        mode.read(self.file()?, &mut bytes, relative * ENTRY_BYTES, n_entries * ENTRY_BYTES)
+            .ok()?;
+        let entry = Entry::from_bytes(bytes);
+        (u64::from(entry.relative.0) == relative).then_some(entry.position)
+    }
+
+    fn file(&self) -> Option<&dyn StorageFile> {
+        match self {
+            Index::Mapped(index) => Some(&**index.file()),
+            Index::Read(file) => Some(&**file),
+            Index::Absent => None,
+        }
     }
 }
 

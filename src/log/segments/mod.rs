@@ -4,6 +4,7 @@
 //! records in order. Both return a record only after `format` has checked its frame. A `pack` is a sealed
 //! segment that keeps its frames in blocks. The cursor expands stored batches, so its callers see only records.
 
+pub(in crate::log) mod dropped_elsewhere;
 pub(in crate::log) mod expansion_cache;
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;

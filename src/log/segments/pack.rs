@@ -22,7 +22,7 @@ use crate::log::format::pack::{
     Table,
 };
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{Access, StorageFile, read_full};
+use crate::log::system::fs::{Access, ReadMode, StorageFile, read_full};
 use crate::log::types::{CorruptReason, LogError, Offset};
 
 /// A longer block proves its checksum in constant memory first, since its length may be damaged.
@@ -157,7 +157,7 @@ impl Pack {
 
     /// The nearest block at or before `offset` that the table leads to, or else the first one.
     fn span_before(&self, offset: Offset) -> io::Result<Span> {
-        let entry = |number| self.entry(number);
+        let entry = |number| self.entry(number, ReadMode::Blocking);
         let mut low = self.count_entries_up_to(offset, entry)?;
         let mut step = 1;
         while low > 1 {
@@ -173,8 +173,8 @@ impl Pack {
     }
 
     /// Where the table says that a block begins with exactly this offset. That block isn't checked.
-    pub(in crate::log) fn position_of(&self, offset: Offset) -> Option<u64> {
-        let entry = |number| self.entry(number);
+    pub(in crate::log) fn position_of(&self, offset: Offset, mode: ReadMode) -> Option<u64> {
+        let entry = |number| self.entry(number, mode);
         let last = entry(self.count_entries_up_to(offset, entry).ok()?.checked_sub(1)?).ok()?;
         (last.offset == offset).then_some(last.position)
     }
@@ -201,9 +201,10 @@ impl Pack {
         (self.head.table_position + start, n_entries)
     }
 
-    fn entry(&self, number: u64) -> io::Result<BlockStart> {
+    fn entry(&self, number: u64, mode: ReadMode) -> io::Result<BlockStart> {
         let mut bytes = [0; TABLE_ENTRY_BYTES as usize];
-        read_full(&*self.store, &mut bytes, self.entries().0 + number * TABLE_ENTRY_BYTES)?;
+        let position = self.entries().0 + number * TABLE_ENTRY_BYTES;
+        mode.read(&*self.store, &mut bytes, position, self.len)?;
         let entry = u128::from_be_bytes(bytes);
         Ok(BlockStart { offset: Offset((entry >> 64) as u64), position: entry as u64 })
     }

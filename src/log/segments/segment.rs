@@ -131,6 +131,11 @@ impl Segment {
         }
     }
 
+    /// The files, if they are open.
+    pub(in crate::log) fn files_if_open(&self) -> Option<Arc<OpenFiles>> {
+        Option::clone(&self.files.files())
+    }
+
     fn open(&self) -> Result<Arc<OpenFiles>, LogError> {
         let files = Arc::new(self.open_files()?);
         self.files.put(Arc::clone(&files));

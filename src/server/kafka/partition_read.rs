@@ -5,6 +5,7 @@
 //! length before compression, which is all that is known while they are built. In either case, no single batch is
 //! larger without compression than the consumer's limits, so it never exceeds what the client is willing to decompress.
 
+use crate::log::fs::ReadMode;
 use crate::log::{BatchCodec, LogError, Offset, RunEnd, Scan, ScanItem, StoredBatch};
 use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
@@ -74,6 +75,24 @@ impl Fetched {
 }
 
 impl PartitionRead {
+    /// Reads without waiting for the disk. Returns `None` unless all that is to be sent are stored batches in memory.
+    /// Other records take too much CPU time for a thread that serves connections.
+    pub(super) fn read_cached(&self) -> Option<Fetched> {
+        let rule = self.stored?;
+        let meter = self.log.meter();
+        let started = meter.start();
+        let fetched = self.log.try_scan(self.from, |mut scan| {
+            let mut writer = BatchWriter::new(self.options, 0);
+            let full = write_in_place(&mut scan, rule, ReadMode::CachedOnly, &mut writer);
+            let next = scan.position();
+            let is_at_end = !writer.is_empty() && next >= self.stable;
+            let left_out_bytes = full.or(is_at_end.then_some(0))?;
+            Some(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
+        })?;
+        meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
+        Some(fetched)
+    }
+
     /// Reads from this server's files, which blocks the thread. Returns `None` if the first record can't be read there.
     pub(super) fn read_local(&self) -> Option<Fetched> {
         let meter = self.log.meter();
@@ -109,7 +128,8 @@ impl PartitionRead {
             let mut writer = BatchWriter::new(options, n_expected);
             // A consumer with the smallest limit still gets past one aborted record.
             scan.limit_skipping(options.max_bytes.max(1) as u64);
-            let full = stored.and_then(|rule| write_in_place(&mut scan, rule, &mut writer));
+            let full = stored
+                .and_then(|rule| write_in_place(&mut scan, rule, ReadMode::Blocking, &mut writer));
             let (next, left_out_bytes) = match full {
                 Some(left_out_bytes) => (scan.position(), left_out_bytes),
                 None => write_frames(&mut scan, stored, &mut writer)?,
@@ -145,10 +165,11 @@ impl PartitionRead {
 fn write_in_place(
     scan: &mut Scan,
     rule: StoredBatchRule,
+    mode: ReadMode,
     writer: &mut BatchWriter,
 ) -> Option<usize> {
     loop {
-        let (next, end) = writer.push_run(&mut scan.batch_run()?, |batch| rule.allows(batch));
+        let (next, end) = writer.push_run(&mut scan.batch_run(mode)?, |batch| rule.allows(batch));
         scan.skip_to(next.unwrap_or(scan.position()));
         match end {
             RunEnd::EndOfSegment => {}

@@ -32,6 +32,9 @@ pub(crate) trait LocalCopy: Sync {
         work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
     ) -> Result<(), ServiceError>;
 
+    /// Like [`LocalCopy::blocking_with_records`], but never waits. Does nothing unless the log can be read at once.
+    fn try_with_records(&self, work: impl FnOnce(&CommittedLog));
+
     /// Waits until the end of this copy isn't stale, unless it has the record at `offset`.
     fn read_barrier(
         &self,

@@ -3,8 +3,11 @@
 //! A run ends before anything else: another kind of frame, a transaction that isn't committed, damage, or a failed
 //! read. It reports no errors. The scan continues there, and deals with all of that.
 //!
-//! Invariant: a batch is returned only if its checksum holds in the caller's buffer, and the scan would return all of
-//! its records.
+//! Invariants
+//! - A batch is returned only if its checksum holds in the caller's buffer, and the scan would return all of its
+//!   records.
+//! - With [`ReadMode::CachedOnly`], a run opens and closes no file, touches no mapping, and takes no lock that is held
+//!   while the disk is used.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,8 +18,9 @@ use crate::log::format::pack::{BlockHeader, BlockKind};
 use crate::log::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, has_mark};
 use crate::log::reading::rule::Ruling;
 use crate::log::reading::view::View;
+use crate::log::segments::dropped_elsewhere::DroppedElsewhere;
 use crate::log::segments::open_files::OpenFiles;
-use crate::log::system::fs::read_full;
+use crate::log::system::fs::ReadMode;
 use crate::log::types::Offset;
 
 /// Smaller frames are read several at a time. This much is still in the CPU's cache when it is verified.
@@ -31,7 +35,8 @@ const PREFIX: usize = PREFIX_BYTES as usize;
 pub(crate) struct BatchRun {
     view: Arc<View>,
     n_truncations: u64,
-    files: Arc<OpenFiles>,
+    files: DroppedElsewhere<OpenFiles>,
+    mode: ReadMode,
     /// The visible offsets that are left in the segment, and the positions of the frames that are left.
     offsets: Range<Offset>,
     positions: Range<u64>,
@@ -60,19 +65,24 @@ pub(crate) enum RunEnd {
 
 impl Scan {
     /// Returns `None` unless a stored batch seems to hold the next record. The run doesn't move the scan.
-    pub(crate) fn batch_run(&self) -> Option<BatchRun> {
+    pub(crate) fn batch_run(&self, mode: ReadMode) -> Option<BatchRun> {
         let visible_end = self.visible_end();
         // The scan of a `LogReader` has to check that each segment still belongs to its log.
         if self.view.is_reopened || !(self.view.first_readable()..visible_end).contains(&self.at) {
             return None;
         }
-        let segment = Arc::clone(self.view.segments().holding(self.at)?);
-        let files = segment.files().ok()?;
+        let segments = DroppedElsewhere::new(self.view.segments());
+        let segment = segments.holding(self.at)?;
+        let files = DroppedElsewhere::new(match mode {
+            ReadMode::Blocking => segment.files().ok()?,
+            ReadMode::CachedOnly => segment.files_if_open()?,
+        });
         let (positions, end) = match &files.pack {
-            Some(pack) => (pack.position_of(self.at)?..pack.blocks_end(), pack.head.end),
+            Some(pack) => (pack.position_of(self.at, mode)?..pack.blocks_end(), pack.head.end),
             None => {
                 let extent = segment.extent();
-                let start = files.index.exact_by_reading(self.at.since(segment.base))?;
+                let relative = self.at.since(segment.base);
+                let start = files.index.exact_in_file(relative, extent.n_records, mode)?;
                 (start.0..extent.end, segment.base.plus(extent.n_records))
             }
         };
@@ -80,13 +90,14 @@ impl Scan {
             view: Arc::clone(&self.view),
             n_truncations: self.n_truncations,
             files,
+            mode,
             offsets: self.at..end.min(visible_end),
             positions,
             first_bytes: 0,
             n_ahead: 0,
         };
-        run.first_bytes = run.probe().filter(|_| !run.offsets.is_empty())?;
-        Some(run)
+        run.first_bytes = run.probe()?;
+        (!run.offsets.is_empty()).then_some(run)
     }
 
     /// Continues after the batches that were taken from a run.
@@ -166,9 +177,12 @@ impl BatchRun {
     }
 
     fn read(&self, bytes: &mut [u8], position: u64) -> Option<()> {
-        let is_inside = position.checked_add(bytes.len() as u64)? <= self.positions.end;
-        (is_inside && read_full(&*self.files.store, bytes, position).ok()? == bytes.len())
-            .then_some(())
+        let end = self.positions.end;
+        if position.checked_add(bytes.len() as u64)? > end {
+            return None;
+        }
+        let n_read = self.mode.read(&*self.files.store, bytes, position, end).ok()?;
+        (n_read == bytes.len()).then_some(())
     }
 
     /// Verifies a frame, and returns its batch if the scan would return all of its records next.

@@ -2,6 +2,7 @@
 
 use super::damage::flip;
 use super::*;
+use crate::log::fs::{Access, FileSystem, OsFileSystem, ReadMode};
 use crate::log::{BatchRun, CommitPolicy, PackOptions, RunEnd, ScanItem, SyncPolicy};
 
 /// The first offset of a batch, and the producer's records.
@@ -22,7 +23,7 @@ fn take_all(run: Option<BatchRun>, max_len: usize) -> (Vec<Taken>, RunEnd) {
 }
 
 fn by_run(log: &Log, from: Offset, max_len: usize) -> (Vec<Taken>, RunEnd) {
-    take_all(log.scan(from).unwrap().batch_run(), max_len)
+    take_all(log.scan(from).unwrap().batch_run(ReadMode::Blocking), max_len)
 }
 
 /// The batches that a scan returns before its first single record or error.
@@ -117,9 +118,41 @@ fn a_run_ends_when_the_tail_is_truncated() {
     let config = LogConfig { commit: CommitPolicy::Explicit, ..LogConfig::default() };
     let log = open(&MemoryDisk::new(true), config).unwrap();
     append_large(&log, 3);
-    let mut run = log.scan(Offset(0)).unwrap().batch_run().unwrap();
+    let mut run = log.scan(Offset(0)).unwrap().batch_run(ReadMode::Blocking).unwrap();
     let mut buffer = Vec::new();
     assert!(run.read_next(&mut buffer, usize::MAX).is_ok());
     log.truncate_after(Offset(110)).unwrap();
     assert_eq!(run.read_next(&mut buffer, usize::MAX).err(), Some(RunEnd::NeedsScan));
+}
+
+#[test]
+fn a_run_from_memory_neither_opens_a_file_nor_starts_to_read_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let open_store = || OsFileSystem.open(&dir.path().join("0.store"), Access::Read).unwrap();
+    let from_memory = |log: &Log| {
+        take_all(log.scan(Offset(0)).unwrap().batch_run(ReadMode::CachedOnly), usize::MAX).0
+    };
+    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+    append_large(&log, 3);
+    let all = by_scan(&log, Offset(0));
+    if let Err(error) = open_store().read_cached_at(&mut [0], 0, 1) {
+        assert!(from_memory(&log).is_empty());
+        return eprintln!("this system can't read from memory only: {error}");
+    }
+    assert!(from_memory(&log) == all);
+
+    pack(&log);
+    drop(log);
+    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+    assert!(from_memory(&log).is_empty(), "the pack is opened");
+    assert!(by_run(&log, Offset(0), usize::MAX).0 == all && from_memory(&log) == all);
+
+    let store = open_store();
+    store.evict(0..1 << 30).unwrap();
+    assert!(from_memory(&log).is_empty());
+    // A page counts as cached from the moment at which it is requested from the disk.
+    let file = std::fs::File::open(dir.path().join("0.store")).unwrap();
+    for position in (0..store.len().unwrap()).step_by(4096) {
+        assert!(!crate::platform::is_cached(&file, position..position + 1).unwrap());
+    }
 }

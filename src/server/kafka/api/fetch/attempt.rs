@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
+use tokio::task::coop::consume_budget;
 
 use crate::log::{BatchCodec, LogId, Offset};
 use crate::server::kafka::blocking::spawn_blocking;
@@ -112,9 +113,16 @@ impl Attempt {
     }
 
     /// Reads all partitions. Switching to a thread that may block costs more than a short read, so the attempt stays
-    /// on that thread until a partition needs the bucket or a peer.
+    /// on the connection's thread while it finds stored batches in memory. It then stays on the other thread until a
+    /// partition needs the bucket or a peer.
     pub(super) async fn read_all(mut self) -> Result<Attempt, ServiceError> {
         while let Some(first) = self.next_read() {
+            if let Some(fetched) = first.read.read_cached() {
+                self.add_records(first, fetched);
+                // A fetch of many partitions lets other connections have the thread now and then.
+                consume_budget().await;
+                continue;
+            }
             let (caller, _is_waiting) = oneshot::channel();
             let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
             let (failed, attempt) =
