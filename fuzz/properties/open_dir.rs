@@ -157,7 +157,7 @@ impl<'a> Trial<'a> {
         InitialState { reader, records, report }
     }
 
-    /// The records that can be found by `docs/format.md` alone.
+    /// The records that can be found by `docs/internals/format-segments.md` alone.
     fn checksummed_beginnings(&self) -> impl Iterator<Item = Record> {
         let stores = self.files.iter().filter_map(|(name, bytes)| {
             let base: u64 = name.strip_suffix(".store")?.parse().ok()?;

@@ -1,5 +1,5 @@
-//! The parts of gRPC that server, client and cluster share: messages, statuses, batched writes, coalesced frames, and
-//! read deadlines. `kafka` has the encoding of Kafka's protocol.
+//! The wire protocols that server, client and cluster share. `kafka` encodes and decodes Kafka's protocol. The other
+//! modules serve gRPC: messages, statuses, batched writes, coalesced frames, and read deadlines.
 //!
 //! Invariant: nothing here makes a connection.
 

@@ -1,5 +1,5 @@
 //! Every byte of a log, compared with golden files and with an independent encoder that follows
-//! `docs/format.md`.
+//! `docs/internals/format-segments.md`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

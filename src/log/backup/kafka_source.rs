@@ -1,5 +1,5 @@
 //! The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
-//! `docs/reference/format-kafka-backup.md` specifies its bytes.
+//! `docs/internals/format-kafka-backup.md` specifies its bytes.
 
 use std::collections::BTreeMap;
 use std::io;

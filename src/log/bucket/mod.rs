@@ -1,4 +1,4 @@
-//! The objects that a server keeps in its bucket, as bytes in memory. `docs/reference/format-bucket.md` specifies them.
+//! The objects that a server keeps in its bucket, as bytes in memory. `docs/internals/format-bucket.md` specifies them.
 //!
 //! ```text
 //! root -> manifest -> packs        ranges of one log each

@@ -1,4 +1,4 @@
-//! The bytes of the catalog's first item, as `docs/format.md` specifies it.
+//! The bytes of the catalog's first item, as `docs/internals/format-catalog.md` specifies it.
 
 mod fields;
 pub(in crate::log) mod transactions;

@@ -1,4 +1,5 @@
-//! Decodes the stored members of a consumer group, which are in Kafka's encoding. `docs/format.md` specifies it.
+//! Decodes the stored members of a consumer group, which are in Kafka's encoding. `docs/internals/format-catalog.md`
+//! specifies it.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! A frame: one record as a length prefix and a protobuf payload that ends in a checksum.
 //!
-//! `docs/reference/format-segments.md`, "Store", specifies it. The encoding is canonical: fields ascend, zero values
+//! `docs/internals/format-segments.md`, "Store", specifies it. The encoding is canonical: fields ascend, zero values
 //! are left out, numbers take as few bytes as they can. Decoding accepts nothing else, so that a damaged frame of
 //! proglog isn't taken for one of the Go original, whose frames have no checksum.
 //!

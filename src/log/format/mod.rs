@@ -1,4 +1,4 @@
-//! A record's bytes: fields, checksum, frame. `docs/reference/format-segments.md`, "Store", specifies them.
+//! A record's bytes: fields, checksum, frame. `docs/internals/format-segments.md`, "Store", specifies them.
 //!
 //! This folder turns records into bytes, and bytes into records or the reason why they aren't one.
 //! It uses no files.

@@ -1,4 +1,4 @@
-//! The frames of a pack: its head, its blocks and its table. `docs/reference/format-packs.md` specifies them.
+//! The frames of a pack: its head, its blocks and its table. `docs/internals/format-packs.md` specifies them.
 //!
 //! Each is a frame with field 13 alone, so a version that doesn't know packs rejects them as newer.
 //!

@@ -1,4 +1,5 @@
-//! Reserved headers: what a record of Kafka has beyond the fields of a frame. `docs/format.md` specifies them.
+//! Reserved headers: what a record of Kafka has beyond the fields of a frame. `docs/internals/format-records.md`
+//! specifies them.
 //!
 //! Reserved headers are ordinary headers at the end of a record, so every version and every interface keeps them.
 //!

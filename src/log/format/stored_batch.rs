@@ -1,5 +1,5 @@
 //! A stored batch: one frame with the records of a Kafka producer, compressed as they came.
-//! `docs/reference/format-batches.md` specifies it.
+//! `docs/internals/format-batches.md` specifies it.
 //!
 //! The frame *expands* to exactly the frames that its records would have had one by one. Readers and copies get those.
 //!

@@ -70,7 +70,7 @@ pub struct StoredEntry {
 pub enum StoredPayload {
     /// No records.
     Control(Control),
-    /// A batch: its frames, back to back, as they lie in the store. `docs/format.md` describes them.
+    /// A batch: its frames, back to back, as they lie in the store. `docs/internals/format-segments.md` describes them.
     Frames(Vec<u8>),
 }
 

@@ -1,7 +1,7 @@
 //! Recovery: decides what is a torn tail and what is damage, and truncates only torn tails.
 //!
 //! Recovery has three steps: [`examine`](super::examine::examine) reports on one segment, [`make_plan`] decides on all
-//! of them together, and [`apply`] changes files. Readers need only the first two. `docs/reference/format-segments.md`,
+//! of them together, and [`apply`] changes files. Readers need only the first two. `docs/internals/format-segments.md`,
 //! "Crash recovery", specifies the rules.
 //!
 //! Invariant: only bytes that were never acknowledged are truncated. If anything is damaged, no file is changed.

@@ -141,7 +141,7 @@
 //!   the lock that retention takes, too. If one is gone, the pass discards the pack and starts again.
 //!
 //! `service/logs/packer.rs` says when a server runs a pass, and how that interacts with retention, a full disk and
-//! holds. `docs/format.md` specifies the bytes of a pack.
+//! holds. `docs/internals/format-packs.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
 mod key_map;

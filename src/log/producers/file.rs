@@ -1,4 +1,4 @@
-//! The file `producers`: a saved table. `docs/reference/format-records.md`, "Producers", specifies its bytes.
+//! The file `producers`: a saved table. `docs/internals/format-records.md`, "Producers", specifies its bytes.
 //!
 //! The file is synced only where frames can't replace it: in a compacted log, in a copy, and on a node that evicts. One
 //! that a power cut has torn fails its checksum, and counts as missing.

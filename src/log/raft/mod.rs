@@ -1,4 +1,4 @@
-//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/reference/format-cluster.md`,
+//! The folder `raft/`: a cluster node's persistent Raft state, apart from records. `docs/internals/format-cluster.md`,
 //! "The folder `raft/`", specifies the bytes.
 //!
 //! ```text

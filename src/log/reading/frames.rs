@@ -15,7 +15,7 @@ const READ_BYTES: usize = 2 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Frames {
-    /// The frames, as `docs/format.md` specifies them.
+    /// The frames, as `docs/internals/format-segments.md` specifies them.
     pub bytes: Vec<u8>,
     /// The offset after them.
     pub next: Offset,

@@ -1,6 +1,6 @@
 //! The index of a segment: where in the store each record starts.
 //!
-//! The file holds entries of fixed width in offset order, without a header. See `docs/reference/format-segments.md`,
+//! The file holds entries of fixed width in offset order, without a header. See `docs/internals/format-segments.md`,
 //! "Index".
 //!
 //! Invariants

@@ -1,4 +1,4 @@
-//! The file `outcomes` in a log's directory. `docs/format.md` specifies its bytes.
+//! The file `outcomes` in a log's directory. `docs/internals/format-transactions.md` specifies its bytes.
 
 use std::iter;
 use std::path::PathBuf;

@@ -1,4 +1,5 @@
-//! The bytes of transactional ids and of changes of a log's numbers, as `docs/format.md` specifies them.
+//! The bytes of transactional ids and of changes of a log's numbers, as `docs/internals/format-transactions.md`
+//! specifies them.
 
 use std::iter;
 use std::sync::Arc;

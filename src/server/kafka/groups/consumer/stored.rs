@@ -1,5 +1,5 @@
 //! Stores a group as a stable classic group without a leader, followed by an extension. All code that only needs the
-//! members and their topics thus reads both kinds alike. `docs/reference/format-catalog.md` specifies the bytes.
+//! members and their topics thus reads both kinds alike. `docs/internals/format-catalog.md` specifies the bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

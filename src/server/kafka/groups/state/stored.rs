@@ -1,4 +1,5 @@
-//! Encodes and decodes a group as the catalog stores it, with Kafka's field encoding. `docs/format.md` specifies it.
+//! Encodes and decodes a group as the catalog stores it, with Kafka's field encoding.
+//! `docs/internals/format-catalog.md` specifies it.
 
 use tokio::time::Instant;
 
