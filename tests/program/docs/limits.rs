@@ -1,4 +1,4 @@
-//! The limits of a server in the manual are exact: each value is taken from its page and passes, and one more
+//! The limits of a server in the manual are exact: each value is taken from its table and passes, and one more
 //! doesn't. The memory for responses can't be seen from outside, so src/server/limits/response_budget.rs tests that
 //! limit.
 
@@ -33,8 +33,7 @@ use crate::nodes::{Nodes, PATIENCE, until};
 
 /// The numbers in the row of a limit that starts with these words, with KiB and MiB as bytes.
 fn limits_of(what: &str) -> Vec<usize> {
-    let mut text = Page::read("docs/reliability.md").text;
-    text.push_str(&Page::read("docs/reference/limits.md").text);
+    let text = Page::read("docs/reliability.md").text;
     let (_, row) = text.split_once(&format!("\n| {what}")).expect(what);
     let limit = row.split('|').nth(1).expect("a limit").replace([',', ';'], "");
     let words: Vec<_> = limit.split_whitespace().chain([""]).collect();
