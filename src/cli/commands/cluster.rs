@@ -42,6 +42,17 @@ Examples:
 Any node can be asked, by default the one at localhost:8400. `init`, `recover` and `forget` work on the
 directory of a stopped node.";
 
+const STATUS_DETAILS: &str = "\
+Columns:
+  NEXT OFFSET   that of the node's default log
+  LAG           the leader's records that the node lacks, in all logs; exact only if you ask the leader
+  BEHIND        the age of the oldest of those records
+  CLOCK         how far the node's clock is ahead of the node that you ask
+  HEARD         when the node last responded to the node that you ask
+  SCRUBBED      when the node's last full scrub ended
+
+A dash means that the value is unknown. --output json has more details, such as the ids of the nodes.";
+
 /// Show the status of a Raft cluster, and change its membership
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = EXAMPLES)]
@@ -53,6 +64,7 @@ pub(crate) struct ClusterArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum ClusterCommand {
     /// Show all nodes and their problems; works without a leader
+    #[command(after_long_help = STATUS_DETAILS)]
     Status {
         /// Exit with code 1 if there is a problem
         #[arg(long)]

@@ -137,7 +137,8 @@ fn configuration() -> Roff {
          a TOML file: global flags by their long names at the top, those of a subcommand in a table \
          with its name. The command line wins over the environment, the environment over the file, \
          and the file over the defaults. `proglog serve --check-config` shows where each value \
-         comes from.",
+         comes from. The file can't set --config, --check-config, --yes, --accept-loss, --force, --as, \
+         --skip-offsets, --kafka or --final.",
     )]);
     roff
 }

@@ -28,7 +28,8 @@ Examples:
 
 const ADD_DETAILS: &str = "\
 Asks for the password on a terminal, and otherwise reads it from standard input. Creates the file if it
-doesn't exist. A new password ends the user's connections and streams.
+doesn't exist. A new password ends the user's connections and streams. PROGLOG_PASSWORD and
+PROGLOG_PASSWORD_FILE are ignored here, because they hold your own password for --user.
 
 Examples:
   proglog users add alice --users-file users
@@ -72,6 +73,9 @@ struct FileArgs {
 #[derive(Args, Clone, Debug)]
 struct UserArgs {
     /// The user's name, which is also the subject in an ACL
+    ///
+    /// It has 1 to 256 bytes. It can't contain a colon or a control character, begin with #, or begin or end with a
+    /// space.
     #[arg(value_name = "NAME", value_parser = user_name)]
     name: String,
 

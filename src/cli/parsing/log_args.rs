@@ -8,11 +8,10 @@ use crate::text::values::{parse_bytes, parse_sync_policy};
 /// Durability and sizes.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LogArgs {
-    /// When records are synced to disk (fsync): always, interval:DURATION, never
+    /// When records are synced to disk: always, interval:DURATION or never
     ///
-    /// always: before they are acknowledged, so they survive a power cut. interval:1s: in the background, at least once
-    /// a second. never: at the latest when a segment is full, and at the end. With all three, acknowledged records
-    /// survive a crash of the process.
+    /// Only with `always` does every acknowledged record survive a power cut. With all three, it survives a crash of
+    /// the process. `never` syncs only a full segment, and at the end.
     #[arg(long, env = "PROGLOG_FSYNC", value_name = "POLICY", default_value = "always")]
     #[arg(value_parser = parse_sync_policy)]
     pub(crate) fsync: SyncPolicy,
@@ -22,7 +21,7 @@ pub(crate) struct LogArgs {
     #[arg(value_parser = parse_bytes)]
     pub(crate) segment_bytes: u64,
 
-    /// Reject records larger than this (value, key and headers together)
+    /// Reject records larger than this, counting key and headers; at most 8MiB in a cluster
     #[arg(long, env = "PROGLOG_MAX_RECORD_BYTES", value_name = "SIZE", default_value = "4095KiB")]
     #[arg(value_parser = parse_bytes)]
     pub(crate) max_record_bytes: u64,

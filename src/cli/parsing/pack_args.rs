@@ -12,13 +12,12 @@ const MIN_MEMORY_BYTES: u64 = 1 << 20;
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PackingArgs {
-    /// Compress the sealed segments of the default log, and of named logs without a setting of their own
-    ///
-    /// Versions before 0.1.2 can't read such a log.
+    /// Compress the sealed segments of all logs that have no setting of their own
+    // Versions before 0.1.2 can't read such a log.
     #[arg(long)]
     pub(crate) compress: bool,
 
-    /// Remove delete markers this long after they were compacted, unless a log has its own setting
+    /// Remove delete markers this long after compaction, unless a log has its own setting
     ///
     /// By default they stay. A consumer or a backup that lags further misses deletes.
     #[arg(long, env = "PROGLOG_RETAIN_DELETES", value_name = "DURATION")]

@@ -33,7 +33,7 @@ A format with a percent sign is a template:
   %t %T          the time; the same in microseconds
   %p             the position in the segment's store; with --topic, the partition
   \\n \\t \\r \\0    a line end and other characters; \\\\ and %% stand for themselves
-The delimiter follows each record, unless the template ends in \\n, \\0 or \\c.
+The delimiter follows each record, unless the format is `raw`, or a template that ends in \\n, \\0 or \\c.
 
 Examples:
   proglog read --offset 10:20 --format json
@@ -43,17 +43,12 @@ Examples:
   proglog read --topic orders --key order-7 --format '%p %o %v'
   proglog read --topic orders --decode --grep 4711
   proglog read --log prices --latest --format '%k %v'
-  proglog read > lines          gives back the lines that were appended
-  proglog read --chomp > lines  the same, if the last line had no end
+  proglog read --chomp > lines              gives back a file whose last line had no end
   proglog read -n 1 --format raw > photo.jpg
   proglog read --follow --server localhost:8400
   proglog read --cursor backup >> lines     only what is new since the last time
   proglog read --cursor mailer -- ./send    the cursor moves only if ./send succeeds
   proglog read --topic orders --group mailer
-
-`value` prints a line end after each record, even if the last line had none when it was appended;
---chomp leaves out the last one. `raw` prints only the bytes. With --skip-corrupt the exit code is still
-3 if something was skipped.
 
 Filters select among the records of --offset, and all of them have to match. --count counts matches, and
 a cursor moves past the other records, too.
@@ -79,7 +74,7 @@ pub(crate) struct ReadArgs {
     #[arg(long, env = "PROGLOG_TOPIC", value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(crate) topic: Option<LogName>,
 
-    /// Print only the newest record of each key, unless that deletes it; of those without a key, the newest
+    /// Print only each key's newest record, unless it deletes the key; records without a key count as one key
     #[arg(long)]
     pub(super) latest: bool,
 
@@ -94,46 +89,49 @@ pub(crate) struct ReadArgs {
     #[arg(short, long)]
     pub(super) follow: bool,
 
-    /// value, json, base64, hex, raw, or a template such as '%o %v' [default: value]
-    ///
-    /// With --output json the default is json.
+    /// value, json, base64, hex, raw, or a template such as '%o %v' [default: value, or json with --output json]
     #[arg(long, env = "PROGLOG_FORMAT", value_name = "FORMAT", value_parser = RecordFormat::parse)]
+    #[arg(help_heading = "Output")]
     pub(super) format: Option<RecordFormat>,
 
     /// The byte that ends a record: a character, \n, \t, \0 or 0x1F [default: \n]
     #[arg(long, env = "PROGLOG_DELIMITER", value_name = "BYTE", value_parser = parse_delimiter)]
+    #[arg(help_heading = "Output")]
     pub(super) delimiter: Option<u8>,
 
-    /// Print no delimiter after the last record, as in a file whose last line has no end
+    /// Print no delimiter after the last record
     #[arg(long, conflicts_with = "follow")]
+    #[arg(help_heading = "Output")]
     pub(super) chomp: bool,
 
-    /// Skip damaged records, and report which are missing
+    /// Skip damaged records, and report which are missing; exits with 3 if any were skipped
     #[arg(long)]
     pub(super) skip_corrupt: bool,
 
-    /// Start at this cursor, and move it past the records once they are written; creates it if need be
+    /// Start at this cursor, and move it past the printed records; creates it if need be
     #[arg(long, env = "PROGLOG_CURSOR", value_name = "NAME", value_parser = Cursor::parse_name)]
+    #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) cursor: Option<String>,
 
-    /// With --topic: start at this consumer group's offsets, and commit the records once they are written
-    ///
-    /// Creates the group if need be, and fails while it has members.
+    /// With --topic: start at this consumer group's offsets, and commit the printed records; creates the group if need
+    /// be, and fails while it has members
     #[arg(long, value_name = "NAME", value_parser = GroupChange::parse_name)]
+    #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) group: Option<String>,
 
-    /// With --cursor or --group: commit after at most N records, and run the command once for each such batch
+    /// With --cursor or --group: commit after at most N records, and run COMMAND for each batch
     #[arg(long, value_name = "N", value_parser = parse_positive)]
+    #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) batch_records: Option<u64>,
-
-    #[command(flatten)]
-    pub(crate) server: ServerArgs,
 
     /// With --cursor or --group: a command that gets the records as its input; they are committed only if it exits with 0
     #[arg(last = true, value_name = "COMMAND")]
     pub(super) command: Vec<OsString>,
 
-    // The last, since its heading in the help holds for all flags after it.
+    // A heading in the help holds for all arguments after it, so these two groups come last.
+    #[command(flatten, next_help_heading = "Reading from a server")]
+    pub(crate) server: ServerArgs,
+
     #[command(flatten)]
     pub(super) decoding: DecodeArgs,
 

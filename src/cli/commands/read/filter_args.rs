@@ -16,27 +16,33 @@ use crate::text::values::{parse_hex, split_header};
 pub(super) struct FilterArgs {
     /// Only records with exactly this key
     #[arg(short, long, allow_hyphen_values = true)]
+    #[arg(help_heading = "Filters")]
     key: Option<OsString>,
 
     /// Only records with exactly this binary key, such as 0000002a
     #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
+    #[arg(help_heading = "Filters")]
     key_hex: Option<Box<[u8]>>,
 
     /// Only records with this header, also as NAME:VALUE; repeatable
     #[arg(short = 'H', long, value_name = "NAME=VALUE")]
     #[arg(value_parser = OsStringValueParser::new().try_map(|text| parse_either(text.as_bytes())))]
+    #[arg(help_heading = "Filters")]
     header: Vec<Header>,
 
-    /// Only records whose value has a match of this regular expression, in the syntax of ripgrep
+    /// Only records whose value matches this regular expression, in the syntax of ripgrep
     #[arg(short, long, value_name = "REGEX", allow_hyphen_values = true)]
+    #[arg(help_heading = "Filters")]
     grep: Option<String>,
 
     /// With --grep: ignore case
     #[arg(short, long)]
+    #[arg(help_heading = "Filters")]
     ignore_case: bool,
 
     /// With --grep: search for the text as it is, not for a regular expression
     #[arg(short = 'F', long)]
+    #[arg(help_heading = "Filters")]
     fixed_strings: bool,
 
     /// With --grep: only records whose value has no match, as with `grep -v`

@@ -33,8 +33,6 @@ Examples:
   proglog serve --retain-age 30d --retain-bytes 100GiB
   proglog serve --bucket s3://backups/proglog     with a backup that is updated each minute
   proglog --config proglog.toml serve --check-config
-  proglog serve --health-addr 127.0.0.1:8402      probes and metrics without TLS or authentication
-  proglog serve --advertise-grpc log.example:8400 the address that clients are told to use
   proglog serve --node-name a --initial-nodes a=log-a:8401,b=log-b:8401,c=log-c:8401
                                                   one node of a three-node Raft cluster
   curl -d hello localhost:8080/v1/records
@@ -53,8 +51,8 @@ signal ends it at once; what was acknowledged is safe in any case.";
 pub(crate) struct ServeArgs {
     /// Check the settings and print each with its source, instead of serving
     ///
-    /// Prints TOML that works as a configuration file, or one document with --output json. Certificates, keys and
-    /// policies are loaded, but the log isn't opened and nothing listens.
+    /// Prints TOML that works as a configuration file, or JSON with --output json. Loads certificates, keys and
+    /// policies, but doesn't open the log or listen. The exit code is 0, or the one with which `serve` would fail.
     #[arg(long)]
     pub(crate) check_config: bool,
 
@@ -74,7 +72,8 @@ pub(crate) struct ServeArgs {
     #[arg(value_parser = parse_duration)]
     pub(super) grace: Duration,
 
-    // The help shows the groups in this order, so the common ones come first.
+    // The help shows the groups in this order, so the common ones come first. A heading holds for all flags after it,
+    // unless a flag has its own.
     #[command(flatten, next_help_heading = "Listeners")]
     pub(super) listen: ListenArgs,
 
@@ -88,13 +87,13 @@ pub(crate) struct ServeArgs {
     #[command(flatten, next_help_heading = "Storage")]
     pub(super) log: LogArgs,
 
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Retention and disk space")]
     pub(super) retention: RetentionArgs,
 
     #[command(flatten)]
     pub(super) disk: DiskArgs,
 
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Storage")]
     pub(super) scrub: ScrubArgs,
 
     #[command(flatten)]
@@ -106,7 +105,7 @@ pub(crate) struct ServeArgs {
     #[command(flatten, next_help_heading = "Bucket")]
     pub(super) bucket: BucketArgs,
 
-    #[command(flatten, next_help_heading = "Compaction")]
+    #[command(flatten, next_help_heading = "Compaction and compression")]
     pub(super) packer: PackerArgs,
 
     #[command(flatten)]

@@ -19,10 +19,11 @@ const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct BucketArgs {
-    /// Keep a backup in this S3 bucket: s3://NAME/PREFIX
+    /// Keep a backup in this S3 bucket: s3://NAME/PREFIX, the same on all nodes
     ///
-    /// Endpoint, region and keys come from the usual variables, such as AWS_ENDPOINT_URL, AWS_REGION,
-    /// AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Appends never wait for the bucket. All nodes need the same URL.
+    /// Endpoint, region and keys come from AWS_ENDPOINT_URL, AWS_REGION, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+    /// the other usual variables.
+    // Appends never wait for the bucket.
     #[arg(long, env = "PROGLOG_BUCKET", value_name = "URL")]
     bucket: Option<String>,
 
@@ -41,10 +42,10 @@ pub(super) struct BucketArgs {
     #[arg(value_parser = parse_bytes)]
     bucket_cache: u64,
 
-    /// Remove records from the disk once they are this old and in the bucket; clients can still read them
+    /// Remove records from the disk once they are this old and in the bucket
     ///
-    /// The bucket then has their only copy. When a disk is within 10 points of --disk-low, the oldest records go whatever
-    /// their age. Compacted logs stay on the disk.
+    /// Clients can still read them, but the bucket has their only copy. Within 10 points of --disk-low, the oldest
+    /// records go whatever their age. Compacted logs stay on the disk.
     #[arg(long, env = "PROGLOG_LOCAL_AGE", value_name = "DURATION", value_parser = parse_duration)]
     local_age: Option<Duration>,
 

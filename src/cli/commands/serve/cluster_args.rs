@@ -36,32 +36,27 @@ pub(super) struct ClusterArgs {
     #[arg(long, env = "PROGLOG_NODE_NAME", value_name = "NAME", value_parser = parse_name)]
     node_name: Option<String>,
 
-    /// Bootstrap a cluster with these initial voters, all started with the same list:
+    /// Form a new cluster of these voters, which all start with the same list of their peer addresses:
     /// a=log-a:8401,b=log-b:8401,c=log-c:8401
-    ///
-    /// The addresses are those of --peer-addr. After bootstrap, the list is only used to discover peers.
+    // After bootstrap, the list is only used to discover peers.
     #[arg(long, env = "PROGLOG_INITIAL_NODES", value_name = "NAME=HOST:PORT,...")]
     #[arg(value_delimiter = ',', value_parser = Peer::parse)]
     initial_nodes: Vec<Peer>,
 
-    /// Join the cluster of these nodes as a learner, and replicate its log: log-a:8401,log-b:8401
+    /// Join the cluster of these nodes, without a vote at first: log-a:8401,log-b:8401
     ///
-    /// The new node doesn't vote until `proglog cluster add`, `replace` or --vote promotes it. With
-    /// --initial-nodes, this applies only to nodes that aren't in that list, so all nodes can share one command line.
+    /// The nodes in --initial-nodes ignore it, so all nodes can share one command line.
     #[arg(long, env = "PROGLOG_JOIN", value_name = "HOST:PORT,...")]
     #[arg(value_delimiter = ',', value_parser = parse_address)]
     join: Vec<String>,
 
-    /// Become a voter once this node has joined and caught up, without `proglog cluster add`
-    ///
-    /// A node that has lost its disk takes its old vote back, without `proglog cluster replace`. It isn't ready before
-    /// it votes.
+    /// Become a voter after joining and catching up, without `proglog cluster add` or, after a lost disk, `replace`;
+    /// the node isn't ready until it votes
     #[arg(long)]
     vote: bool,
 
-    /// Where peers reach this node [default: its address in --initial-nodes, or 127.0.0.1:8401]
-    ///
-    /// For peers on other machines, use an address of this one, or 0.0.0.0:8401 for all that it has.
+    /// Where this node listens for peers, such as 0.0.0.0:8401 [default: its address in --initial-nodes, or
+    /// 127.0.0.1:8401]
     #[arg(long, env = "PROGLOG_PEER_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse)]
     peer_addr: Option<ListenAddress>,
@@ -82,9 +77,8 @@ pub(super) struct ClusterArgs {
     #[arg(long, env = "PROGLOG_PEER_TLS_CA", value_name = "FILE")]
     peer_tls_ca: Option<PathBuf>,
 
-    /// Raft election timeout: the minimum time without a heartbeat before followers elect a new leader
-    ///
-    /// Failover takes up to twice this time. It has to be at least five times the round trip between nodes.
+    /// Elect a new leader after this long without a heartbeat; use at least five times the round trip between nodes,
+    /// and expect a failover to take up to twice this time
     #[arg(
         long,
         env = "PROGLOG_ELECTION_TIMEOUT",

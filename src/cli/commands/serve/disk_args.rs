@@ -11,10 +11,8 @@ const OFF: u8 = 100;
 /// The disk watermarks at which appends stop and resume.
 #[derive(Args, Clone, Debug)]
 pub(super) struct DiskArgs {
-    /// Reject appends once the disk is this full; 100 turns that off
-    ///
-    /// In percent of the file system that holds the log, as df shows it, or df -i for its inodes. Reads,
-    /// truncation and retention continue.
+    /// Reject appends once the disk or its inodes are this full, as df shows it; 100 is off
+    // Reads, truncation and retention continue.
     #[arg(long, env = "PROGLOG_DISK_HIGH", value_name = "PERCENT", default_value = "95")]
     #[arg(value_parser = parse_percent)]
     disk_high: u8,

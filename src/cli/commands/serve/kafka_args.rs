@@ -28,28 +28,28 @@ pub(super) struct KafkaArgs {
     #[arg(value_parser = ListenAddress::parse)]
     kafka_addr: Option<ListenAddress>,
 
-    /// Where clients reach --kafka-addr, such as log.example.com:9092; required with 0.0.0.0 or [::]
-    ///
-    /// A client uses the address that it was given only to ask for this one.
+    /// Where clients reach --kafka-addr; required if that is 0.0.0.0 or [::]
+    // A client uses the address that it was given only to ask for this one.
     #[arg(long, env = "PROGLOG_ADVERTISE_KAFKA", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised, requires = "kafka_addr")]
     advertise_kafka: Option<String>,
 
-    /// Where Kafka's clients outside of the servers' network connect, who are told other addresses
+    /// A second Kafka port, whose clients are told the addresses of --advertise-external-kafka
     #[arg(long, env = "PROGLOG_EXTERNAL_KAFKA_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse, requires_all = ["kafka_addr", "advertise_external_kafka"])]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     external_kafka_addr: Option<ListenAddress>,
 
-    /// Where those clients reach --external-kafka-addr, such as log-0.example.com:9092
+    /// Where clients reach --external-kafka-addr, such as log-0.example.com:9092
     #[arg(long, env = "PROGLOG_ADVERTISE_EXTERNAL_KAFKA", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised, requires = "external_kafka_addr")]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     advertise_external_kafka: Option<String>,
 
-    /// How clients connect to --kafka-addr: plaintext, ssl, sasl_plaintext or sasl_ssl [default: like the other ports]
+    /// plaintext, ssl, sasl_plaintext or sasl_ssl [default: like the other ports]
     ///
-    /// With SASL, clients log in with a password or a token, and need no certificate. With ssl and --tls-client-ca,
-    /// their certificate names them. All other clients have the subject system:anonymous, and may do everything
-    /// unless the server has an ACL.
+    /// With SASL, clients log in with a password or a token. With ssl and --tls-client-ca, their certificate names
+    /// them. All others are system:anonymous, and may do everything unless the server has an ACL.
     #[arg(long, env = "PROGLOG_KAFKA_SECURITY", value_name = "PROTOCOL")]
     #[arg(value_parser = SecurityProtocol::parse)]
     kafka_security: Option<SecurityProtocol>,
@@ -57,6 +57,7 @@ pub(super) struct KafkaArgs {
     /// Like --kafka-security, for --external-kafka-addr [default: like the other ports]
     #[arg(long, env = "PROGLOG_EXTERNAL_KAFKA_SECURITY", value_name = "PROTOCOL")]
     #[arg(value_parser = SecurityProtocol::parse)]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     external_kafka_security: Option<SecurityProtocol>,
 
     /// The partitions of a new topic, unless its creator names a number
@@ -72,16 +73,15 @@ pub(super) struct KafkaArgs {
     #[arg(long, env = "PROGLOG_NO_KAFKA_FETCH_COMPRESSION")]
     no_kafka_fetch_compression: bool,
 
-    /// Delete the offsets of a group that has had no members and no commits for this long; by default never
-    ///
-    /// Holding cursors stay, and so do cursors that are no group's.
+    /// Delete the offsets of a group that has had no members and no commits for this long, except those with a hold; by
+    /// default they stay
+    // Cursors that belong to no group stay, too.
     #[arg(long, env = "PROGLOG_GROUP_RETENTION", value_name = "DURATION")]
     #[arg(allow_negative_numbers = true, value_parser = parse_group_retention, requires = "kafka_addr")]
     group_retention: Option<Duration>,
 
-    /// Remove a member with group.protocol=consumer that has sent no heartbeat for this long; by default 45s
-    ///
-    /// Classic members choose their own session timeout.
+    /// Remove a member with group.protocol=consumer after this long without a heartbeat: 1s to 30m [default: 45s]
+    // Classic members choose their own session timeout.
     #[arg(long, env = "PROGLOG_GROUP_SESSION_TIMEOUT", value_name = "DURATION")]
     #[arg(allow_negative_numbers = true, value_parser = parse_session_timeout, requires = "kafka_addr")]
     group_session_timeout: Option<Duration>,

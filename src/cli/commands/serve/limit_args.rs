@@ -15,14 +15,17 @@ const JSON_AROUND_RECORD_BYTES: u64 = 16 << 10;
 
 /// Limits of numbers, sizes and times.
 #[derive(Args, Clone, Debug)]
-#[command(next_help_heading = "Limits")]
+#[command(next_help_heading = "Limits for clients")]
 pub(super) struct LimitArgs {
     /// Connections at a time on each interface; further ones wait
+    ///
+    /// It is lowered if all interfaces together would take more than half of `ulimit -n`.
     #[arg(long, env = "PROGLOG_MAX_CONNECTIONS", value_name = "N", default_value = "4096")]
     #[arg(value_parser = parse_positive)]
     max_connections: u64,
 
-    /// Connections at a time from one address; further ones wait [default: half of --max-connections]
+    /// Connections at a time from one address or IPv6 /64 network; further ones wait [default: half of
+    /// --max-connections]
     #[arg(long, env = "PROGLOG_MAX_CONNECTIONS_PER_ADDRESS", value_name = "N")]
     #[arg(value_parser = parse_positive)]
     max_connections_per_address: Option<u64>,
@@ -47,33 +50,39 @@ pub(super) struct LimitArgs {
     #[arg(default_value = "16KiB", value_parser = parse_bytes)]
     max_header_list_bytes: u64,
 
-    /// Memory for all requests of an interface together [default: 64MiB, or two of the longest requests]
+    /// Memory for all requests of an interface; beyond it, Kafka's requests wait and others get `busy` [default: 64MiB,
+    /// or two of the longest requests]
     #[arg(long, env = "PROGLOG_MAX_REQUESTS_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
     max_requests_bytes: Option<u64>,
 
     /// How long a TLS handshake may take
     #[arg(long, env = "PROGLOG_TLS_HANDSHAKE_TIMEOUT", value_name = "DURATION")]
     #[arg(default_value = "5s", value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     tls_handshake_timeout: Duration,
 
     /// How long the header of a request may take from its first byte, and a gRPC client to begin
     #[arg(long, env = "PROGLOG_HEADER_TIMEOUT", value_name = "DURATION", default_value = "10s")]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     header_timeout: Duration,
 
     /// How long the body of a request, or a gRPC message, may take
     #[arg(long, env = "PROGLOG_BODY_TIMEOUT", value_name = "DURATION", default_value = "30s")]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     body_timeout: Duration,
 
     /// How long a connection may wait for a request, or stay without a gRPC call
     #[arg(long, env = "PROGLOG_IDLE_TIMEOUT", value_name = "DURATION", default_value = "60s")]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     idle_timeout: Duration,
 
     /// How long a client may read nothing of a response
     #[arg(long, env = "PROGLOG_WRITE_TIMEOUT", value_name = "DURATION", default_value = "10s")]
     #[arg(value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     write_timeout: Duration,
 
     /// How far in the future the timestamp of a client's record may be [default: 1h, but any time for Kafka's clients]
@@ -84,11 +93,13 @@ pub(super) struct LimitArgs {
     /// How long a gRPC client may be silent before the server checks whether it is still there
     #[arg(long, env = "PROGLOG_KEEP_ALIVE_INTERVAL", value_name = "DURATION")]
     #[arg(default_value = "30s", value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     keep_alive_interval: Duration,
 
     /// How long the client has to acknowledge that keepalive ping
     #[arg(long, env = "PROGLOG_KEEP_ALIVE_TIMEOUT", value_name = "DURATION")]
     #[arg(default_value = "20s", value_parser = parse_duration)]
+    #[arg(help_heading = "Timeouts")]
     keep_alive_timeout: Duration,
 }
 

@@ -25,41 +25,34 @@ pub(super) struct ListenArgs {
     #[arg(default_value = "127.0.0.1:8400", value_parser = ListenAddress::parse)]
     grpc_addr: ListenAddress,
 
-    /// Where gRPC also listens, for clients outside of the servers' network, who are told other addresses
-    ///
-    /// Behind load balancers or port forwarding, servers have one address inside and another one outside. On this port,
-    /// `GetServers` returns those of --advertise-external-grpc.
+    /// A second gRPC port, whose clients are told the addresses of --advertise-external-grpc
     #[arg(long, env = "PROGLOG_EXTERNAL_GRPC_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse, requires = "advertise_external_grpc")]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     external_grpc_addr: Option<ListenAddress>,
 
-    /// Where /livez, /startupz, /readyz and /metrics are served without TLS or authentication, such as 127.0.0.1:8402
-    ///
-    /// For a kubelet, load balancers and Prometheus, which have no certificate for the other ports. Everybody who can
-    /// connect sees health and metrics, but no records. Probes are served until the log is closed.
+    /// An extra port for probes and /metrics, which anyone can read without TLS or a login
+    // The port serves no records. Its probes are served until the log is closed.
     #[arg(long, env = "PROGLOG_HEALTH_ADDR", value_name = "HOST:PORT")]
     #[arg(value_parser = ListenAddress::parse)]
     health_addr: Option<ListenAddress>,
 
-    /// Where clients reach HTTP, if not at --http-addr, such as log.example.com:8080
-    ///
-    /// `GET /v1/servers` tells clients this address. By default it is the one that the server listens on; if that is
-    /// 0.0.0.0 or [::], the name of this machine.
+    /// Where clients reach HTTP [default: --http-addr, with this machine's name for 0.0.0.0]
     #[arg(long, env = "PROGLOG_ADVERTISE_HTTP", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised)]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     advertise_http: Option<String>,
 
-    /// Where clients reach gRPC, if not at --grpc-addr, such as log.example.com:8400
-    ///
-    /// `GetServers` and `GET /v1/servers` tell clients this address. By default it is the one that the server listens
-    /// on; if that is 0.0.0.0 or [::], the name of this machine.
+    /// Where clients reach gRPC [default: --grpc-addr, with this machine's name for 0.0.0.0]
     #[arg(long, env = "PROGLOG_ADVERTISE_GRPC", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised)]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     advertise_grpc: Option<String>,
 
-    /// Where clients outside of the servers' network reach --external-grpc-addr, such as log-0.example.com:8400
+    /// Where clients reach --external-grpc-addr, such as log-0.example.com:8400
     #[arg(long, env = "PROGLOG_ADVERTISE_EXTERNAL_GRPC", value_name = "HOST:PORT")]
     #[arg(value_parser = parse_advertised, requires = "external_grpc_addr")]
+    #[arg(help_heading = "Addresses for clients behind NAT or a load balancer")]
     advertise_external_grpc: Option<String>,
 
     /// Don't serve the console, which shows the logs in a browser at /console

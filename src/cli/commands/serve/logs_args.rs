@@ -16,43 +16,43 @@ pub(super) struct LogSetArgs {
     #[arg(long, env = "PROGLOG_MAX_LOGS", value_name = "N", default_value = "10000")]
     pub(super) max_logs: u64,
 
-    /// Keep the files of at most this many named logs open; the least recently used one is closed
-    ///
-    /// Each takes three file descriptors, so it is at most a 16th of the process's limit on them.
+    /// Keep at most this many named logs open; capped at a 16th of `ulimit -n`
+    // Each takes three file descriptors. The least recently used log is closed.
     #[arg(long, env = "PROGLOG_MAX_OPEN_LOGS", value_name = "N", default_value = "1024")]
     #[arg(value_parser = parse_positive)]
     max_open_logs: u64,
 
-    /// Let holding cursors keep at most this much of a log beyond its retention
+    /// Let cursors with a hold keep at most this much of a log beyond its retention
     #[arg(long, env = "PROGLOG_HOLD_BYTES", value_name = "SIZE", default_value = "10GiB")]
     #[arg(value_parser = parse_bytes)]
+    #[arg(help_heading = "Retention and disk space")]
     hold_bytes: u64,
 
-    /// Read this much of a log's end to recognize retries of appends, if it has no saved producer table
-    ///
-    /// A standalone server also syncs a log that has producers, and saves its table, each time it has grown this much.
+    /// Read this much of a log's end to recognize retries, if its table of producers isn't saved
+    // A standalone server also syncs a log that has producers, and saves its table, each time it has grown this much.
     #[arg(long, env = "PROGLOG_DEDUP_BYTES", value_name = "SIZE", default_value = "64MiB")]
     #[arg(value_parser = parse_bytes)]
     dedup_bytes: u64,
 
-    /// Reject Kafka producers whose `transaction.timeout.ms` is longer than this
-    ///
-    /// An open transaction holds up the readers and the retention of its logs until it ends or times out.
+    /// Reject producers with a longer `transaction.timeout.ms`; an open transaction holds up the readers and the
+    /// retention of its logs
     #[arg(long, env = "PROGLOG_TRANSACTION_MAX_TIMEOUT", value_name = "DURATION")]
     #[arg(default_value = "1h", allow_negative_numbers = true, value_parser = parse_max_timeout)]
+    #[arg(help_heading = "Kafka")]
     pub(super) transaction_max_timeout: Duration,
 
-    /// In a cluster: keep up to this much of the WAL, for nodes that lag [default: 1GiB, at most 5 % of the disk]
-    ///
-    /// A node that lags further gets a snapshot: it copies the records that it lacks.
+    /// In a cluster: keep this much of the WAL for nodes that lag; one that lags further copies a snapshot [default:
+    /// 1GiB, at most 5 % of the disk]
+    // The size counts compressed entries. A node that lags by more than about an hour gets a snapshot, too.
     #[arg(long, env = "PROGLOG_WAL_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
+    #[arg(help_heading = "Retention and disk space")]
     pub(super) wal_bytes: Option<u64>,
 
-    /// Write nothing that this release can't read, so that a rollback to it stays possible
-    ///
-    /// One node with this flag is enough for a whole cluster. Newer features are off until the flag is removed.
+    /// Turn off the features that would prevent a rollback to this release; one node with this flag does so for its
+    /// whole cluster
     #[arg(long, env = "PROGLOG_COMPATIBLE_WITH", value_name = "VERSION")]
     #[arg(value_parser = Release::OLDER.map(Release::name))]
+    #[arg(help_heading = "Upgrades")]
     compatible_with: Option<String>,
 }
 

@@ -12,16 +12,16 @@ use crate::text::settings::{parse_retain_age, parse_retain_bytes};
 pub(super) struct RetentionArgs {
     /// Remove segments whose newest record is older than this; `unlimited` keeps all
     ///
-    /// The age counts from the append, or from the time that the producer gave the record. Only whole segments are
-    /// removed. A standalone server starts a new one at a quarter of this age, so that quiet logs expire, too.
+    /// The age counts from the append, or from the time that the producer gave the record.
+    // A standalone server starts a new segment at a quarter of this age, so that quiet logs expire, too.
     #[arg(long, env = "PROGLOG_RETAIN_AGE", value_name = "DURATION")]
     #[arg(allow_negative_numbers = true, value_parser = parse_retain_age)]
     retain_age: Option<Duration>,
 
-    /// Remove the oldest segments until the others take no more than this; `unlimited` keeps all
+    /// Remove a log's oldest segments once it is larger than this; `unlimited` keeps all
     ///
-    /// Only whole segments are removed, and at least seven eighths of this size stay. Segments get smaller to allow
-    /// that. A compacted or compressed log keeps at least --segment-bytes.
+    /// At least seven eighths of this size stay.
+    // Only whole segments are removed, so a log with a limit gets smaller segments.
     #[arg(long, env = "PROGLOG_RETAIN_BYTES", value_name = "SIZE")]
     #[arg(allow_negative_numbers = true, value_parser = parse_retain_bytes)]
     retain_bytes: Option<u64>,

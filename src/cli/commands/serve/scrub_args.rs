@@ -8,9 +8,7 @@ use crate::text::time::parse_duration;
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct ScrubArgs {
-    /// Verify all records on the disk this often, in the background; or `off`
-    ///
-    /// The scrub reads at most 16 MiB a second, so a pass over a large disk may take longer.
+    /// Verify all records this often in the background, at up to 16 MiB a second; or `off`
     #[arg(long, env = "PROGLOG_SCRUB_INTERVAL", value_name = "DURATION", default_value = "7d")]
     #[arg(value_parser = parse_interval)]
     scrub_interval: Interval,

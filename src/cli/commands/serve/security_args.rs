@@ -19,7 +19,7 @@ use crate::service::vitals::Safeguards;
 
 /// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]
-#[command(next_help_heading = "Security")]
+#[command(next_help_heading = "TLS and logins")]
 pub(super) struct SecurityArgs {
     /// The server's certificate, followed by its intermediate CAs (PEM); turns TLS on
     #[arg(long, env = "PROGLOG_TLS_CERT", value_name = "FILE")]
@@ -51,26 +51,30 @@ pub(super) struct SecurityArgs {
 
     /// The ACL policy: one rule per line, such as `p, root, *, produce`
     #[arg(long, env = "PROGLOG_ACL_POLICY_FILE", value_name = "FILE")]
+    #[arg(help_heading = "Access control")]
     acl_policy_file: Option<PathBuf>,
 
     /// The Casbin model of the policy [default: built in; subject, log and action have to be equal]
     #[arg(long, env = "PROGLOG_ACL_MODEL_FILE", value_name = "FILE")]
+    #[arg(help_heading = "Access control")]
     acl_model_file: Option<PathBuf>,
 
     /// The name of the default log in the policy; no named log may have it
     #[arg(long, env = "PROGLOG_LOG_NAME", value_name = "NAME", default_value = "log")]
+    #[arg(help_heading = "Access control")]
     log_name: String,
 
-    /// Another host name by which HTTP clients reach the server, such as that of a proxy; repeatable
+    /// Another host name of the server, such as that of a proxy; repeatable
     ///
     /// Web pages of that host may send requests. Other clients need it only if the server listens for this machine
     /// alone and without authentication.
     #[arg(long, env = "PROGLOG_HTTP_NAME", value_name = "NAME", value_parser = parse_host_name)]
+    #[arg(help_heading = "Access control")]
     pub(super) http_name: Vec<String>,
 
-    /// The origin of web pages that may send requests over HTTP and read the responses (CORS), such as
-    /// https://app.example.com; repeatable
+    /// Let web pages of this origin use HTTP (CORS), such as https://app.example.com; repeatable
     #[arg(long, env = "PROGLOG_HTTP_ORIGIN", value_name = "ORIGIN", value_parser = parse_origin)]
+    #[arg(help_heading = "Access control")]
     pub(super) http_origin: Vec<String>,
 }
 

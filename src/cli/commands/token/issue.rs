@@ -23,7 +23,8 @@ Prints the token and nothing else. Anyone who has it counts as the subject until
 can't be revoked: keep --ttl short.
 
 The key is a PEM private key (Ed25519, P-256, RSA) or a secret for HS256 of at least 32 bytes, in a file
-that only its owner can read.
+that only its owner can read. If PROGLOG_SIGNING_KEY is unset, PROGLOG_KEY names that file. Prefer the
+former, because `append` takes PROGLOG_KEY for the key of each record.
 
 Examples:
   proglog token issue --sub root --ttl 1h --key token.key

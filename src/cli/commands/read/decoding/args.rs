@@ -23,15 +23,13 @@ use crate::log::LogName;
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Avro, Protobuf and JSON Schema")]
 pub(in crate::cli::commands::read) struct DecodeArgs {
-    /// Show and search keys and values as JSON, with the schemas in the topic _schemas
-    ///
-    /// The other flags of this section imply it. A record that can't be decoded is shown as its bytes, with a note.
+    /// Show and search keys and values as JSON, or as bytes with a note if they can't be decoded; the other flags of
+    /// this section imply it
     #[arg(long)]
     decode: bool,
 
     /// Also print Protobuf's fields that have their default, such as 0 and false
-    ///
-    /// A search sees them even without this flag. An optional field that isn't set is always left out.
+    // A search sees them even without this flag. An optional field that isn't set is always left out.
     #[arg(long)]
     print_defaults: bool,
 
@@ -60,9 +58,8 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     #[arg(long, value_name = "FILE", requires = "schema_registry")]
     schema_registry_ca: Option<PathBuf>,
 
-    /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set
-    ///
-    /// Repeat it if the schema uses the types of other files.
+    /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set; repeat it for the
+    /// files that the schema refers to
     #[arg(long, value_name = "PATH")]
     schema: Vec<PathBuf>,
 
