@@ -1,4 +1,4 @@
-"""A gRPC client of a cluster that survives the loss of a node. docs/clients.md says how to generate `log.v1`.
+"""A gRPC client of a cluster that survives the loss of a node. docs/grpc.md says how to generate `log.v1`.
 
 `append` appends the lines of standard input; `read` prints all records and waits for more.
 """

@@ -1,4 +1,6 @@
-# Sends the events of OpenTelemetry Collector to proglog: see docs/log-shippers.md.
+# Sends the events of OpenTelemetry Collector to proglog: see "Log shippers" in docs/http.md.
+# A record is one whole export, which has to stay below 4 MiB. So add this `batch` processor to your pipeline. Its sizes
+# are chosen for events of up to 4 KB.
 processors:
   batch:
     send_batch_size: 500

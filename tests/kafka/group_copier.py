@@ -7,7 +7,7 @@ import sys
 import confluent_kafka as ck
 from broker import QUICK, WAIT, consumer, transactional_producer
 
-# After a failover, librdkafka may never return from sending offsets, as docs/reference/transactions.md explains. An
+# After a failover, librdkafka may never return from sending offsets, as docs/transactions.md explains. An
 # alarm then ends this process, and the test starts another.
 WATCHDOG_SECONDS = 20
 
