@@ -1,5 +1,5 @@
 //! Serves Kafka's protocol, so that stock clients can produce, consume in groups and manage topics. Each partition is
-//! one log, and a group's offset in a partition is a cursor of that log. `docs/reference/kafka.md` has the mapping.
+//! one log, and a group's offset in a partition is a cursor of that log. `docs/topics.md` has the mapping.
 //!
 //! Each module imports only those above it in this list:
 //!

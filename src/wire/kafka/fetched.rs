@@ -181,6 +181,7 @@ impl BatchWriter {
         let fetched = FetchedRecord::of(record);
         let offset = record.offset.0;
         let timestamp = fetched.timestamp();
+        // Consumers see the timestamp type that the topic has now, unless the record has a time of its producer.
         let is_append_time = self.options.is_append_time && fetched.has_log_time();
         let attributes = if is_append_time { APPEND_TIME_BIT } else { 0 };
         let deltas = self.open.as_ref().and_then(|(open, _)| {

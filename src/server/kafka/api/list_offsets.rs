@@ -18,7 +18,9 @@ use futures_util::{StreamExt, stream};
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
+// The first offset on the leader's disk. `EARLIEST` and a search by time include evicted records.
 const EARLIEST_LOCAL: i64 = -4;
+// The last offset that the bucket has in a pack.
 const LATEST_TIERED: i64 = -5;
 
 /// A record's timestamp and offset.

@@ -2,6 +2,7 @@
 //!
 //! Every node stores every partition. So of an assignment, a topic only remembers how many replicas it has, and
 //! Metadata lists that many. Tools that compare the number with the one they asked for then see no difference.
+//! The leader is listed first, and only voters are listed. A topic without a factor lists all voters.
 
 use std::collections::BTreeSet;
 

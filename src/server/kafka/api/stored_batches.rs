@@ -1,5 +1,9 @@
 //! Decides whether a produced batch is stored as its producer has compressed it. Any other is stored record by record,
 //! and readers can't tell the difference.
+//!
+//! A batch is stored that way if its topic has its codec or follows its producers, the topic doesn't have
+//! `LogAppendTime`, fetches may be compressed, and all nodes can read stored batches. The batch has to stay within the
+//! limits of the format, and each record needs a timestamp that is at most an hour ahead, and no reserved header.
 
 use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, StoredFeature, TimeRules};
 use crate::server::kafka::call::Call;
