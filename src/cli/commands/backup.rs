@@ -33,9 +33,17 @@ code 0 means that everything before the printed offsets is synced. A log that fa
 others. DEST has each transaction whole or not at all. `proglog restore` copies a backup back.
 
 For --log and --exclude, the name of a topic means all its partitions, and NAME~N only partition N.
+With --kafka, both take only whole topics. --log counts only on the command line, not in PROGLOG_LOG or
+the configuration file.
 
 With --kafka, the source is an Apache Kafka cluster. Its committed records keep their partitions and
 offsets, and its topics' settings and its groups' offsets are copied, too. Nothing changes in Kafka.
+The default of --retry-for is then 60s, or 10s in each pass of --follow.
+
+With --output json, a log has `uncompared` if no record could be compared with the source, and
+`may_lack_deletes` if a repair of the source has discarded records that may have deleted keys.
+`may_lack_transactional_ids` means that the ACL hides some of those ids. With --kafka, the last line is the
+`summary`, with the offsets of each partition.
 
 Examples:
   proglog backup /backup/proglog
@@ -56,15 +64,19 @@ pub(crate) struct BackupArgs {
     destination: PathBuf,
 
     /// Keep copying new records until interrupted, which makes DEST a warm standby
+    ///
+    /// A signal ends it with exit code 0, unless a log has failed or the copy is unfinished.
     #[arg(short, long)]
     follow: bool,
 
-    /// Leave this log or topic out; repeatable
+    /// Leave this log or topic out, and its copy in DEST as it is; repeatable
     #[arg(long, env = "PROGLOG_EXCLUDE", value_name = "NAME", value_delimiter = ',')]
     #[arg(value_parser = LogName::new)]
     exclude: Vec<LogName>,
 
     /// Remove the records and the logs that the source has removed
+    ///
+    /// It also compacts the copy of a compacted log. The source can't be a node's directory.
     #[arg(long)]
     prune: bool,
 

@@ -47,6 +47,8 @@ pub(crate) struct BucketArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum BucketCommand {
     /// Show how current the backup is; the exit code is 1 if it has a problem
+    ///
+    /// After a start or a failover, the server knows the backup only once an upload has succeeded.
     Status {
         #[command(flatten)]
         server: ServerArgs,
@@ -72,6 +74,8 @@ enum BucketCommand {
         server: ServerArgs,
     },
     /// Read every object of a backup, and list its logs and the saved times
+    ///
+    /// It needs no disk space. The exit code is 3 if an object is missing or damaged, and 1 if the backup is empty.
     Verify {
         /// The backup: s3://NAME/PREFIX
         #[arg(value_name = "URL")]

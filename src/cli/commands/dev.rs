@@ -32,11 +32,14 @@ const DETAILS: &str = "\
 This is `proglog serve` with other defaults, and without a cluster or a bucket. It listens on 127.0.0.1
 and ::1: Kafka's protocol on port 9092, HTTP on 8080 and gRPC on 8400. The last two get free ports if
 those are taken. It doesn't sync appends to disk, and reads no PROGLOG_* variable and no configuration
-file. Without --dir, its records are in a temporary directory that is removed at the end.
+file. Without --dir, its records are in a temporary directory that is removed at the end. If a flag that
+isn't repeatable is given twice, the last value counts.
 
 A COMMAND is started when the server is ready, and finds the addresses in KAFKA_BOOTSTRAP_SERVERS and
-PROGLOG_SERVER. Its PROGLOG_DIR is an empty temporary directory, and it has no PROGLOG_CONFIG. Signals
-are passed on to it. The server stops when the command has ended, and the exit code is that of the command.
+PROGLOG_SERVER. Its PROGLOG_DIR is an empty temporary directory, and it doesn't inherit PROGLOG_CONFIG,
+PROGLOG_HTTP, PROGLOG_BUCKET, PROGLOG_JOIN, PROGLOG_INITIAL_NODES, PROGLOG_KAFKA_CONFIG, PROGLOG_USERS_FILE
+or PROGLOG_OUT. Signals are passed on to it. The server stops when the command has ended, and the exit code is
+that of the command.
 
 Examples:
   proglog dev
@@ -55,6 +58,8 @@ pub(crate) struct DevArgs {
     /// Create this topic first, such as orders:6 with six partitions; repeatable
     ///
     /// Settings may follow, with Kafka's names: prices:6:cleanup.policy=compact:segment.ms=100
+    ///
+    /// If --dir has the topic already, these settings are changed, and another number of partitions is an error.
     #[arg(long, value_name = "NAME[:PARTITIONS]", value_parser = TopicSpec::parse)]
     topic: Vec<TopicSpec>,
 

@@ -25,7 +25,8 @@ const DETAILS: &str = "\
 Packs each named log by its settings, and with --compress also the default log; with --log, only that
 log or topic. A topic without a setting is compressed if its Kafka producers compress. The newest records
 are packed, too, unless a cursor holds them or --compact-min-lag keeps them. It can be interrupted at any
-time. A server packs its logs by itself, and so does a cluster's node.
+time. A server packs its logs by itself, and so does a cluster's node. If packing fails for one log, the
+others are still packed.
 
 Examples:
   proglog pack --compress

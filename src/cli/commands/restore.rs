@@ -26,7 +26,7 @@ Copies all logs with their settings and cursors into the directory of --dir, whi
 empty, and verifies every record. Until the copy has finished, `verify` reports it and `serve` rejects
 it; the same command continues it. Transactions that were open at the time of the backup are aborted.
 Without BACKUP it changes nothing, and exits with 2. `proglog topics restore` brings single topics
-back into a running server.
+back into a running server. Records that come from a bucket are all stored compressed.
 
 Examples:
   proglog -d /var/lib/proglog restore /backup/proglog

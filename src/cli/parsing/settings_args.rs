@@ -40,7 +40,7 @@ pub(crate) struct SettingsArgs {
     #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
     compact_min_lag: Option<Setting>,
 
-    /// Compact new records at the latest after this time; `default` is 7d, or half of --retain-deletes
+    /// Compact new records at the latest after this time; `default` is 7d, or half of --retain-deletes but at least 1h
     #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
     compact_max_lag: Option<Setting>,
 

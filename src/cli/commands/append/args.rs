@@ -35,7 +35,8 @@ it are appended, and the message names its line.
 With --topic, a record goes to the partition of --partition, or else to the `partition` of its JSON, or
 else to that of its key. Records without a key go to another partition with each batch. Each partition
 keeps the order of the input. A batch isn't atomic across partitions, so an error says what each one has
-stored.";
+stored. With --output json, it has the fields `partitions`, `stored_partitions`, `unknown_partitions`,
+`line` and `last_line`.";
 
 /// The value of `--timestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -86,7 +87,9 @@ pub(crate) struct AppendArgs {
     #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
     pub(super) key_hex: Option<Box<[u8]>>,
 
-    /// Take each line's key from before the first SEPARATOR, such as : or \t; blank lines are skipped
+    /// Take each line's key from before the first SEPARATOR, such as : or \t
+    ///
+    /// A line without the separator is only a value. Blank lines are skipped.
     #[arg(short = 'K', long, value_name = "SEPARATOR", value_parser = parse_separator)]
     pub(super) key_separator: Option<Box<[u8]>>,
 
@@ -94,7 +97,7 @@ pub(crate) struct AppendArgs {
     #[arg(short = 'Z', long)]
     pub(super) empty_as_null: bool,
 
-    /// Which time the records get
+    /// Which time the records get; `now` ignores `timestamp` and `created_ms` in the input
     #[arg(long, value_enum, value_name = "SOURCE", default_value = "input")]
     pub(super) timestamp: TimestampSource,
 

@@ -32,7 +32,8 @@ Values of --to:
   N                 offset N
   +N, -N            N offsets after or before the committed one, in each partition that has one
 
-An offset outside a partition is replaced by its start or its end.";
+An offset outside a partition is replaced by its start or its end. Quote a time that has a space
+together with its @, as in --to '@2026-12-28 09:00'.";
 
 /// List, describe, reset and delete consumer groups
 #[derive(Args, Clone, Debug)]

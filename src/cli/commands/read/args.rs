@@ -53,6 +53,13 @@ Examples:
 Filters select among the records of --offset, and all of them have to match. --count counts matches, and
 a cursor moves past the other records, too.
 
+With --latest, filters select among the newest records, so they never return an older value. --follow then
+goes on with every record that is appended.
+
+With --decode, `value`, %v and %k print the JSON, `json` has both it and the stored bytes, and all other
+formats use the stored bytes. --grep searches the JSON. --key matches the JSON, a string without its quotes,
+or the stored bytes. --latest compares the stored bytes of keys.
+
 With --topic the records of all partitions are merged by time, and JSON has their `partition`. Offsets in
 numbers and cursors belong to one partition: --log orders reads partition 0, --log orders~1 the next.
 
@@ -119,7 +126,8 @@ pub(crate) struct ReadArgs {
     #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) group: Option<String>,
 
-    /// With --cursor or --group: commit after at most N records, and run COMMAND for each batch
+    /// With --cursor or --group: commit after at most N records, and run COMMAND for each batch [default: whenever the
+    /// end is reached]
     #[arg(long, value_name = "N", value_parser = parse_positive)]
     #[arg(help_heading = "Continuing where the last read ended")]
     pub(super) batch_records: Option<u64>,

@@ -19,7 +19,7 @@ pub(super) struct FilterArgs {
     #[arg(help_heading = "Filters")]
     key: Option<OsString>,
 
-    /// Only records with exactly this binary key, such as 0000002a
+    /// Only records with exactly this binary key, such as 0000002a, 0x2a or 'hex:00 2a'
     #[arg(long, value_name = "HEX", value_parser = parse_hex, conflicts_with = "key")]
     #[arg(help_heading = "Filters")]
     key_hex: Option<Box<[u8]>>,

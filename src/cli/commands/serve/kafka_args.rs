@@ -73,9 +73,9 @@ pub(super) struct KafkaArgs {
     #[arg(long, env = "PROGLOG_NO_KAFKA_FETCH_COMPRESSION")]
     no_kafka_fetch_compression: bool,
 
-    /// Delete the offsets of a group that has had no members and no commits for this long, except those with a hold; by
-    /// default they stay
-    // Cursors that belong to no group stay, too.
+    /// Delete the offsets of a group that has had no members and no commits for this long
+    ///
+    /// By default they stay. Offsets with a hold, and cursors of no group, never expire.
     #[arg(long, env = "PROGLOG_GROUP_RETENTION", value_name = "DURATION")]
     #[arg(allow_negative_numbers = true, value_parser = parse_group_retention, requires = "kafka_addr")]
     group_retention: Option<Duration>,

@@ -10,7 +10,7 @@ use crate::text::settings::{parse_retain_age, parse_retain_bytes};
 /// The limits of what is kept. Without any, everything is kept.
 #[derive(Args, Clone, Debug)]
 pub(super) struct RetentionArgs {
-    /// Remove segments whose newest record is older than this; `unlimited` keeps all
+    /// Remove segments whose newest record is older than this; `unlimited` or -1 keeps all
     ///
     /// The age counts from the append, or from the time that the producer gave the record.
     // A standalone server starts a new segment at a quarter of this age, so that quiet logs expire, too.
@@ -18,7 +18,7 @@ pub(super) struct RetentionArgs {
     #[arg(allow_negative_numbers = true, value_parser = parse_retain_age)]
     retain_age: Option<Duration>,
 
-    /// Remove a log's oldest segments once it is larger than this; `unlimited` keeps all
+    /// Remove a log's oldest segments once it is larger than this; `unlimited` or -1 keeps all
     ///
     /// At least seven eighths of this size stay.
     // Only whole segments are removed, so a log with a limit gets smaller segments.

@@ -34,6 +34,8 @@ pub(crate) struct TopicsArgs {
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum TopicsCommand {
     /// Show topics with their partitions, records, sizes and settings
+    ///
+    /// The number of records counts offsets, including those that compaction has removed.
     List {
         /// Only topics whose name contains this; with * or ?, those whose whole name matches
         #[arg(value_parser = NamePattern::parse)]

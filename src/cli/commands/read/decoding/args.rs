@@ -58,8 +58,10 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     #[arg(long, value_name = "FILE", requires = "schema_registry")]
     schema_registry_ca: Option<PathBuf>,
 
-    /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set; repeat it for the
-    /// files that the schema refers to
+    /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set
+    ///
+    /// Repeat it for the files that the schema refers to. Imports are also looked for in the file's folder and those
+    /// above it. If two files define a type differently, name the right one.
     #[arg(long, value_name = "PATH")]
     schema: Vec<PathBuf>,
 
@@ -67,7 +69,7 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     #[arg(long, value_name = "NAME", requires = "schema")]
     message: Option<String>,
 
-    /// Use --schema also for values that have an id, whichever that is
+    /// Use --schema also for values that have an id; keys keep the schemas of their ids
     #[arg(long, requires = "schema")]
     schema_overrides_id: bool,
 }

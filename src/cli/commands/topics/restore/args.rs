@@ -17,6 +17,9 @@ Until then they are hidden, and the server's other topics go on. Their names hav
 their consumers stopped. If the command is interrupted, run it again, or cancel the restore with
 `proglog topics delete`. Transactions that are open in the directory count as aborted.
 
+With --output json, each entry of `topics` has `name`, `partitions`, `records`, `undecided_records`,
+`lost_offsets`, `groups` and `logs`. `deleted_records` has the offsets that the source hides.
+
 Examples:
   proglog topics restore orders payments --from /backup/proglog --server log-a:8400
   proglog topics restore orders --as orders-old --from /backup/proglog --server log-a:8400";
@@ -33,7 +36,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "DIR")]
     pub(super) from: PathBuf,
 
-    /// Give the topic this name on the server
+    /// Give the topic this name on the server; its groups' offsets and its holds come along
     #[arg(long = "as", value_name = "NAME", value_parser = LogName::parse_topic)]
     pub(super) new_name: Option<LogName>,
 
@@ -46,6 +49,8 @@ pub(crate) struct RestoreArgs {
     pub(super) include_deleted: bool,
 
     /// Leave this many offsets empty at the end of each partition, for consumers that store their own positions
+    ///
+    /// Cursors that are at the end move past them.
     #[arg(long, value_name = "N", default_value = "0", value_parser = clap::value_parser!(u64).range(..1 << 60))]
     skip_offsets: u64,
 
@@ -57,7 +62,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "SIZE", allow_negative_numbers = true, value_parser = retained_bytes)]
     retain_bytes: Option<Setting>,
 
-    /// Go on although retention could remove records at once, or deleted keys could return
+    /// Go on although retention could remove records at once, or deleted keys or aborted records could return
     #[arg(long)]
     pub(super) accept_loss: bool,
 
