@@ -27,6 +27,9 @@ FILES = [
     "usr/share/bash-completion/completions/proglog",
     "usr/share/zsh/vendor-completions/_proglog",
     "usr/share/fish/vendor_completions.d/proglog.fish",
+    "usr/share/doc/proglog/CHANGELOG.md",
+    "usr/share/doc/proglog/benches/README.md",
+    "usr/share/doc/proglog/docs/internals/format.md",
     "usr/share/doc/proglog/licenses/crates.txt",
 ]
 
