@@ -206,6 +206,7 @@ impl MessageLimits for extended::ConsumeBatchRequest {
 }
 
 pub(crate) fn bad_filter(reason: &str) -> Status {
+    // Error `bad_filter`: A filter is malformed or too large. See docs/search.md.
     with_code(Code::InvalidArgument, "bad_filter", reason, "correct the filter")
 }
 

@@ -78,7 +78,9 @@ pub(super) fn access(path: &str) -> Option<Access> {
 /// The status of a rejected call.
 pub(super) fn status(refusal: &AccessError) -> Status {
     let (code, name) = match refusal {
+        // Error `unauthenticated`: as over HTTP.
         AccessError::Unauthenticated(_) => (Code::Unauthenticated, "unauthenticated"),
+        // Error `permission_denied`: as over HTTP.
         AccessError::Denied { .. } => (Code::PermissionDenied, "permission_denied"),
     };
     with_code(code, name, &refusal.to_string(), refusal.hint())

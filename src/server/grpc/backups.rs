@@ -172,6 +172,8 @@ fn check_accepted(
     frames: &Frames,
     request: &extended::ReadFramesRequest,
 ) -> Result<(), Status> {
+    // Error `newer_format`: `ReadFrames` has met records of transactions, and the client doesn't set
+    // `accepts_transactions`. Upgrade it.
     let (code, state, field) = if frames.highest_transaction > 0 && !request.accepts_transactions {
         ("newer_format", "has records of transactions", "`accepts_transactions`")
     } else if frames.compacted_to > Offset(0) && !request.accepts_compacted {

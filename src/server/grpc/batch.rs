@@ -25,6 +25,7 @@ pub(super) fn of_many(request: extended::ProduceBatchRequest) -> Result<Batch, S
 
 /// Checks and converts one record of a request.
 pub(super) fn new_record(record: Option<extended::Record>) -> Result<NewRecord, Status> {
+    // Error `missing_record`: The request has no record.
     let missing =
         || invalid("missing_record", "the request has no record", "set its field `record`");
     let record = record.ok_or_else(missing)?;
@@ -40,6 +41,9 @@ const fn is_from_a_log(record: &extended::Record) -> bool {
 /// The timestamp of a copy is in microseconds, even if it looks like another unit.
 fn convert(record: extended::Record, is_copy: bool) -> Result<NewRecord, Status> {
     let record = NewRecord::from(record);
+    // Error `timestamp_unit`: `timestamp_us` doesn't seem to be in microseconds: it would be a time between 1973 and
+    // 2100 if it were in seconds, milliseconds or nanoseconds. The check is skipped if any record of the request has an
+    // `offset` or a `term`, because such records were read from a log and are being copied.
     check_unit(record.timestamp_us.filter(|_| !is_copy)).map_err(|message| {
         invalid("timestamp_unit", &message, "multiply it, or leave the timestamp out")
     })?;

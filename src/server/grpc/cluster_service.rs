@@ -26,6 +26,7 @@ impl Cluster for ClusterService {
         &self,
         _: Request<v1::GetClusterRequest>,
     ) -> Result<Response<v1::GetClusterResponse>, Status> {
+        // Error `no_cluster`: `GetCluster` was called on a standalone server.
         let not_replicated = || {
             let message = "the log isn't replicated: only this server has it";
             let hint = "`proglog info` with --server, or the method `GetLog`, describes it";
@@ -41,6 +42,7 @@ impl Cluster for ClusterService {
         request: Request<v1::ChangeClusterRequest>,
     ) -> Result<Response<v1::ChangeClusterResponse>, Status> {
         let change = request.into_inner().change.map(ClusterChange::from);
+        // Error `missing_change`: A `ChangeCluster` request names no change.
         let change = change.ok_or_else(|| {
             invalid("missing_change", "the request has no change", "set one of its fields")
         })?;
@@ -50,6 +52,7 @@ impl Cluster for ClusterService {
             return Err(status(&refusal));
         }
         let changed = log.change_cluster(change).await;
+        // Error `change_refused`: The membership change or leadership transfer was rejected. The message says why.
         changed.map_err(|reason| {
             let hint = "`GetCluster` shows the nodes and their problems";
             with_code(Code::FailedPrecondition, "change_refused", &reason, hint)

@@ -33,6 +33,7 @@ impl Deadline {
         let Some(timeout) = headers.get(const { HeaderName::from_static(TIMEOUT) }) else {
             return Ok(Deadline(None));
         };
+        // Error `bad_timeout`: The header `grpc-timeout` is malformed.
         let time = timeout.to_str().ok().and_then(parse).ok_or_else(|| {
             let message = format!("the header `{TIMEOUT}` is not a valid time: {timeout:?}");
             invalid(
@@ -63,6 +64,7 @@ impl Deadline {
 fn exceeded() -> Status {
     let hint = "allow more time; an append may still have been done";
     let message = "the deadline of the call has passed";
+    // Error `deadline_exceeded`: The call's deadline has expired. An append may still have succeeded.
     with_code(Code::DeadlineExceeded, "deadline_exceeded", message, hint)
 }
 

@@ -218,6 +218,7 @@ impl extended::log_server::Log for LogService {
         let allowed = request.metadata().get(ALLOW_UNCONFIRMED);
         let is_unconfirmed = allowed.is_some_and(|value| value == "true") && log.is_replicated();
         let times = request.into_inner().timestamps_us;
+        // Error `too_many_times`: A `GetLog` request asks for the offsets of too many timestamps.
         if times.len() > MAX_TIMES {
             let message =
                 format!("the request has {} times, over the limit of {MAX_TIMES}", times.len());

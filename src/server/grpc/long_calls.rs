@@ -48,6 +48,8 @@ impl LongCall {
                 format!("this connection has {max} open streams already, which is the limit");
             let hint =
                 "end one, open another channel, or start the server with a larger --max-streams";
+            // Error `too_many_streams`: The connection has as many long-lived streams as `--max-streams` allows. Open
+            // another channel.
             return Err(with_code(Code::ResourceExhausted, "too_many_streams", &message, hint));
         };
         Ok(LongCall { _permit: Some(permit) })

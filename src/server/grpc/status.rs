@@ -45,6 +45,7 @@ pub(super) fn invalid(code: &str, message: &str, hint: &str) -> Status {
 /// The status of a message that didn't arrive in time.
 pub(super) fn too_slow(limit: Duration) -> Status {
     let message = format!("the message took longer than {limit:?} to arrive");
+    // Error `too_slow`: The message took longer to arrive than `--body-timeout`.
     with_code(Code::DeadlineExceeded, "too_slow", &message, "send it all at once")
 }
 
@@ -60,6 +61,7 @@ pub(super) fn too_many_logins() -> Status {
 pub(super) fn too_long(n_bytes: usize, max: usize) -> Status {
     let message =
         format!("the message has {n_bytes} bytes, over the limit of {max} for this method");
+    // Error `message_too_long`: The message exceeds the limit of this method, which docs/reliability.md lists.
     with_code(Code::ResourceExhausted, "message_too_long", &message, "send a shorter one")
 }
 

@@ -107,25 +107,46 @@ impl RequestError {
 
     pub(super) const fn status(&self) -> StatusCode {
         match self {
+            // Error `malformed_body`: The body is missing, or doesn't match its Content-Type. The message names the
+            // line or record.
+            // Error `body_broken`: The body ended before it was complete.
+            // Error `unknown_parameter`: A query parameter is unknown.
+            // Error `bad_parameter`: The value of a parameter is invalid.
+            // Error `bad_header`: The value of a header is invalid.
             RequestError::Malformed { .. }
             | RequestError::BodyBroken
             | RequestError::UnknownParameter { .. }
             | RequestError::BadParameter { .. }
             | RequestError::BadHeader { .. } => StatusCode::BAD_REQUEST,
+            // Error `body_too_large`: The body exceeds its limit, which the message names.
             RequestError::BodyTooLarge { .. }
             | RequestError::TooManyRecords { .. }
             | RequestError::TooManyHeaders { .. } => StatusCode::PAYLOAD_TOO_LARGE,
+            // Error `unsupported_media_type`: The Content-Type, the charset or the Content-Encoding isn't supported.
             RequestError::UnsupportedMediaType { .. } => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            // Error `not_acceptable`: The Accept header allows none of the available formats.
             RequestError::NotAcceptable { .. } => StatusCode::NOT_ACCEPTABLE,
+            // Error `range_not_satisfiable`: The requested range of bytes begins after the end of the value.
             RequestError::RangeNotSatisfiable { .. } => StatusCode::RANGE_NOT_SATISFIABLE,
             RequestError::LogReplaced { .. } => StatusCode::CONFLICT,
+            // Error `body_too_slow`: The body took longer to arrive than `--body-timeout`.
             RequestError::BodyTooSlow => StatusCode::REQUEST_TIMEOUT,
             RequestError::Busy | RequestError::TooManyLogins => StatusCode::SERVICE_UNAVAILABLE,
+            // Error `method_not_allowed`: The path doesn't support this method. The header `Allow` lists those that it
+            // does.
             RequestError::MethodNotAllowed { .. } => StatusCode::METHOD_NOT_ALLOWED,
+            // Error `no_such_path`: There is nothing at this path.
             RequestError::NoSuchPath { .. } | RequestError::NotForProbes { .. } => {
                 StatusCode::NOT_FOUND
             }
+            // Error `unauthenticated`: The caller needs a valid password, token or client certificate.
             RequestError::Access(AccessError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
+            // Error `foreign_origin`: A browser sent the request from another origin. See
+            // docs/security.md#cors-and-dns-rebinding.
+            // Error `foreign_host`: A browser sent the request to an unknown host name. See
+            // docs/security.md#cors-and-dns-rebinding.
+            // Error `permission_denied`: The ACL doesn't allow the caller to do this. The message names the action and
+            // the object.
             RequestError::ForeignOrigin { .. }
             | RequestError::ForeignHost { .. }
             | RequestError::Access(AccessError::Denied { .. }) => StatusCode::FORBIDDEN,
