@@ -46,7 +46,8 @@ impl Collector for BucketCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let BucketStats { requests, writer, n_problems } = (self.0)();
         if writer.is_some() || n_problems > 0 {
-            let help = "Problems that the status of the bucket lists";
+            let help = "Problems that `proglog bucket status` lists. After an unconfirmed change of `--bucket`, every \
+                node has this metric, even without a bucket";
             gauge(&mut encoder, "proglog_bucket_problems", help, n_problems as f64)?;
         }
         let Some(BucketRequests { by_method, n_failed }) = requests else { return Ok(()) };
@@ -54,29 +55,26 @@ impl Collector for BucketCollector {
             by_method.into_iter().map(|(method, count)| (vec![("method", method)], count)),
         );
         let series = n_requests.iter().map(|(labels, count)| (labels, *count));
-        family(
-            &mut encoder,
-            ("proglog_bucket_requests", "Requests to the bucket"),
-            series,
-            MetricType::Counter,
-        )?;
+        let help = "Requests to the bucket: `get`, `put`, `list` or `delete`. Retries and the further pages of a \
+            listing don't count, so the bill may show a few more";
+        family(&mut encoder, ("proglog_bucket_requests", help), series, MetricType::Counter)?;
         let help = "Requests to the bucket that have failed after their retries";
         counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
         let Some(writer) = writer else { return Ok(()) };
         let gauges = [
             (
                 "proglog_bucket_age_seconds",
-                "The age of the backup if anything has changed since, or 0",
+                "The age of the backup, if anything is known to have changed since; otherwise 0",
                 writer.age_seconds,
             ),
             (
                 "proglog_bucket_waiting_bytes",
-                "Bytes of records that the bucket lacked at the last cycle",
+                "About the size on the disk of the records that the bucket lacked at the last cycle",
                 writer.waiting_bytes,
             ),
             (
                 "proglog_bucket_stored_bytes",
-                "Bytes of the objects that the current manifest needs",
+                "The size of the objects of the current backup, without those that only older states need",
                 writer.stored_bytes,
             ),
             (

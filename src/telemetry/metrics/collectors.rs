@@ -37,13 +37,13 @@ impl Collector for DenialCollector {
         counter(
             &mut encoder,
             "proglog_denied",
-            "Requests rejected as unauthorized",
+            "Requests that the ACL has denied; absent without an ACL",
             (self.denied)() as f64,
         )?;
         counter(
             &mut encoder,
             "proglog_unauthenticated",
-            "Requests rejected as unauthenticated",
+            "Requests rejected for lack of valid credentials; absent without authentication",
             (self.unauthenticated)() as f64,
         )
     }

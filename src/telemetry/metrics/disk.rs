@@ -35,7 +35,7 @@ impl Collector for DiskCollector {
         gauge(
             &mut encoder,
             "proglog_disk_free_bytes",
-            "Bytes that this user can still write to the file system of the log",
+            "Bytes that the server's user can still write to the file system of the log",
             disk.free_bytes as f64,
         )?;
         gauge(
@@ -47,14 +47,14 @@ impl Collector for DiskCollector {
         gauge(
             &mut encoder,
             "proglog_disk_used_ratio",
-            "Used fraction of the file system of the log",
+            "Used fraction of the bytes or of the inodes of the log's file system, whichever is higher",
             disk.used_ratio,
         )?;
         let Some(high_ratio) = disk.high_ratio else { return Ok(()) };
         gauge(
             &mut encoder,
             "proglog_disk_high_ratio",
-            "High watermark: the used fraction at which appends are rejected",
+            "The used fraction at which appends are rejected (`--disk-high`); absent if that is turned off",
             high_ratio,
         )
     }

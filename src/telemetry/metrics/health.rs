@@ -44,7 +44,8 @@ impl Collector for HealthCollector {
         for (name, help, value) in [
             (
                 "proglog_longest_wait_seconds",
-                "For how long clients have been waiting for a connection or a response",
+                "For how long clients have been waiting for a connection or a response. A standalone server counts \
+                 HTTP and gRPC only until a request is admitted",
                 stats.longest_wait.as_secs(),
             ),
             (
@@ -69,7 +70,7 @@ impl Collector for HealthCollector {
             ),
             (
                 "proglog_damaged_files",
-                "Files of logs that are known to be damaged",
+                "Files of logs in which the scrub or a read has found damage",
                 stats.n_damaged_files,
             ),
         ] {
@@ -89,7 +90,7 @@ impl Collector for HealthCollector {
             ]
         }));
         let described =
-            ("proglog_damage", "A file that is known to be damaged; the value is always 1");
+            ("proglog_damage", "1 for each of the first 100 files that are known to be damaged");
         family(&mut encoder, described, labels.iter().map(|labels| (labels, 1)), MetricType::Gauge)
     }
 }

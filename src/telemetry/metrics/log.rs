@@ -77,7 +77,7 @@ impl LogMetrics {
         LogMetrics {
             append_duration: durations(
                 "proglog_append_duration_seconds",
-                "Append latency, from submitting a batch until it is acknowledged",
+                "Time from submitting a batch until it is acknowledged: queueing, write and fsync",
             ),
             fsync_duration: durations(
                 "proglog_fsync_duration_seconds",
@@ -85,12 +85,12 @@ impl LogMetrics {
             ),
             read_duration: durations(
                 "proglog_read_duration_seconds",
-                "Read latency of a record or a chunk",
+                "Time to read a record or a chunk of records, including the wait for a thread",
             ),
             batch_records: registered(
                 registry,
                 "proglog_batch_records",
-                "Records per group commit",
+                "Records in each group commit, which writes all waiting appends together",
                 Histogram::new(exponential_buckets(1.0, 4.0, 9)),
             ),
             server_append_records: registered(
@@ -108,13 +108,13 @@ impl LogMetrics {
             recovery_cut_bytes: registered(
                 registry,
                 "proglog_recovery_cut_bytes",
-                "Bytes of torn tails that recovery truncated; none was acknowledged as durable",
+                "Bytes of incomplete writes that recovery removed; none was acknowledged as durable",
                 Gauge::default(),
             ),
             recovery_rebuilt_indexes: registered(
                 registry,
                 "proglog_recovery_rebuilt_indexes",
-                "Indexes that recovery rebuilt",
+                "Indexes that were rebuilt when the log was opened; above 0 after a crash",
                 Gauge::default(),
             ),
             append_records: Counter::default(),

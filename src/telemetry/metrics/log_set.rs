@@ -89,23 +89,34 @@ const COUNTERS: [Family<LogMetrics>; 5] = [
     }),
     (
         "proglog_corrupt_records",
-        "Damage: places found when opening, and records found by reads",
+        "Damaged places found when the log was opened, plus reads of damaged records. `proglog verify` lists them",
         |log| log.corrupt_records.get(),
     ),
 ];
 
 const GAUGES: [Family<LogFigures>; 4] = [
-    ("proglog_lowest_offset", "The log start offset", |log| log.lowest_offset),
-    ("proglog_next_offset", "The offset the next append will get", |log| log.next_offset),
+    ("proglog_lowest_offset", "The offset of the oldest record that is still kept", |log| {
+        log.lowest_offset
+    }),
+    (
+        "proglog_next_offset",
+        "The offset the next append will get. While a transaction is open, `info` shows the lower stable offset",
+        |log| log.next_offset,
+    ),
     ("proglog_segments", "Segments of the log", |log| log.n_segments),
-    ("proglog_store_bytes", "Bytes of frames in the stores", |log| log.store_bytes),
+    (
+        "proglog_store_bytes",
+        "Bytes of records in the store files, as they are encoded on disk",
+        |log| log.store_bytes,
+    ),
 ];
 
 const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
     (
         (
             "proglog_pack_backlog_bytes",
-            "Bytes that don't count towards the size limit yet, if they are many; otherwise 0",
+            "Bytes that wait for compression or compaction, and don't count towards the size limit yet. It is 0 until \
+             they exceed both 32 MiB and half of that limit",
             |log| Some(log.backlog_bytes),
         ),
         MetricType::Gauge,
@@ -113,7 +124,7 @@ const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
     (
         (
             "proglog_pack_dirty_bytes",
-            "Bytes that wait for compaction, or else for compression",
+            "Bytes that wait for compaction or, if the log is only compressed, for compression",
             |log| Some(log.dirty_bytes),
         ),
         MetricType::Gauge,
@@ -121,7 +132,7 @@ const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
     (
         (
             "proglog_pack_saved_bytes",
-            "Bytes that the records of packs would take more in plain segments",
+            "How many more bytes the records in packs would take in plain segments",
             |log| Some(log.saved_bytes),
         ),
         MetricType::Gauge,
@@ -133,7 +144,7 @@ const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
         MetricType::Gauge,
     ),
     (
-        ("proglog_pack_failures", "Attempts to pack the log that failed", |log| {
+        ("proglog_pack_failures", "Failed attempts to compact or compress the log", |log| {
             Some(log.n_failures)
         }),
         MetricType::Counter,
@@ -142,18 +153,22 @@ const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
 
 const CURSORS: [Family<CursorStats>; 2] = [
     ("proglog_cursor_offset", "The next offset that a cursor reads", |cursor| cursor.offset),
-    ("proglog_cursor_lag_records", "Records from a cursor to the end of its log", |cursor| {
-        cursor.lag_records
-    }),
+    (
+        "proglog_cursor_lag_records",
+        "Consumer lag: records from a cursor to the end of its log",
+        |cursor| cursor.lag_records,
+    ),
 ];
 
 const GROUPS: [Family<GroupStats, Option<u64>>; 2] = [
-    ("proglog_group_lag_records", "Records of a topic that a group has yet to read", |group| {
-        group.lag_records
-    }),
+    (
+        "proglog_group_lag_records",
+        "Records of a topic that a consumer group has yet to read; absent while one of its partitions can't be read",
+        |group| group.lag_records,
+    ),
     (
         "proglog_group_behind_retention",
-        "Whether records of a topic were removed that a group hadn't read",
+        "1 if records of a topic were removed before a consumer group had read them",
         |group| group.is_behind_retention.map(u64::from),
     ),
 ];
@@ -188,8 +203,8 @@ impl Collector for LogCollector {
         let series = known.map(|(labels, figures, _)| {
             (labels, figures.is_some_and(|log| log.is_writable).into())
         });
-        let help =
-            "Whether appends are accepted: 1, or 0 after damage, a failure or with a full disk";
+        let help = "1 if appends are accepted. 0 if the log is damaged, a write has failed, the disk is full or \
+            nearly full, or the server is stopping; `/readyz` gives the reason";
         family(&mut encoder, ("proglog_writable", help), series, MetricType::Gauge)?;
         set.as_ref().map_or(Ok(()), |set| encode_set(&mut encoder, set))
     }
@@ -208,7 +223,7 @@ fn encode_packing(
 fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
     gauge(encoder, "proglog_logs", "Named logs", set.n_logs as f64)?;
     gauge(encoder, "proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
-    let help = "Whether the catalog can't be read, which stops named logs, cursors and retention";
+    let help = "1 if the catalog can't be read, which stops named logs, cursors and retention";
     gauge(encoder, "proglog_catalog_damaged", help, u8::from(set.is_catalog_damaged).into())?;
     if let Some((n_bytes, max_bytes)) = set.catalog_bytes {
         let help = "The size of the catalog of logs, cursors and groups";
@@ -238,7 +253,8 @@ fn encode_transactions(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -
     let logs = set.logs.iter().filter_map(|log| Some((vec![("log", &*log.name)], log.n_unstable?)));
     let logs = Vec::from_iter(logs);
     let series = logs.iter().map(|(labels, n_records)| (labels, *n_records));
-    let help = "Records from the stable offset to the end, which an open transaction holds up";
+    let help = "Records from the stable offset to the end, which can't be read until a transaction ends. A log has \
+        this series only once it has been in a transaction";
     family(encoder, ("proglog_unstable_records", help), series, MetricType::Gauge)
 }
 
@@ -253,5 +269,10 @@ fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> 
     let members = groups.iter().map(|it| (vec![("group", &*it.group)], it.n_members));
     let members = BTreeMap::from_iter(members);
     let series = members.iter().map(|(labels, n_members)| (labels, *n_members));
-    family(encoder, ("proglog_group_members", "Members of a group"), series, MetricType::Gauge)
+    family(
+        encoder,
+        ("proglog_group_members", "Members of a consumer group"),
+        series,
+        MetricType::Gauge,
+    )
 }

@@ -1,4 +1,5 @@
-//! The metrics of one server, and the text formats of their exposition. `docs/reference/metrics.md` lists them all.
+//! The metrics of one server, and the text formats of their exposition. A test writes `docs/reference/metrics.md`
+//! from their help texts.
 
 mod bucket;
 mod collectors;

@@ -65,13 +65,13 @@ impl Collector for RaftCollector {
         let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
         put(
             "proglog_raft_is_leader",
-            "Whether this node is the leader",
+            "1 if this node is the leader and hasn't lost its quorum",
             u64::from(stats.is_leader),
         )?;
         put("proglog_raft_term", "Raft term, which rises with each election", stats.term)?;
         put(
             "proglog_raft_commit_offset",
-            "Offset after the last record that this node knows to be committed",
+            "The offset after the last record of the default log that this node has applied",
             stats.commit_offset,
         )?;
         put(
@@ -81,13 +81,13 @@ impl Collector for RaftCollector {
         )?;
         put(
             "proglog_raft_quorum_reachable",
-            "Whether this node can reach a quorum",
+            "1 if this node has reached a quorum within the last 5 s",
             u64::from(stats.is_quorum_reachable),
         )?;
         counter(
             &mut encoder,
             "proglog_raft_leader_changes",
-            "Leader changes that this node has seen",
+            "Leader changes that this node has seen, including re-elections of the same leader",
             stats.n_leader_changes as f64,
         )?;
         encode_peers(&mut encoder, &stats.peers)
@@ -106,7 +106,7 @@ impl fmt::Debug for DivergenceCollector {
 impl Collector for DivergenceCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let Some(n_nodes) = (self.0)() else { return Ok(()) };
-        let help = "Nodes that have executed something else than this node or the quorum";
+        let help = "Nodes that have diverged: they have executed something other than this node or the quorum";
         gauge(&mut encoder, "proglog_raft_diverged_nodes", help, n_nodes as f64)
     }
 }
@@ -115,22 +115,25 @@ fn encode_peers(encoder: &mut DescriptorEncoder<'_>, peers: &[PeerFigures]) -> f
     let mut put = |name, help, value: &dyn Fn(&PeerFigures) -> Option<f64>| {
         peer_gauge(encoder, name, help, peers, value)
     };
-    put("proglog_raft_last_contact_seconds", "Time since the last contact with a peer", &|peer| {
-        Some(peer.last_contact.as_secs_f64())
-    })?;
+    put(
+        "proglog_raft_last_contact_seconds",
+        "Time since the last contact with a peer, or since the start if there was none",
+        &|peer| Some(peer.last_contact.as_secs_f64()),
+    )?;
     put(
         "proglog_raft_peer_shut_out",
-        "Whether a peer is fenced, because its disk has lost acknowledged state",
+        "1 if a peer is fenced (excluded), because its disk has lost data that it had acknowledged",
         &|peer| Some(f64::from(u8::from(peer.is_shut_out))),
     )?;
     put(
         "proglog_raft_peer_lag_records",
-        "Replication lag of a peer in records, on the leader",
+        "On the leader: records of all logs that a peer hasn't acknowledged yet",
         &|peer| Some(peer.lag?.n_records as f64),
     )?;
     put(
         "proglog_raft_peer_lag_bytes",
-        "Replication lag of a peer in bytes of frames, on the leader",
+        "On the leader: bytes of the write-ahead log that a peer lacks, including those that the leader has purged \
+         since it started. Compressed entries count with their compressed size",
         &|peer| Some(peer.lag?.store_bytes as f64),
     )
 }

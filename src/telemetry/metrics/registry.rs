@@ -135,7 +135,7 @@ impl Metrics {
     ) {
         self.collect(CertificateCollector {
             name: "proglog_tls_cert_expiry_seconds",
-            help: "When the server's certificate expires, in seconds since 1970",
+            help: "When the server's certificate expires, in seconds since 1970; absent without TLS",
             expires: Box::new(expires),
         });
     }
@@ -148,7 +148,7 @@ impl Metrics {
     ) {
         self.collect(CertificateCollector {
             name: "proglog_peer_tls_cert_expiry_seconds",
-            help: "When the node's peer certificate expires, in seconds since 1970",
+            help: "When the node's peer certificate expires, in seconds since 1970; absent without `--peer-tls-cert`",
             expires: Box::new(expires),
         });
     }
@@ -185,7 +185,7 @@ fn register_build(registry: &mut Registry) {
     build.get_or_create_owned(&labels).set(1);
     registry.register(
         "proglog_build_info",
-        "The version that is running; the value is always 1",
+        "Always 1, with the version that is running, and the label `revision` if the build had `PROGLOG_REVISION` set",
         build,
     );
 }

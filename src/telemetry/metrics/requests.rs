@@ -78,7 +78,8 @@ impl FetchMetrics {
         let metrics = FetchMetrics { in_stored_batches: of("cache"), in_built_batches: of("log") };
         registry.register(
             "proglog_kafka_fetched_records",
-            "Records sent to Kafka's consumers",
+            "Records sent to Kafka's consumers. `source` is `cache` for those in stored batches that were sent as they \
+             are, and `log` for all others",
             records,
         );
         metrics
@@ -139,12 +140,12 @@ impl RequestMetrics {
         }
         registry.register(
             "proglog_connections",
-            "Connections that are open",
+            "Connections that are open. `protocol` is `http`, `grpc` or `kafka`",
             metrics.connections.clone(),
         );
         registry.register(
             "proglog_connections_delayed",
-            "Connections that had to wait until others ended",
+            "Connections that had to wait because of `--max-connections` or `--max-connections-per-address`",
             metrics.connections_delayed.clone(),
         );
         registry.register(
@@ -152,10 +153,12 @@ impl RequestMetrics {
             "Connections rejected, since too many from their address were waiting",
             metrics.connections_rejected.clone(),
         );
-        registry.register("proglog_requests", "Requests completed", metrics.requests.clone());
+        let help = "Requests completed. `method` is the HTTP verb and route, the full name of the gRPC method, the \
+            name of the Kafka API, or `unknown`. `code` is the HTTP status, the gRPC status, or Kafka's error code";
+        registry.register("proglog_requests", help, metrics.requests.clone());
         registry.register(
             "proglog_request_duration_seconds",
-            "From a request's header until its response begins",
+            "Time from a request's header to the start of its response, since a stream may never end",
             metrics.durations.clone(),
         );
         metrics

@@ -47,14 +47,16 @@ impl TransactionEnd {
 
 impl TransactionStats {
     pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Transactional ids in the catalog";
+        let help = "Transactional ids, idle ones included";
         gauge(encoder, "proglog_transactional_ids", help, self.n_ids as f64)?;
         gauge(encoder, "proglog_open_transactions", "Open transactions", self.n_open as f64)?;
-        let help = "The age of the oldest open transaction, or 0";
+        let help = "The age of the oldest open transaction; 0 if none is open";
         gauge(encoder, "proglog_oldest_transaction_age_seconds", help, self.oldest_seconds)?;
         let ended = Vec::from_iter(self.n_ended.iter().map(|(end, count)| (end.labels(), *count)));
         let series = ended.iter().map(|(labels, count)| (labels, *count));
-        let described = ("proglog_transactions", "Transactions that this server has ended");
-        family(encoder, described, series, MetricType::Counter)
+        let help = "Transactions that this server was asked to end; add up the counters of all nodes. `outcome` is \
+            `commit` or `abort`. `cause` is `producer`, `restart` (a producer with the same transactional id started), \
+            `timeout` (it was open for longer than `transaction.timeout.ms`) or `operator` (`transactions abort`)";
+        family(encoder, ("proglog_transactions", help), series, MetricType::Counter)
     }
 }
