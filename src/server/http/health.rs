@@ -10,6 +10,8 @@ use crate::service::ServiceError;
 const OK: &str = "ok";
 
 /// Check whether the process runs
+///
+/// The response never depends on other nodes.
 #[utoipa::path(
     method(get, head),
     path = "/livez",
@@ -21,6 +23,8 @@ pub(super) async fn livez(_: Context, _: Request) -> &'static str {
 }
 
 /// Check whether the server is ready for requests
+///
+/// If the server requires authentication, a 503 has only the error code.
 #[utoipa::path(
     method(get, head),
     path = "/readyz",
@@ -39,6 +43,10 @@ pub(super) async fn readyz(
 }
 
 /// Check whether the log is open
+///
+/// During recovery the response is 503 with the progress: `segments_done` of `segments` are finished, and recovery has
+/// reached the byte `position` in a segment of `store_bytes`. If the server requires authentication, a 503 has only the
+/// error code, and callers who may read the log get the numbers from `/v1/log`.
 #[utoipa::path(
     method(get, head),
     path = "/startupz",

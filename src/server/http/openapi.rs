@@ -26,14 +26,21 @@ use crate::text::topic_json::{Partition, TopicDocument};
 #[openapi(
     info(
         title = "proglog",
-        description = "A commit log: records are appended, numbered, and read in order",
+        description = "A commit log: records are appended, numbered, and read in order.\n\n\
+            An unknown query parameter is rejected. Every GET route except `GET /` also works with HEAD. A path with \
+            repeated slashes works, and a GET or HEAD of it is redirected with 301. A path that ends in a slash gets \
+            404. Only a single record may be cached. To get the next page of a list, send its `next_after` as \
+            `after`.\n\n\
+            `/v1/records` and `/v1/log` work on the default log. In the other routes, `{log}` is the name of a log, \
+            or `@default`. With the parameter `log_id`, a log that has another id is rejected with 409. Any route may \
+            fail with other statuses than those listed, and each failure has a `Problem` as its body.",
     ),
     servers((url = "/", description = "This server")),
     tags(
         (name = "records", description = "Appending and reading"),
         (name = "log", description = "The log as a whole"),
         (name = "logs", description = "Named logs"),
-        (name = "topics", description = "All partitions of a topic, each of which is a named log"),
+        (name = "topics", description = "Topics, whose partitions are named logs"),
         (name = "cursors", description = "The offsets of consumers"),
         (name = "groups", description = "Consumer groups"),
         (name = "original", description = "The interface of the Go original, kept for its clients"),

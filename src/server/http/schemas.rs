@@ -13,7 +13,9 @@ pub(super) struct JsonRecord {
     partition: Option<u32>,
     /// The offset of the record. Ignored in an append.
     offset: Option<u64>,
-    /// The time of the record, in RFC 3339. An append may also have a Unix time, as a number.
+    /// The time of the record, in RFC 3339; by default that of the append. An append may also have a date as in an
+    /// e-mail header, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. The server picks the unit
+    /// that gives a time between 1973 and 2100, or else microseconds.
     timestamp: Option<String>,
     /// A Kafka producer's own time in Unix milliseconds, or -1 for none. Left out if `timestamp` says the same.
     created_ms: Option<i64>,
@@ -98,7 +100,7 @@ pub(super) struct RawBytes(Vec<u8>);
 pub(super) struct JsonHeader {
     /// The name. Several headers may have the same.
     name: String,
-    /// The header's value, if they are UTF-8.
+    /// The header's value, if it is UTF-8.
     text: Option<String>,
     /// The header's value in base64, if it isn't UTF-8; `null` for a null value of Kafka.
     value: Option<String>,

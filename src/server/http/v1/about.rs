@@ -40,15 +40,15 @@ pub(in crate::server::http) struct About {
     next_offset: u64,
     /// The offset of the next record to be appended.
     append_offset: u64,
-    /// Records below this offset are final.
+    /// Records below this offset survive a power cut.
     committed_offset: u64,
     /// When the oldest record was appended, in RFC 3339; `null` for an empty log, and if that record is evicted.
     first_time: Option<String>,
     /// When the newest record was appended, in RFC 3339; `null` for an empty log.
     last_time: Option<String>,
-    /// The number of segments.
+    /// The number of segments on the disk.
     segments: u64,
-    /// The size of all files of the segments, in bytes.
+    /// The size of all files of the segments on the disk, in bytes.
     bytes: u64,
     /// The bytes that the records of packs would take more in plain segments. Left out if it is 0.
     #[serde(skip_serializing_if = "Option::is_none")]

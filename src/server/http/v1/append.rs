@@ -41,13 +41,21 @@ pub(in crate::server::http) struct Appended {
 /// A body in NDJSON or JSON has any number of records. A body of any other type, or without one, is a single raw
 /// record. With `split`, each line or each JSON object of a body is a raw record. Either all records of a body are
 /// appended, or none.
+///
+/// The usual other names of NDJSON work too, such as `application/jsonl` and `application/json-seq`, and blank lines
+/// are skipped. `text/json` is the same as `application/json`. With these two, the body may also be one record as a
+/// read has returned it, with its `offset`. A type that ends in `+json` is a document of records if it has the field
+/// `records`, and otherwise one raw record. `multipart/form-data` is rejected.
+///
+/// A body may have the Content-Encoding `gzip`, `zstd` or `deflate`. JSON has to be in UTF-8, with or without a
+/// byte-order mark. To append an empty record, send `Content-Length: 0` together with a Content-Type or a key.
 #[utoipa::path(
     post,
     path = "/v1/records",
     tag = "records",
     params(
         ("expect_offset" = Option<u64>, Query, description = "Append only if the first record gets this offset, so that a retry can't append twice"),
-        ("split" = Option<String>, Query, description = "`json`: each JSON object of the body, in a list or one after the other, becomes a raw record; `lines`: each line does"),
+        ("split" = Option<String>, Query, description = "`json`: each JSON object of the body, in a list or one after the other, becomes a raw record; `lines`: each line does, and a byte-order mark is dropped. It can't be combined with the headers for a record's key and headers"),
         ("Idempotency-Key" = Option<String>, Header, description = "1 to 255 bytes; a retry with the same key isn't appended again"),
         ("X-Proglog-Producer" = Option<String>, Header, description = "The id of an idempotent producer, 1 to 255 bytes"),
         ("X-Proglog-Sequence" = Option<u32>, Header, description = "How many records the producer has appended before, modulo 2^31"),

@@ -13,7 +13,8 @@ use crate::service::{BucketAction, BucketStatus};
 
 /// Show the state of the bucket
 ///
-/// Needs the permission `metrics`. A follower asks its leader.
+/// Needs the permission `metrics`. A follower asks its leader. The status is 200 even if the backup has stopped, so
+/// check that `problems` is empty.
 #[utoipa::path(
     method(get, head),
     path = "/v1/bucket",

@@ -81,7 +81,7 @@ pub(super) async fn get_cursor(context: Context, request: Request) -> Result<Res
     tag = "cursors",
     params(
         ("cursor" = String, Path, description = "The cursor's name: 1 to 255 bytes without control characters"),
-        ("expect_offset" = Option<String>, Query, description = "Compare-and-set: the offset at which the cursor has to be, or `none` if it must not exist"),
+        ("expect_offset" = Option<String>, Query, description = "Compare-and-set: the offset at which the cursor has to be, or `none` if it must not exist, in which case the body needs an `offset`"),
     ),
     request_body(content = SetCursor, content_type = "application/json"),
     responses(

@@ -98,6 +98,8 @@ pub(super) async fn get_group(context: Context, request: Request) -> Result<Resp
 ///
 /// Moves its offsets in one or all partitions of a topic atomically, and creates it if need be. Needs the permission
 /// `consume` on `group:NAME` and on the topic.
+///
+/// A shift such as `+1` moves the group again each time that it is sent.
 #[utoipa::path(
     post,
     path = "/v1/groups/{group}/reset",

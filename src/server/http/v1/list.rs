@@ -28,12 +28,26 @@ use crate::service::{LogHandle, ServiceError};
 ///
 /// With a filter, a request scans at most 256 MiB. A page, and a last line of NDJSON, has `next_offset` and `more`.
 /// While `more` is true, it has the `end_offset` of the range, too.
+///
+/// An offset between `next_offset` and `append_offset` is a valid start, and has no records until the transaction ends.
+/// `-N` also counts the offsets of aborted records, so it may return fewer than N records. Records from before a TIME
+/// are never returned, even if it is in the future.
+///
+/// Browsers get NDJSON with the type `text/plain`. A request that waits has no records if the time runs out, if the
+/// server stops, or if the client half-closes the connection.
+///
+/// An event stream ends at `limit` or at the end of its range, or after the existing records if the client has
+/// half-closed the connection. It has a keepalive comment after 15 seconds without a record. An event with an id and no
+/// data tells the position, so that a client that reconnects misses nothing. The events `missing` and `undecoded`
+/// report gaps, and records that a search couldn't decode. Browsers stop reconnecting after an error status, so the
+/// stream waits instead of failing while the server is starting, is busy or has no leader. Without a leader, it ends
+/// after about 10 seconds, and the browser reconnects.
 #[utoipa::path(
     method(get, head),
     path = "/v1/records",
     tag = "records",
     params(
-        ("offset" = Option<String>, Query, description = "start (the default), end, N, -N (the newest N), A:B (without B), A:, :B, @TIME, @TIME:TIME; a TIME is in RFC 3339, or how long ago, such as -1h"),
+        ("offset" = Option<String>, Query, description = "start (the default), end, N, -N (the newest N), A:B (without B), A:, :B, @TIME, @TIME:TIME; a TIME is in RFC 3339, a day, today, yesterday, now, a Unix time, or how long ago, such as -1h; without a zone it is in UTC"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records, counted from `offset` if an event stream is resumed; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, though a first record that is larger is still returned; a page of JSON has 1 MiB by default and 4 MiB at most"),
         ("key" = Option<String>, Query, description = "Only records with exactly this key; a binary key is percent-encoded, such as %00%2A"),

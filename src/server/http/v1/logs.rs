@@ -113,7 +113,7 @@ pub(super) async fn create_log(context: Context, request: Request) -> Result<Res
 
 /// Change the settings of a log
 ///
-/// Needs the permission `admin`. The other partitions of its topic keep theirs.
+/// Needs the permission `admin`. `null` unsets a setting. The other partitions of its topic keep theirs.
 #[utoipa::path(
     patch,
     path = "/v1/logs/{log}",

@@ -32,7 +32,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
         ("print_defaults" = Option<bool>, Query, description = "Decode, and include Protobuf's fields that have their default"),
         ("debezium_types" = Option<bool>, Query, description = "Decode, and write Debezium's dates, times and decimals as text"),
         ("If-None-Match" = Option<String>, Header, description = "The entity tag of the record that the client has"),
-        ("Range" = Option<String>, Header, description = "A range of the raw value, such as bytes=0-99"),
+        ("Range" = Option<String>, Header, description = "A range of the raw value, such as bytes=0-99; a request for several ranges gets the whole value"),
         ("If-Range" = Option<String>, Header, description = "The entity tag of the value that the client has a part of"),
     ),
     responses(

@@ -54,7 +54,7 @@ const CHUNK_BYTES: usize = 1 << 20;
     tag = "topics",
     params(
         ("topic" = String, Path, description = "The topic's name"),
-        ("offset" = Option<String>, Query, description = "start (the default), end, -N (the newest N), @TIME, @TIME:TIME; a TIME is in RFC 3339, or how long ago, such as -1h"),
+        ("offset" = Option<String>, Query, description = "start (the default), end, -N (the newest N), @TIME, @TIME:TIME; a TIME is in RFC 3339, a day, today, yesterday, now, a Unix time, or how long ago, such as -1h; without a zone it is in UTC"),
         ("resume" = Option<String>, Query, description = "The field `resume` of an earlier response; it replaces the start of `offset`"),
         ("limit" = Option<u64>, Query, minimum = 1, description = "The most records; a page of JSON has 1,000 by default and 10,000 at most"),
         ("max_bytes" = Option<u64>, Query, minimum = 1, description = "The most bytes of values, keys and headers, unless the first record is larger; a page of JSON has 1 MiB by default and 4 MiB at most"),

@@ -112,7 +112,7 @@ pub(super) async fn create_topic(context: Context, request: Request) -> Result<R
 
 /// Add partitions to a topic, or change the settings of all its logs
 ///
-/// Needs the permission `admin`.
+/// Needs the permission `admin`. `null` unsets a setting.
 #[utoipa::path(
     patch,
     path = "/v1/topics/{topic}",

@@ -19,7 +19,8 @@ use crate::text::time::now_us;
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::server::http) struct Truncate {
-    /// Segments with only records below this offset are removed. The next offset empties the log.
+    /// Segments with only records below this offset are removed. The next offset empties the log, unless a
+    /// transaction is open.
     before: u64,
 }
 
@@ -34,6 +35,8 @@ pub(in crate::server::http) struct Truncated {
 /// Remove old records
 ///
 /// Needs the permission `admin`. Removed records can't be restored.
+///
+/// Only whole segments are removed, so the new `lowest_offset` may be lower than `before`.
 #[utoipa::path(
     post,
     path = "/v1/log/truncate",
