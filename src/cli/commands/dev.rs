@@ -33,7 +33,7 @@ This is `proglog serve` with other defaults, and without a cluster or a bucket. 
 and ::1: Kafka's protocol on port 9092, HTTP on 8080 and gRPC on 8400. The last two get free ports if
 those are taken. It doesn't sync appends to disk, and reads no PROGLOG_* variable and no configuration
 file. Without --dir, its records are in a temporary directory that is removed at the end. If a flag that
-isn't repeatable is given twice, the last value counts.
+isn't repeatable is given twice, the last value counts. It also defaults to --disk-high 100 and --grace 1s.
 
 A COMMAND is started when the server is ready, and finds the addresses in KAFKA_BOOTSTRAP_SERVERS and
 PROGLOG_SERVER. Its PROGLOG_DIR is an empty temporary directory, and it doesn't inherit PROGLOG_CONFIG,

@@ -53,6 +53,9 @@ pub(crate) struct ServeArgs {
     ///
     /// Prints TOML that works as a configuration file, or JSON with --output json. Loads certificates, keys and
     /// policies, but doesn't open the log or listen. The exit code is 0, or the one with which `serve` would fail.
+    ///
+    /// In JSON, each setting has `key`, `value` (null if it is unset and has no fixed default) and `source`
+    /// (command_line, environment, file or default), and then `variable`, or `path` and `line`.
     #[arg(long)]
     pub(crate) check_config: bool,
 

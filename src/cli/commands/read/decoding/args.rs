@@ -65,7 +65,7 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     #[arg(long, value_name = "PATH")]
     schema: Vec<PathBuf>,
 
-    /// With --schema: the Protobuf message or the Avro record, if there are several
+    /// With --schema: the Protobuf message or the Avro record [default: the type of the one file that no other uses]
     #[arg(long, value_name = "NAME", requires = "schema")]
     message: Option<String>,
 
