@@ -21,7 +21,8 @@ fix:
     cargo fmt --manifest-path tests/power_cut/Cargo.toml
     cargo fmt --manifest-path tests/shuttle/Cargo.toml
 
-# Accepts what the tests now print. Golden logs and lists of what was released are written only where there is none yet.
+# Accepts what the tests now print, and writes docs/reference. Golden logs and lists of what was released are written
+# only where there is none yet.
 bless:
     TRYCMD=overwrite PROGLOG_BLESS=1 cargo test --locked
     git status --short

@@ -1,10 +1,8 @@
 //! Every command that the manual or a hint names exists, and has the flags that are named with it.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
 
-use crate::docs::page::{Page, root};
+use crate::docs::page::Page;
 
 /// A command, as its help describes it.
 struct Help {
@@ -79,24 +77,15 @@ impl Help {
     }
 }
 
-/// Adds the product's source files to `pages`, without their tests.
-fn add_sources(folder: &Path, pages: &mut Vec<Page>) {
-    for entry in fs::read_dir(root().join(folder)).expect("a folder") {
-        let path = folder.join(entry.expect("an entry").file_name());
-        if path.file_stem().is_some_and(|stem| stem == "tests") {
-            continue;
-        }
-        if root().join(&path).is_dir() {
-            add_sources(&path, pages);
-        } else if let Ok(mut text) = fs::read_to_string(root().join(&path)) {
-            text.truncate(text.find("#[cfg(test)]\nmod tests {").unwrap_or(text.len()));
-            // The comments of `guesses` name wrong commands on purpose. Other comments may be help texts.
-            let has_guesses = path.to_string_lossy().contains("/guesses");
-            let code = text.lines().filter(|it| !has_guesses || !it.trim_start().starts_with("//"));
-            let text = code.collect::<Vec<_>>().join("\n");
-            pages.push(Page { path, text });
-        }
+/// Returns the source files below a path. The comments of `guesses` are left out, since they name wrong commands on
+/// purpose. Other comments may be help texts.
+fn sources(path: &str) -> Vec<Page> {
+    let mut pages = Page::sources(path);
+    for page in pages.iter_mut().filter(|page| page.path.to_string_lossy().contains("/guesses")) {
+        let code = page.text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        page.text = code.collect::<Vec<_>>().join("\n");
     }
+    pages
 }
 
 #[test]
@@ -106,9 +95,7 @@ fn commands_of_the_manual_and_of_hints_exist() {
     assert_eq!(help.mistakes(wrong).len(), 3);
     let mut pages = Page::all();
     pages.retain(|page| !page.path.ends_with("CHANGELOG.md"));
-    for folder in ["src", "deploy", "examples"] {
-        add_sources(Path::new(folder), &mut pages);
-    }
+    pages.extend(["src", "deploy", "examples"].into_iter().flat_map(sources));
     let found = pages.iter().map(|page| (&page.path, help.mistakes(&page.text)));
     let found: Vec<_> = found.filter(|(_, mistakes)| !mistakes.is_empty()).collect();
     assert!(found.is_empty(), "{found:#?}");
@@ -119,8 +106,7 @@ fn commands_of_the_manual_and_of_hints_exist() {
 fn flags_that_a_message_names_without_a_command_exist() {
     let help = Help::of(&[]);
     assert!(help.has_flag("--peer-tls") && !help.has_flag("--peer-tl"));
-    let mut pages = Vec::new();
-    add_sources(Path::new("src"), &mut pages);
+    let mut pages = Page::sources("src");
     pages.retain(|page| page.path.extension().is_some_and(|it| it == "rs"));
     pages.retain(|page| !page.path.to_string_lossy().contains("/guesses"));
     for page in pages {

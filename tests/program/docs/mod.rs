@@ -1,31 +1,38 @@
 //! The documentation is true: what it names exists, and what exists is listed.
 //!
+//! - `budgets`: the length of each page for users
 //! - `commands`: the commands and flags that pages and hints name
-//! - `errors`: the table of errors of HTTP and gRPC
-//! - `limits`: the limits of docs/reliability.md and docs/reference/limits.md, tried on a server
+//! - `limits`: the limits of docs/reliability.md, tried on a server
+//! - `reference`: the pages that are generated from the program
 //! - here: subcommands, pages, flags, links, source files, the README's example, the length of lines
 //!
 //! `page` reads the documentation. `failures` and `rejecting_log` provoke every error. `recording_log` and
 //! `nodes` are logs for `limits`.
 
+mod budgets;
 mod commands;
-mod errors;
 mod failures;
 #[allow(dead_code, reason = "the README's example: that it compiles is what counts")]
 mod library_example;
 mod limits;
 mod page;
 mod recording_log;
+mod reference;
 mod rejecting_log;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 
-use page::{Page, root};
+use page::{MAX_COLUMNS, Page, root};
 
-/// Returns the standard output of `proglog` with these arguments.
+/// The page that lists all others.
+const CONTENTS: &str = "docs/README.md";
+
+/// Returns the standard output of `proglog` with these arguments. It has no terminal and no variables, so its help is
+/// the same on every machine.
 fn proglog(arguments: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_proglog")).args(arguments).output();
+    let output = Command::new(env!("CARGO_BIN_EXE_proglog")).args(arguments).env_clear().output();
     String::from_utf8(output.expect("proglog runs").stdout).expect("text")
 }
 
@@ -38,19 +45,22 @@ fn subcommands(help: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn the_readme_lists_every_subcommand() {
+fn the_contents_list_every_subcommand() {
     let names: BTreeSet<_> = subcommands(&proglog(&["--help"])).map(str::to_owned).collect();
-    let rows = Page::read("README.md").rows("Subcommands");
+    let rows = Page::read(CONTENTS).rows("Subcommands");
     let listed: BTreeSet<_> = rows.iter().map(|row| row[0].clone()).collect();
     assert_eq!(listed, names);
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let readme = Page::read("README.md");
-    let linked: BTreeSet<_> = readme.links().map(std::path::PathBuf::from).collect();
+fn the_contents_list_every_page() {
+    let contents = Page::read(CONTENTS);
+    let (_, text) = contents.text.split_once("\n## Pages\n").expect("the chapter");
+    let chapter = Page { path: CONTENTS.into(), text: text.split("\n## ").take(1).collect() };
+    let linked: BTreeSet<_> = chapter.links().map(|link| Path::new("docs").join(link)).collect();
     for page in Page::in_docs() {
-        assert!(linked.contains(&page), "README.md has no link to {}", page.display());
+        let needs_none = page == contents.path || Page::read(&page).has_moved();
+        assert!(needs_none || linked.contains(&page), "{CONTENTS} lacks {}", page.display());
     }
 }
 
@@ -100,23 +110,49 @@ fn flags<'a>(text: &'a str, mark: &'static str) -> impl Iterator<Item = &'a str>
     text.split(mark).skip(1).filter_map(move |rest| rest.split(|c| !is_part(c)).next())
 }
 
+/// Whether a link from a folder of the project leads to a file, and to one of its headings if it has an anchor.
+fn leads_somewhere(folder: &Path, link: &str) -> bool {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let target = folder.join(file);
+    root().join(&target).exists()
+        && (anchor.is_empty() || Page::read(target).anchors().contains(anchor))
+}
+
 #[test]
 fn links_lead_somewhere() {
+    let mut dangling = Vec::new();
     for page in Page::all() {
+        let folder = page.path.parent().expect("a folder");
+        let name = page.path.file_name().expect("a name").display();
         for link in page.links().filter(|link| !link.contains("://")) {
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let folder = page.path.parent().expect("a folder");
-            let target = if file.is_empty() { page.path.clone() } else { folder.join(file) };
-            let place = format!("{}: {link}", page.path.display());
-            assert!(root().join(&target).exists(), "{place}");
-            assert!(anchor.is_empty() || Page::read(target).anchors().contains(anchor), "{place}");
+            let link = if link.starts_with('#') { format!("{name}{link}") } else { link.into() };
+            if !leads_somewhere(folder, &link) {
+                dangling.push(format!("{}: {link}", page.path.display()));
+            }
         }
     }
+    assert!(dangling.is_empty(), "{dangling:#?}");
+}
+
+#[test]
+fn pages_that_the_source_names_exist() {
+    let is_part = |c: char| c.is_ascii_alphanumeric() || "/.#-_".contains(c);
+    let mut named = BTreeSet::new();
+    for file in ["src", "proto", "deploy", "examples"].into_iter().flat_map(Page::sources) {
+        for (at, _) in file.text.match_indices("docs/") {
+            let link = file.text[at..].split(|c| !is_part(c)).next().unwrap_or_default();
+            named.insert((link.trim_end_matches('.').to_owned(), file.path.clone()));
+        }
+    }
+    named.retain(|(link, _)| link.contains(".md"));
+    assert!(named.iter().any(|(link, _)| link == "docs/bucket.md"), "{named:?}");
+    named.retain(|(link, _)| !leads_somewhere(Path::new(""), link));
+    assert!(named.is_empty(), "{named:#?}");
 }
 
 #[test]
 fn files_of_the_source_that_are_named_exist() {
-    for name in ["CONTRIBUTING.md", "docs/architecture.md"] {
+    for name in ["CONTRIBUTING.md", "docs/internals/architecture.md"] {
         let page = Page::read(name);
         for path in page.text.split('`').skip(1).step_by(2).filter(|path| path.starts_with("src/"))
         {
@@ -128,7 +164,7 @@ fn files_of_the_source_that_are_named_exist() {
 #[test]
 fn prose_has_lines_of_up_to_120_characters() {
     for page in Page::all() {
-        let long = page.prose().find(|line| line.chars().count() > 120);
+        let long = page.prose().find(|line| line.chars().count() > MAX_COLUMNS);
         assert_eq!(long, None, "{}", page.path.display());
     }
 }

@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// The most characters in a line of prose.
+pub(crate) const MAX_COLUMNS: usize = 120;
+
 /// Returns the folder of the project.
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// One file of Markdown.
+/// One file of Markdown, or of the source.
 pub(crate) struct Page {
     /// The path relative to the project's folder.
     pub(crate) path: PathBuf,
@@ -25,21 +28,46 @@ impl Page {
 
     /// Returns all pages that users and contributors read.
     pub(crate) fn all() -> Vec<Page> {
-        let top =
-            ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "deploy/README.md", "tests/README.md"];
-        top.into_iter().map(PathBuf::from).chain(Page::in_docs()).map(Page::read).collect()
+        let top = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md"];
+        let maps = ["benches/README.md", "deploy/README.md", "tests/README.md"];
+        top.into_iter()
+            .chain(maps)
+            .map(PathBuf::from)
+            .chain(Page::in_docs())
+            .map(Page::read)
+            .collect()
     }
 
-    /// Returns the paths of the guides and of the reference pages.
+    /// Returns the paths of the pages for users, of the reference, and of the internals.
     pub(crate) fn in_docs() -> Vec<PathBuf> {
         let mut paths: Vec<PathBuf> = Vec::new();
-        for folder in ["docs", "docs/reference"] {
+        for folder in ["docs", "docs/reference", "docs/internals"] {
             for entry in fs::read_dir(root().join(folder)).expect("a folder") {
                 paths.push(Path::new(folder).join(entry.expect("an entry").file_name()));
             }
         }
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
         paths
+    }
+
+    /// Returns the text files at or below a path, sorted, and without their tests.
+    pub(crate) fn sources(path: impl AsRef<Path>) -> Vec<Page> {
+        let path = path.as_ref();
+        if path.file_stem().is_some_and(|stem| stem == "tests") {
+            return Vec::new();
+        }
+        if let Ok(entries) = fs::read_dir(root().join(path)) {
+            let names = BTreeSet::from_iter(entries.map(|it| it.expect("an entry").file_name()));
+            return names.into_iter().flat_map(|name| Page::sources(path.join(name))).collect();
+        }
+        let Ok(mut text) = fs::read_to_string(root().join(path)) else { return Vec::new() };
+        text.truncate(text.find("#[cfg(test)]\nmod tests {").unwrap_or(text.len()));
+        vec![Page { path: path.to_owned(), text }]
+    }
+
+    /// Whether the page only links to its new place. It stays because a released program prints its name.
+    pub(crate) fn has_moved(&self) -> bool {
+        self.text.lines().filter(|line| !line.is_empty()).count() <= 2
     }
 
     /// Returns the lines outside of code blocks and tables.

@@ -57,4 +57,4 @@ mod replay;
 mod shutdown;
 mod single_record;
 mod startup;
-mod support;
+pub(crate) mod support;

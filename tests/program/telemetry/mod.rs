@@ -1,5 +1,4 @@
-//! Metrics, traces and the log of calls: what a running server shows is what the documentation, the alerts and the
-//! dashboard name.
+//! Metrics, traces and the log of calls: what a running server shows is what the alerts and the dashboard name.
 //!
 //! - `traces`: what `proglog serve` sends to a collector
 //! - `call_log`: the line that it writes about each gRPC call
@@ -15,8 +14,6 @@ mod support;
 mod traces;
 mod with_bucket;
 
-use std::collections::BTreeSet;
-
 use crate::cli::transactions::Scene;
 use crate::nodes::Nodes;
 use names::{mentioned_in, shown_in};
@@ -24,37 +21,26 @@ use support::{Server, scrape};
 
 const ALERTS: &str = include_str!("../../../deploy/helm/proglog/files/alerts.yml");
 const DASHBOARD: &str = include_str!("../../../deploy/helm/proglog/files/dashboard.json");
-const DOCUMENTATION: &str = include_str!("../../../docs/reference/metrics.md");
 
-/// Returns all metrics of a server after one request of each kind, those of a server with transactions, a
-/// bucket or damage, and those of a cluster node.
-async fn all_shown() -> BTreeSet<String> {
+/// Scrapes a server after one request of each kind, servers with transactions, a bucket or damage, and a cluster node.
+pub(crate) async fn scrapes_with_all_metrics() -> String {
     let server = Server::start().await;
     server.use_all().await;
-    let mut shown = shown_in(&scrape(server.http, "*/*").await.text);
+    let mut scrapes = scrape(server.http, "*/*").await.text;
     server.stop().await;
     let scene = Scene::new();
-    shown.extend(shown_in(&scrape(scene.server.http, "*/*").await.text));
-    shown.extend(shown_in(&with_bucket::metrics().await));
-    shown.extend(shown_in(&crate::health::scrub::metrics_with_damage().await));
+    scrapes.push_str(&scrape(scene.server.http, "*/*").await.text);
+    scrapes.push_str(&with_bucket::metrics().await);
+    scrapes.push_str(&crate::health::scrub::metrics_with_damage().await);
     let nodes = Nodes::bootstrap(&["a"]).await;
     nodes.leader().await;
-    shown.extend(shown_in(&nodes.scrape(0)));
-    shown
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_documentation_lists_exactly_what_is_shown() {
-    let listed = DOCUMENTATION.lines().filter_map(|line| line.strip_prefix("| `"));
-    let listed: Vec<_> = listed.filter_map(|line| line.split('`').next()).collect();
-    let names: BTreeSet<String> = listed.iter().map(|name| (*name).to_owned()).collect();
-    assert_eq!(names.len(), listed.len(), "one of them is listed twice");
-    assert_eq!(names, all_shown().await);
+    scrapes.push_str(&nodes.scrape(0));
+    scrapes
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_dashboard_speak_of_what_is_shown() {
-    let shown = all_shown().await;
+    let shown = shown_in(&scrapes_with_all_metrics().await);
     for (file, text, at_least) in [("alerts", ALERTS, 7), ("dashboard", DASHBOARD, 15)] {
         let mentioned = mentioned_in(text);
         assert!(mentioned.len() >= at_least, "{file}: {mentioned:?}");

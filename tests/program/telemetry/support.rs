@@ -57,6 +57,7 @@ impl Server {
         let default = catalog.logs().next().expect("the default log");
         reader.set_cursor(default, CursorUpdate::new("c", Offset(0))).expect("a cursor");
         run(&dir.path().join("log"), "groups reset g --topic @default --to end --yes");
+        run(&dir.path().join("log"), "cursors set c 0 --log packed");
         let (http, http_address) = listener().await;
         let (grpc, grpc_address) = listener().await;
         let listeners = Listeners { http: Some(http), grpc: Some(grpc) };

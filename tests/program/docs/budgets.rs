@@ -1,0 +1,73 @@
+//! Each page for users has a budget of words, so that a new feature makes room on its page.
+//!
+//! Move what doesn't fit to the help, or to a comment at its code. If a warning still doesn't fit, don't drop it and
+//! don't compress sentences: raise the budget, and give the reason in a comment.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::docs::page::Page;
+
+/// The most words of each page in docs, as `wc -w` counts them.
+const BUDGETS: &[(&str, usize)] = &[
+    // Lists every page and every subcommand.
+    ("README.md", 1100),
+    // Raised from 1,200 for custom models and large policies.
+    ("access-lists.md", 1300),
+    ("backup.md", 2300),
+    // Raised from 2,600 for the remedy for each failure of a bucket.
+    ("bucket.md", 2900),
+    // Raised from 2,900 for the warnings of membership changes and of disaster recovery.
+    ("cluster.md", 3000),
+    // Raised from 1,600 for how long a deleted key stays on disk.
+    ("compaction.md", 1700),
+    ("console.md", 500),
+    ("grpc.md", 900),
+    ("http.md", 1600),
+    // Raised from 2,200 for its lists, which have to be complete.
+    ("kafka-differences.md", 2350),
+    // Raised from 1,500 for the permissions and the topic settings.
+    ("kafka.md", 1750),
+    // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
+    ("kubernetes.md", 3300),
+    ("logs.md", 1500),
+    // Raised from 500 for the health checks and the log messages.
+    ("monitoring.md", 750),
+    // Raised from 2,200 for the ways in which a copy fails, and the way back.
+    ("moving.md", 2500),
+    ("operations.md", 1900),
+    ("performance.md", 800),
+    // Raised from 1,400 for the tables of limits, which tests check.
+    ("reliability.md", 1900),
+    // Raised from 700 for the warnings about timestamps and wrong clocks.
+    ("retention.md", 900),
+    ("retries.md", 900),
+    ("search.md", 1700),
+    ("security.md", 2200),
+    ("test-against.md", 800),
+    ("topics.md", 2400),
+    ("transactions.md", 1100),
+    ("tutorial.md", 700),
+    ("undo.md", 1100),
+    // Raised from 800 for what the users of the Go original have to know.
+    ("upgrading.md", 900),
+];
+
+#[test]
+fn each_page_for_users_is_within_its_budget() {
+    let mut budgets = BTreeMap::from_iter(BUDGETS.iter().copied());
+    let mut mistakes = Vec::new();
+    for path in Page::in_docs().iter().filter(|path| path.parent() == Some(Path::new("docs"))) {
+        let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
+        let page = Page::read(path);
+        let n_words = page.text.split_whitespace().count();
+        match budgets.remove(name) {
+            Some(budget) if n_words <= budget => {}
+            Some(budget) => mistakes.push(format!("{name} has {n_words} words, not {budget}")),
+            None if page.has_moved() => {}
+            None => mistakes.push(format!("{name} has no budget")),
+        }
+    }
+    mistakes.extend(budgets.keys().map(|name| format!("{name} has a budget, but doesn't exist")));
+    assert!(mistakes.is_empty(), "{mistakes:#?}");
+}
