@@ -138,6 +138,8 @@ impl FrameCursor {
         end: u64,
         mut accept: impl FnMut(&FrameSummary) -> bool,
     ) -> io::Result<SearchOutcome> {
+        // The frames that were read before the search don't count against its budget.
+        self.reader.take_n_hashed();
         let mut budget = MIN_HASHED_BYTES + HASHED_BYTES_PER_BYTE * end.saturating_sub(from);
         let mut position = from;
         while let Some(candidate) = self.next_candidate(position, end)? {
@@ -189,5 +191,35 @@ impl FrameCursor {
             position += (n_bytes - frame::HEAD_BYTES + 1) as u64;
         }
         Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::format::frame::Stamp;
+    use crate::log::format::record::NewRecord;
+    use crate::log::system::fs::file_of;
+
+    #[test]
+    fn a_search_is_as_thorough_after_a_long_scan() {
+        let value = vec![b'v'; 1 << 19];
+        let mut store = Vec::new();
+        for (offset, value) in (1..).map(Offset).zip([&value[..], b"bad", b"bad", b"good"]) {
+            let stamp = Stamp { offset, timestamp_us: Some(1), ..Stamp::default() };
+            frame::encode(&mut store, &NewRecord::new(value), &stamp);
+            if value == b"bad" {
+                *store.last_mut().unwrap() ^= 1;
+            }
+        }
+        let end = store.len() as u64;
+        let start = RecordPosition { offset: Offset(1), position: Position(0) };
+        let mut cursor = FrameCursor::new(file_of(&store), Offset(1), start);
+        for _ in 0..=MIN_HASHED_BYTES / value.len() as u64 {
+            cursor.peek(end).unwrap();
+        }
+        cursor.next(end).unwrap();
+        assert!(cursor.resync(&Index::Absent, Offset(5), end).unwrap());
+        assert_eq!(cursor.expected(), Offset(4));
     }
 }
