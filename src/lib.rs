@@ -3,20 +3,21 @@
 //! To embed a log, [`log`] is all you need:
 //!
 //! ```
-//! use proglog::log::{Append, Log, LogConfig, NewRecord};
+//! use proglog::log::{Append, Log, NewRecord};
 //!
 //! # let scratch = tempfile::tempdir()?;
 //! # let directory = scratch.path().join("events");
-//! let log = Log::open(&directory, LogConfig::default())?;
+//! let log = Log::open_default(directory)?;
 //!
-//! // Both records or none of them. Both are durable when this returns.
-//! let records = [NewRecord::new(b"hello"), NewRecord::new(b"world")];
-//! let appended = log.append(&Append::new(&records))?;
-//! assert_eq!(log.read(appended.first_offset)?.value, b"hello");
+//! // The record is durable when this returns.
+//! let offset = log.append_value("hello")?;
+//! assert_eq!(log.read(offset)?.value, b"hello");
 //!
-//! // All records in order, lent from a buffer.
-//! let mut scan = log.scan(log.lowest_offset())?;
-//! while let Some(record) = scan.next_record() {
+//! // The log gets both records, or none of them.
+//! let records = [NewRecord::new(b"placed"), NewRecord::new(b"paid")];
+//! log.append(&Append::new(&records))?;
+//!
+//! for record in log.records(log.lowest_offset())? {
 //!     let record = record?;
 //!     println!("{}: {} bytes", record.offset, record.value.len());
 //! }

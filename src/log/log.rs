@@ -19,8 +19,9 @@ pub use self::committed_log::CommittedLog;
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::EvictionWatch;
-use crate::log::format::record::Record;
+use crate::log::format::record::{NewRecord, Record};
 use crate::log::reading::ends::Ends;
+use crate::log::reading::record_iter::RecordIter;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{LogStart, SegmentInfo, View};
@@ -36,13 +37,13 @@ use crate::log::writing::writer::{Appended, Writer};
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///
 /// ```
-/// use proglog::log::{Append, Log, LogConfig, NewRecord, Offset};
+/// use proglog::log::{Log, Offset};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let dir = tempfile::tempdir()?;
-/// let log = Log::open(&dir.path().join("log"), LogConfig::default())?;
-/// let appended = log.append(&Append::new(&[NewRecord::new(b"hello")]))?;
-/// assert_eq!(log.read(appended.first_offset)?.value, b"hello");
+/// let log = Log::open_default(dir.path().join("log"))?;
+/// let offset = log.append_value("hello")?;
+/// assert_eq!(log.read(offset)?.value, b"hello");
 /// assert_eq!(log.next_offset(), Offset(1));
 /// log.close()?;
 /// # Ok(())
@@ -145,6 +146,14 @@ impl Log {
         self.append_as(batch, WhenBusy::Block)
     }
 
+    /// Appends one record that has only a value, and returns its offset.
+    ///
+    /// # Errors
+    /// The errors of [`Log::append`].
+    pub fn append_value(&self, value: impl AsRef<[u8]>) -> Result<Offset, LogError> {
+        Ok(self.append(&Append::new(&[NewRecord::new(value.as_ref())]))?.first_offset)
+    }
+
     /// Like [`Log::append`], but never blocks.
     ///
     /// # Errors
@@ -183,6 +192,14 @@ impl Log {
     /// `OutOfRange`, or `Evicted`.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
         Scan::stable(&self.view, from).map_err(|error| self.unless_evicted(error))
+    }
+
+    /// Like [`Log::scan`], as an iterator over records that own their bytes.
+    ///
+    /// # Errors
+    /// The errors of [`Log::scan`].
+    pub fn records(&self, from: impl Into<Offset>) -> Result<RecordIter, LogError> {
+        self.scan(from.into()).map(RecordIter::new)
     }
 
     fn unless_evicted(&self, error: LogError) -> LogError {

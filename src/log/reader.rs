@@ -26,6 +26,7 @@ use crate::log::format::record::Record;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
+use crate::log::reading::record_iter::RecordIter;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::time_search::stable_offset_at_time;
@@ -154,6 +155,14 @@ impl LogReader {
             scan.remember_before()?;
         }
         Ok(scan)
+    }
+
+    /// Like [`LogReader::scan`], as an iterator over records that own their bytes.
+    ///
+    /// # Errors
+    /// The errors of [`LogReader::scan`].
+    pub fn records(&self, from: impl Into<Offset>) -> Result<RecordIter, LogError> {
+        self.scan(from.into()).map(RecordIter::new)
     }
 
     /// The first frames of a range.

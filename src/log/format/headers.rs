@@ -18,6 +18,14 @@ pub struct Header {
     pub value: Vec<u8>,
 }
 
+impl Header {
+    /// A header with this name and value.
+    #[must_use]
+    pub fn new(name: impl Into<String>, value: impl Into<Vec<u8>>) -> Header {
+        Header { name: name.into(), value: value.into() }
+    }
+}
+
 /// The headers of a [`RecordRef`](crate::log::RecordRef): borrowed from its encoded frame, or from
 /// a list.
 #[derive(Clone, Copy, Debug, Default)]

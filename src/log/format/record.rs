@@ -37,6 +37,12 @@ impl<'a> NewRecord<'a> {
         NewRecord { value, key: None, headers: &[], timestamp_us: None, record_type: TYPE_DATA }
     }
 
+    /// The same record with this key.
+    #[must_use]
+    pub const fn with_key(self, key: &'a [u8]) -> Self {
+        NewRecord { key: Some(key), ..self }
+    }
+
     /// Rejects a record that can't be appended. Returns its [`content_bytes`](NewRecord::content_bytes).
     #[inline]
     pub(crate) fn check(&self, max_record_bytes: u64) -> Result<u64, LogError> {

@@ -7,6 +7,7 @@ use super::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
+use crate::log::reading::record_iter::RecordIter;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::time_search::stable_offset_at_time;
 use crate::log::reading::view::{SegmentInfo, View};
@@ -80,6 +81,14 @@ impl CommittedLog {
     /// `OutOfRange`.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
         Scan::stable(&self.view, from)
+    }
+
+    /// Like [`CommittedLog::scan`], as an iterator over records that own their bytes.
+    ///
+    /// # Errors
+    /// The errors of [`CommittedLog::scan`].
+    pub fn records(&self, from: impl Into<Offset>) -> Result<RecordIter, LogError> {
+        self.scan(from.into()).map(RecordIter::new)
     }
 
     /// What has become of the log's transactions.

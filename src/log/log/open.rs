@@ -40,6 +40,14 @@ impl Log {
         Log::open_on(Arc::new(OsFileSystem), dir, config)
     }
 
+    /// Like [`Log::open`] with the default configuration, which syncs each append.
+    ///
+    /// # Errors
+    /// The errors of [`Log::open`].
+    pub fn open_default(dir: impl AsRef<Path>) -> Result<Log, LogError> {
+        Log::open(dir.as_ref(), LogConfig::default())
+    }
+
     /// Like [`Log::open`], on a file system that the caller provides.
     ///
     /// # Errors

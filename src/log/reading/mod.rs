@@ -7,6 +7,7 @@ mod gate;
 pub(in crate::log) mod outcome_sources;
 pub(in crate::log) mod pack_status;
 mod patch;
+pub(in crate::log) mod record_iter;
 mod rule;
 pub(in crate::log) mod scan;
 pub(in crate::log) mod segment_size;

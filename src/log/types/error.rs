@@ -4,6 +4,7 @@
 //! The messages name no flag and no command, because any program may embed the log. The command line adds those.
 
 mod codes;
+mod io_kind;
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,8 @@
 //! Offset, relative offset and position: numbers that are easily mixed up, so each has a type.
 
 use std::fmt;
+use std::num::ParseIntError;
+use std::str::FromStr;
 
 /// A record's number in the log, counted from 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,6 +41,20 @@ impl Offset {
     pub fn relative_to(self, base: Offset) -> Option<RelativeOffset> {
         let relative = self.0.checked_sub(base.0)?;
         u32::try_from(relative).ok().map(RelativeOffset)
+    }
+}
+
+impl From<u64> for Offset {
+    fn from(number: u64) -> Offset {
+        Offset(number)
+    }
+}
+
+impl FromStr for Offset {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Offset, ParseIntError> {
+        text.parse().map(Offset)
     }
 }
 

@@ -1,10 +1,10 @@
 //! The README's example: everything after this line.
 
-use proglog::log::{Append, Log, LogConfig, NewRecord};
+use proglog::log::Log;
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let log = Log::open("events".as_ref(), LogConfig::default())?;
-    let appended = log.append(&Append::new(&[NewRecord::new(b"hello")]))?;
-    assert_eq!(log.read(appended.first_offset)?.value, b"hello");
+fn main() -> std::io::Result<()> {
+    let log = Log::open_default("events")?;
+    let offset = log.append_value("hello")?;
+    assert_eq!(log.read(offset)?.value, b"hello");
     Ok(())
 }
