@@ -33,7 +33,7 @@ impl<W: Write> Write for RecordOutput<'_, W> {
         self.write_all(bytes).map(|()| bytes.len())
     }
 
-    #[inline]
+    #[inline(always)]
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.has_written.store(true, Ordering::Relaxed);
         match &mut self.terminal {
