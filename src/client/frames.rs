@@ -43,6 +43,7 @@ impl Client {
             has_batches: response.from_batches,
             count: response.counted_bytes,
             segment: response.segment_offset.map(Offset),
+            blocks: Vec::new(),
         })
     }
 

@@ -165,12 +165,12 @@ impl LogReader {
         self.scan(from.into()).map(RecordIter::new)
     }
 
-    /// The first frames of a range.
+    /// The first frames of a range. They come with the compressed blocks that hold them, for a backup.
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
     ) -> Result<crate::log::reading::frames::Frames, LogError> {
-        crate::log::reading::frames::Frames::read(&self.view, range)
+        crate::log::reading::frames::Frames::read_with_blocks(&self.view, range)
     }
 
     /// What each segment counts towards a size limit.

@@ -61,6 +61,7 @@ impl Frames {
                 let n_kept = self.bytes.len() - rest.len();
                 self.count = self.count.map(|it| share(it, n_kept as u64, self.bytes.len() as u64));
                 self.bytes.truncate(n_kept);
+                self.blocks.retain(|block| block.frames.end <= n_kept);
                 return true;
             }
             rest = after;

@@ -10,7 +10,8 @@ use crate::locks::Mutex;
 use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::PackHead;
-use crate::log::packing::new_pack::{copy_frames, verify};
+use crate::log::packing::frame_copy::copy_frames;
+use crate::log::packing::new_pack::verify;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::types::{LogError, Offset};
@@ -76,7 +77,7 @@ impl PackBuilder {
 
     /// Ends a pack that isn't empty, and decodes it again, since it may become the only copy of its records.
     pub(crate) fn finish(mut self) -> Result<(PackInfo, Vec<u8>), LogError> {
-        let pack = self.writer.finish().and_then(|pack| verify(&pack).map(|()| pack));
+        let pack = self.writer.finish().and_then(|pack| verify(&pack, &self.writer).map(|()| pack));
         let pack = pack.map_err(|error| LogError::io("verify", Path::new(NAME), error))?;
         Ok((PackInfo::of(&pack.head, pack.len), mem::take(&mut self.bytes.lock())))
     }

@@ -144,6 +144,7 @@
 //! holds. `docs/internals/format-packs.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
+pub(in crate::log) mod frame_copy;
 mod key_map;
 pub(in crate::log) mod merge;
 pub(in crate::log) mod new_pack;

@@ -4,10 +4,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::log::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
+use super::frame_copy::copy_frames;
 use crate::log::format::frame_source::FrameSource;
-use crate::log::format::pack::{PackHead, split_frame};
-use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::pack::PackHead;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::index::ENTRY_BYTES;
@@ -92,7 +91,8 @@ impl NewPack {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
         if self.source == FrameSource::Foreign {
-            verify(&pack).map_err(|error| LogError::io("verify", &self.store_path, error))?;
+            verify(&pack, &self.writer)
+                .map_err(|error| LogError::io("verify", &self.store_path, error))?;
         }
         let (path, index) = self.dir.create_successor(&self.dir.index_path(pack.head.base))?;
         let path = self.index_path.insert(path);
@@ -129,71 +129,13 @@ impl Drop for NewPack {
     }
 }
 
-/// Does the work of [`NewPack::put_copied`] for any writer. Returns whether the last frame is the last of its batch.
-pub(in crate::log) fn copy_frames(
-    writer: &mut PackWriter,
-    path: &Path,
-    frames: &Frames,
-    is_standalone: bool,
-    source: FrameSource,
-) -> Result<bool, LogError> {
-    let rejected = |reason: String| LogError::EntryRefused { index: 0, reason };
-    let mut encoded = Vec::new();
-    let is_checked = source == FrameSource::Own;
-    let mut ends_batch = true;
-    let mut rest = &frames.bytes[..];
-    while !rest.is_empty() {
-        let decoded = split_frame(rest)
-            .and_then(|(it, after)| Ok((frame::decode_with(it, is_checked)?, after)));
-        let (record, after) =
-            decoded.map_err(|reason| rejected(format!("a record can't be read: {reason}")))?;
-        // Timestamps must not decrease, but the placeholders for lost records are exempt. Suppose that an earlier
-        // fetch copied the first half of a block, and that the source has since lost the whole block to damage.
-        // This fetch then gets placeholders for the second half. They carry the timestamp from before the block,
-        // which may be older than the records that the earlier fetch copied.
-        let is_older = record.record_type != TYPE_LOST
-            && record.timestamp_us.is_some_and(|time| time < writer.head.last_timestamp_us);
-        if is_older || !(writer.head.end..frames.next).contains(&record.offset) {
-            return Err(rejected(format!("record {} is out of order", record.offset)));
-        }
-        encoded.resize((record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
-        let n_bytes = frame::encode_again(&mut encoded, &record, &stamp(&record, is_standalone));
-        writer
-            .put(&record, &encoded[..n_bytes])
-            .map_err(|error| LogError::io("write", path, error))?;
-        ends_batch = !record.batch().has_more;
-        rest = after;
-    }
-    writer.inherit(frames.count.unwrap_or(frames.bytes.len() as u64));
-    writer.extend_to(frames.next);
-    writer
-        .put_lost(frames.next..frames.end())
-        .map_err(|error| LogError::io("write", path, error))?;
-    writer.head.purged_to = writer.head.purged_to.max(frames.purged_to);
-    Ok(ends_batch)
-}
-
-/// Returns the header fields for a record that is copied from another log. The field `unsynced` says how many records
-/// before it weren't durable yet when it was written there. It becomes 0, since a pack is synced before it is used.
-fn stamp(record: &RecordRef<'_>, is_standalone: bool) -> Stamp {
-    let own = record.batch();
-    Stamp {
-        offset: record.offset,
-        term: record.term,
-        timestamp_us: record.timestamp_us,
-        unsynced: 0,
-        batch: BatchFields { raft_index: if is_standalone { 0 } else { own.raft_index }, ..own },
-        producer: record.producer(),
-        transaction: record.transaction(),
-        created_ms: None,
-    }
-}
-
-/// Decodes all blocks and records of a pack. A stored batch was copied unchanged, so its checksum is enough.
-pub(in crate::log) fn verify(pack: &Pack) -> io::Result<()> {
+/// Decodes the blocks and records of a pack that `writer` has finished. Stored batches and the compressed blocks of
+/// another pack were copied unchanged, so their checksums are enough.
+pub(in crate::log) fn verify(pack: &Pack, writer: &PackWriter) -> io::Result<()> {
     let invalid = |reason| io::Error::new(io::ErrorKind::InvalidData, reason);
     pack.walk(|span| match span {
         Span::Block(block) if block.stored_frame().is_some() => Ok(()),
+        Span::Block(block) if writer.has_copied(block.header.position) => Ok(()),
         Span::Block(block) => block.for_each(|_, _| Ok(())).map_err(|error| match error {
             FrameError::Corrupt(reason) => invalid(reason),
             FrameError::Io(error) => error,

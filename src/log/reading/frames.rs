@@ -3,8 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::compressed_blocks::{BlockCollector, CompressedBlock};
 use super::scan::Scan;
 use super::view::View;
+use crate::log::format::frame::BatchFields;
 use crate::log::format::record::TYPE_LOST;
 use crate::log::types::{LogError, Offset};
 
@@ -44,6 +46,8 @@ pub struct Frames {
     pub(crate) count: Option<u64>,
     /// The base offset of their segment, if the source tells it.
     pub(crate) segment: Option<Offset>,
+    /// Compressed blocks of the source that hold some of them, in order. A copy may store these as they are.
+    pub(crate) blocks: Vec<CompressedBlock>,
 }
 
 impl Frames {
@@ -54,6 +58,24 @@ impl Frames {
 
     /// The first frames of a range. `next` is beyond its start, unless it is empty.
     pub(in crate::log) fn read(view: &Arc<View>, range: Range<Offset>) -> Result<Frames, LogError> {
+        Frames::read_into(view, range, None)
+    }
+
+    /// Like [`Frames::read`], and fills in [`Frames::blocks`].
+    pub(in crate::log) fn read_with_blocks(
+        view: &Arc<View>,
+        range: Range<Offset>,
+    ) -> Result<Frames, LogError> {
+        let mut collector = BlockCollector::default();
+        let frames = Frames::read_into(view, range, Some(&mut collector))?;
+        Ok(Frames { blocks: collector.blocks, ..frames })
+    }
+
+    fn read_into(
+        view: &Arc<View>,
+        range: Range<Offset>,
+        collector: Option<&mut BlockCollector>,
+    ) -> Result<Frames, LogError> {
         let mut scan = Scan::with_tombstones(view, range.start)?;
         let previous_tag = tag_before(view, range.start)?;
         let mut frames = Frames { next: range.start, previous_tag, ..Frames::default() };
@@ -68,7 +90,7 @@ impl Frames {
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
-        let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end));
+        let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end), collector);
         frames.has_batches = !pinned.is_pack && frames.count.is_some();
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
@@ -82,7 +104,12 @@ impl Frames {
         }
     }
 
-    fn fill(&mut self, scan: &mut Scan, end: Offset) -> Result<(), LogError> {
+    fn fill(
+        &mut self,
+        scan: &mut Scan,
+        end: Offset,
+        mut collector: Option<&mut BlockCollector>,
+    ) -> Result<(), LogError> {
         let mut count = 0.0;
         while self.next < end {
             let record = scan.next_record().transpose()?.filter(|record| record.offset < end);
@@ -91,14 +118,22 @@ impl Frames {
                 break;
             };
             let n_bytes = record.frame_bytes;
-            let has_more = record.batch().has_more;
+            let BatchFields { has_more, raft_index } = record.batch();
+            // A copy may drop the Raft index, and turn tombstones into a lost block.
+            let stays_unchanged = raft_index == 0 && record.record_type != TYPE_LOST;
             if self.bytes.is_empty() {
                 let n_expected = end.since(self.next).saturating_mul(n_bytes);
                 self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
             }
             self.next = record.offset.next();
             self.highest_transaction = self.highest_transaction.max(record.transaction());
+            let start = self.bytes.len();
             self.bytes.extend_from_slice(scan.last_frame(n_bytes));
+            if stays_unchanged
+                && let Some((collector, block)) = collector.as_mut().zip(scan.last_block())
+            {
+                collector.note(block, start..self.bytes.len());
+            }
             let ratio = scan.last_count_ratio();
             count += n_bytes as f64 * ratio.unwrap_or(1.0);
             if ratio.is_some() || self.count.is_some() {

@@ -1,5 +1,6 @@
 //! The readers' view of all segments together, and scans of it.
 
+pub(in crate::log) mod compressed_blocks;
 pub(in crate::log) mod ends;
 mod fingerprint;
 pub(in crate::log) mod frames;

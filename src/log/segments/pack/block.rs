@@ -37,7 +37,8 @@ impl Block {
         Ok(Block { header, stored_bytes: stored.len() as u64, data_bytes: data.len(), stored })
     }
 
-    fn data(&self) -> &[u8] {
+    /// The block's frames as they are stored, compressed or not.
+    pub(in crate::log) fn data(&self) -> &[u8] {
         let end = self.stored.len() - CHECKSUM_FIELD_BYTES;
         &self.stored[end - self.data_bytes..end]
     }

@@ -69,6 +69,11 @@ impl PackCursor {
         &self.pack
     }
 
+    /// The block that the cursor is in.
+    pub(in crate::log) fn block(&self) -> Option<&Block> {
+        self.entered.as_ref().map(|entered| &entered.block)
+    }
+
     /// The part of the pack's count that falls to each decoded byte of the current block. Blocks share the count by
     /// their stored sizes.
     pub(in crate::log) fn count_ratio(&self) -> f64 {

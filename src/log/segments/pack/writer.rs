@@ -49,6 +49,10 @@ pub(in crate::log) struct PackWriter {
     lost_end: Offset,
     /// The tombstones that have become lost offsets. The head doesn't count them as records.
     pub(in crate::log) n_tombstones: u64,
+    /// The field `unsynced` of the last record, if the pack has one.
+    last_unsynced: Option<u32>,
+    /// The positions of the blocks that another pack has compressed, in order.
+    copied_blocks: Vec<u64>,
     /// The end of the file, which isn't written yet.
     unwritten: Vec<u8>,
     n_written: u64,
@@ -85,6 +89,8 @@ impl PackWriter {
             frames: Vec::new(),
             lost_end: head.base,
             n_tombstones: 0,
+            last_unsynced: None,
+            copied_blocks: Vec::new(),
             unwritten: Vec::new(),
             n_written: HEAD_BYTES,
             flushes_itself: true,
@@ -112,7 +118,20 @@ impl PackWriter {
             self.note_time(record.timestamp_us.unwrap_or(0));
             return Ok(());
         }
+        self.add_to_block(record, frame)?;
+        let block_bytes = if self.has_large_blocks { LARGE_BLOCK_BYTES } else { BLOCK_BYTES };
+        if self.frames.len() >= block_bytes { self.end_block() } else { Ok(()) }
+    }
+
+    /// Like [`PackWriter::put`] for a record that isn't a tombstone, but never ends the block.
+    #[inline]
+    pub(in crate::log) fn add_to_block(
+        &mut self,
+        record: &RecordRef<'_>,
+        frame: &[u8],
+    ) -> io::Result<()> {
         self.end_lost_block()?;
+        self.last_unsynced = Some(record.unsynced);
         self.frames.extend_from_slice(frame);
         self.n_block_records += 1;
         self.head.n_records += 1;
@@ -122,8 +141,38 @@ impl PackWriter {
         if self.first_marker_or_batch.is_none() && record.is_delete_marker() {
             self.first_marker_or_batch = Some(record.offset);
         }
-        let block_bytes = if self.has_large_blocks { LARGE_BLOCK_BYTES } else { BLOCK_BYTES };
-        if self.frames.len() >= block_bytes { self.end_block() } else { Ok(()) }
+        Ok(())
+    }
+
+    /// Begins a block that another pack has compressed. The owner then passes all of its records to
+    /// [`PackWriter::add_to_block`], and calls [`PackWriter::end_copied_block`].
+    pub(in crate::log) fn begin_copied_block(&mut self) -> io::Result<()> {
+        if self.frames.is_empty() { Ok(()) } else { self.end_block() }
+    }
+
+    /// Ends the block. `compressed` has to decompress to its frames.
+    pub(in crate::log) fn end_copied_block(&mut self, compressed: &[u8]) -> io::Result<()> {
+        debug_assert!(
+            compression::decompress(compressed, self.frames.len())
+                .is_ok_and(|it| it == self.frames),
+            "the block would hold other records than its header says"
+        );
+        self.copied_blocks.push(self.head.table_position);
+        self.put_block(BlockKind::Zstd, Some(compressed))
+    }
+
+    /// Whether [`PackWriter::end_copied_block`] has written the block at `position`.
+    pub(in crate::log) fn has_copied(&self, position: u64) -> bool {
+        self.copied_blocks.binary_search(&position).is_ok()
+    }
+
+    /// The most that the field `unsynced` may be if the next record has this offset. It grows by at most one from an
+    /// offset to the next. A pack begins with 0, since it may be merged with the segment before it.
+    pub(in crate::log) fn max_unsynced(&self, offset: Offset) -> u32 {
+        if offset > self.head.end {
+            return u32::MAX;
+        }
+        self.last_unsynced.map_or(0, |last| last.saturating_add(1))
     }
 
     /// Adds a stored batch as a block of its own, without expanding it.
