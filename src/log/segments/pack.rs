@@ -60,6 +60,15 @@ impl DamagedBlocks {
 }
 
 impl Span {
+    pub(in crate::log) fn start(&self) -> BlockStart {
+        match self {
+            Span::Block(Block { header, .. }) => {
+                BlockStart { offset: header.offsets.start, position: header.position }
+            }
+            Span::Damaged(damaged) => damaged.start,
+        }
+    }
+
     /// Where the next block begins.
     pub(in crate::log) fn end(&self) -> BlockStart {
         match self {
