@@ -39,6 +39,12 @@ pub(in crate::log) struct RecoveryScan {
     claims_all: bool,
     /// The base offset of the next segment. Proglog starts it only when all records before it are durable.
     next_base: Option<Offset>,
+    intact: IntactRecords,
+    damage: Damage,
+}
+
+/// What a scan remembers of the intact records that it has read.
+struct IntactRecords {
     /// The frames that were read, if they are kept for the index.
     run: FrameRun,
     sparse: SparseIndex,
@@ -47,7 +53,22 @@ pub(in crate::log) struct RecoveryScan {
     batch: BatchStart,
     /// How many records before the last one weren't synced when it was written.
     unsynced: u32,
-    damage: Damage,
+}
+
+impl IntactRecords {
+    #[inline(always)]
+    fn note(&mut self, record: &RecordRef<'_>) {
+        let RecordRef { offset, position, .. } = *record;
+        if let Some(relative) = offset.relative_to(record.segment) {
+            self.sparse.note(Entry { relative, position });
+        }
+        let last = LastRecord::of(record);
+        if last.has_more && !self.last.has_more {
+            self.batch = BatchStart { at: RecordPosition { offset, position }, before: self.last };
+        }
+        self.last = last;
+        self.unsynced = record.unsynced;
+    }
 }
 
 impl RecoveryScan {
@@ -77,11 +98,13 @@ impl RecoveryScan {
             claimed: base.plus(report.n_claimed(files)?),
             claims_all: report.was_closed(),
             next_base: report.files.next_base,
-            run,
-            sparse,
-            last: LastRecord::default(),
-            batch: BatchStart { at: start, before: LastRecord::default() },
-            unsynced: 0,
+            intact: IntactRecords {
+                run,
+                sparse,
+                last: LastRecord::default(),
+                batch: BatchStart { at: start, before: LastRecord::default() },
+                unsynced: 0,
+            },
             damage: Damage::default(),
         })
     }
@@ -113,16 +136,9 @@ impl RecoveryScan {
             match self.cursor.next(self.end) {
                 Ok(record) => {
                     on_record(&record);
-                    if let Some(relative) = record.offset.relative_to(self.base) {
-                        self.sparse.note(Entry { relative, position: record.position });
-                    }
-                    let last = LastRecord::of(&record);
-                    if last.has_more && !self.last.has_more {
-                        self.batch = BatchStart { at: here, before: self.last };
-                    }
-                    self.last = last;
-                    self.unsynced = record.unsynced;
-                    self.run.note(self.cursor.position() - here.position.0);
+                    self.intact.note(&record);
+                    self.intact.run.note(self.cursor.position() - here.position.0);
+                    self.take_run(on_record);
                 }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(reason)) => {
@@ -150,6 +166,16 @@ impl RecoveryScan {
             }
         }
         self.conclude(report)
+    }
+
+    fn take_run(&mut self, on_record: &mut dyn FnMut(&RecordRef<'_>)) {
+        let take = |record: &RecordRef<'_>| {
+            on_record(record);
+            self.intact.note(record);
+            self.intact.run.note(record.frame_bytes);
+            true
+        };
+        self.cursor.take_run(Offset(u64::MAX), self.end, |_| true, take);
     }
 
     fn here(&self) -> RecordPosition {
@@ -185,7 +211,7 @@ impl RecoveryScan {
         if resynced && !self.damage.is_full() {
             let here = self.here();
             if let Some(relative) = here.offset.relative_to(self.base) {
-                self.sparse.keep(Entry { relative, position: here.position });
+                self.intact.sparse.keep(Entry { relative, position: here.position });
             }
         }
         Ok(resynced)
@@ -194,21 +220,23 @@ impl RecoveryScan {
     /// Whether the last batch lacks its end because of a crash. Not if its records were durable for certain: then the
     /// whole batch was, and the rest of it was truncated.
     fn ends_in_part_of_a_batch(&self) -> bool {
-        self.last.has_more && self.next_base.is_none() && self.batch.at.offset >= self.claimed
+        self.intact.last.has_more
+            && self.next_base.is_none()
+            && self.intact.batch.at.offset >= self.claimed
     }
 
     fn conclude(mut self, report: &mut SegmentReport) -> io::Result<()> {
         let mut end = self.here();
         if self.damage.is_empty() && self.ends_in_part_of_a_batch() {
-            end = self.batch.at;
-            self.last = self.batch.before;
+            end = self.intact.batch.at;
+            self.intact.last = self.intact.batch.before;
         }
         let RecordPosition { offset, position } = end;
-        report.last = self.last;
+        report.last = self.intact.last;
         if !self.damage.is_empty() {
             let n_records = self.end_of_all().offset.since(self.base);
             report.extent = SegmentExtent { n_records, end: self.end };
-            report.state = State::Damaged { sparse: self.sparse, damage: self.damage };
+            report.state = State::Damaged { sparse: self.intact.sparse, damage: self.damage };
             return Ok(());
         }
         report.extent = SegmentExtent { n_records: offset.since(self.base), end: position.0 };
@@ -220,20 +248,25 @@ impl RecoveryScan {
             bytes: self.end - position.0,
         });
         let doubtful = self.doubtful().min(position);
-        report.state = State::Unclean { sparse: self.sparse, stale: self.run, doubtful, torn_tail };
+        report.state = State::Unclean {
+            sparse: self.intact.sparse,
+            stale: self.intact.run,
+            doubtful,
+            torn_tail,
+        };
         Ok(())
     }
 
     /// Where the unsynced records start, or a position shortly before.
     fn doubtful(&self) -> Position {
-        if self.next_base.is_some() && self.last.checksummed {
+        if self.next_base.is_some() && self.intact.last.checksummed {
             // The next segment was started only after this one was synced.
             return self.here().position;
         }
         let n_synced =
-            self.here().offset.since(self.base).saturating_sub(1 + u64::from(self.unsynced));
-        let start = self.run.start().position;
-        self.sparse.floor(n_synced).map_or(start, |entry| entry.position.max(start))
+            self.here().offset.since(self.base).saturating_sub(1 + u64::from(self.intact.unsynced));
+        let start = self.intact.run.start().position;
+        self.intact.sparse.floor(n_synced).map_or(start, |entry| entry.position.max(start))
     }
 }
 

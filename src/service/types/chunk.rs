@@ -66,7 +66,10 @@ pub(crate) fn read(mut scan: Scan, limits: &ScanLimits) -> Result<Chunk, LogErro
                 builder.next = Some(record.offset);
                 break;
             }
-            Some(Ok(record)) => builder.push(&record),
+            Some(Ok(record)) => {
+                builder.push(&record);
+                builder.push_run(&mut scan);
+            }
             Some(Err(_)) if !builder.records.is_empty() => break,
             Some(Err(LogError::Corrupt(corruption))) if limits.skips_corrupt => {
                 let offsets = scan.skip_corrupt()?;
@@ -140,6 +143,17 @@ impl<'a> ChunkBuilder<'a> {
                 term: record.term,
                 record_type: record.record_type,
             },
+        });
+    }
+
+    /// Adds the records that the scan has in memory, as far as they fit.
+    fn push_run(&mut self, scan: &mut Scan) {
+        scan.take_run(self.limits.end.unwrap_or(Offset(u64::MAX)), |record| {
+            let fits = self.has_capacity() && self.fits(record);
+            if fits {
+                self.push(record);
+            }
+            fits
         });
     }
 

@@ -61,6 +61,7 @@ mod notes;
 mod own_files;
 mod pack;
 mod pack_kills;
+mod ranges;
 mod retries;
 mod server;
 mod signals;

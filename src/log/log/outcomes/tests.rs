@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
-use self::scene::{ABORT, COMMIT, Scene, drawing, offsets};
+use self::scene::{ABORT, COMMIT, Scene, drawing, offsets, offsets_in_runs};
 use crate::log::checking::verify::verify;
 use crate::log::format::record::NewRecord;
 use crate::log::receiver::Receiver;
@@ -32,6 +32,7 @@ fn every_reader_skips_aborted_records_and_waits_at_the_oldest_open_transaction()
     let ends = [scene.log.next_offset(), committed.append_offset(), reader.append_offset()];
     assert_eq!((stable, ends), ([Offset(4); 3], [Offset(6); 3]));
     assert_eq!(scene.log.committed_offset(), Offset(4));
+    assert_eq!(offsets_in_runs(&mut reader.scan(Offset(0)).unwrap()), [0, 1, 3]);
 
     scene.end("third", COMMIT);
     assert!(reader.refresh().unwrap());
@@ -108,6 +109,7 @@ fn the_rule_holds_for_records_of_any_length_in_plain_and_packed_segments() {
     for _ in 0..2 {
         assert_eq!(offsets(&mut scene.log.scan(Offset(0)).unwrap()), expected);
         assert_eq!(offsets(&mut scene.reader().scan(Offset(0)).unwrap()), expected);
+        assert_eq!(offsets_in_runs(&mut scene.log.scan(Offset(0)).unwrap()), expected);
         scene.log.seal().unwrap();
         scene.log.pack(&PackOptions { compress: true, ..PackOptions::default() }).unwrap();
     }

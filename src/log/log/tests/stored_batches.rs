@@ -6,6 +6,7 @@
 //! - `crashes`: kills and power cuts
 //! - `runs`: batches that are read into a caller's buffer
 //! - `golden`: the bytes
+//! - `random_logs`: scans in runs, and copies of packs, on random logs
 //! - `producer`: encodes and compresses records, without the product's code
 
 mod cache;
@@ -13,6 +14,7 @@ mod crashes;
 mod damage;
 mod golden;
 mod producer;
+mod random_logs;
 mod runs;
 mod twins;
 

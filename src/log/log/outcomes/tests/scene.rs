@@ -8,7 +8,7 @@ use crate::log::Origin;
 use crate::log::catalog::{Change, LogEntry, TransactionChange};
 use crate::log::format::record::NewRecord;
 use crate::log::transactions::{OUTCOMES_FILE, TransactionOutcome};
-use crate::log::types::{LogConfig, LogError, LogName, SyncPolicy};
+use crate::log::types::{LogConfig, LogError, LogName, Offset, SyncPolicy};
 use crate::log::writing::writer::{Appended, WriteBuffer};
 use crate::log::{Log, LogReader, LogSet, LogSettings, Scan};
 
@@ -25,6 +25,16 @@ pub(super) struct Scene {
 /// The offsets of the records that a scan returns until it pauses.
 pub(super) fn offsets(scan: &mut Scan) -> Vec<u64> {
     Vec::from_iter(std::iter::from_fn(|| Some(scan.next_record()?.unwrap().offset.0)))
+}
+
+/// Like [`offsets`], but takes records in runs where it can.
+pub(super) fn offsets_in_runs(scan: &mut Scan) -> Vec<u64> {
+    let mut offsets = Vec::new();
+    while let Some(record) = scan.next_record() {
+        offsets.push(record.unwrap().offset.0);
+        offsets.extend(scan.take_run(Offset(u64::MAX), |_| true).records().map(|it| it.offset.0));
+    }
+    offsets
 }
 
 /// Records with the numbers 0, 1, 2, 1, 3 and 0. Number 1 is committed, 2 is aborted, and 3 is open for the id `third`.
