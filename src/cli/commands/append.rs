@@ -8,6 +8,7 @@ mod decoding;
 mod directory;
 mod environment;
 mod inputs;
+mod parallel;
 mod pipeline;
 mod placement;
 mod record_fault;

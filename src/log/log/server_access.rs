@@ -26,6 +26,11 @@ impl Log {
         self.writer().lower_segment_bytes(max_bytes);
     }
 
+    /// Reserves at most this much disk space ahead of the records. It is for a process that fills many logs at a time.
+    pub(crate) fn limit_reserving(&self, max_bytes: u64) {
+        self.writer().limit_reserving(max_bytes);
+    }
+
     /// Like [`Log::seal`], also while appends wait for free space. Compacting the segment may be what frees some.
     pub(crate) fn seal_to_pack(&self) -> Result<(), LogError> {
         let mut writer = self.writer();

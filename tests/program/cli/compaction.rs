@@ -59,7 +59,7 @@ fn a_batch_with_a_record_without_a_key_is_rejected_whole() {
     in_both_modes(|place, to| {
         place.run(&format!("logs create prices --compact{to}")).success();
         place.write("in", "{\"key\":\"a\",\"text\":\"1\"}\n{\"text\":\"2\"}\n", 0o600);
-        let append = || place.run(&format!("--log prices append --format json --linger 1m in{to}"));
+        let append = || place.run(&format!("--log prices append --format json in{to}"));
         assert_fails(append(), 1, "line 2: the record has no key");
         assert_eq!(place.run(&format!("--log prices read{to}")).success(), "");
         place.run(&format!("logs set prices --compact=false{to}")).success();

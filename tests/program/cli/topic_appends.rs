@@ -1,6 +1,7 @@
 //! `append --topic` and `truncate --topic`, in a directory and on a server.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 
 use serde_json::{Value, json};
 
@@ -147,7 +148,6 @@ fn a_failure_in_one_partition_says_what_the_others_have_stored() {
     });
 }
 
-/// A directory keeps fewer partitions open than this topic has.
 #[test]
 fn records_without_a_key_are_spread_by_batch_and_keep_their_order() {
     with_topic("--partitions 40", |topic| {
@@ -158,6 +158,22 @@ fn records_without_a_key_are_spread_by_batch_and_keep_their_order() {
         assert!(places.lines().all(|place| place.ends_with([' ', '0', '1', '2', '3'])), "{places}");
         assert_eq!(topic.read("%v"), lines);
     });
+}
+
+#[test]
+fn a_topic_may_have_more_partitions_than_the_limit_of_open_files_allows() {
+    let place = Place::new();
+    place.run("topics create t --partitions 40").success();
+    let lines = String::from_iter((0..400).map(|number| format!("{number}:paid\n")));
+    place.write("lines", &lines, 0o644);
+    let script =
+        r#"ulimit -n 64 && exec "$0" -d log append --topic t -K : --batch-records 8 lines"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, env!("CARGO_BIN_EXE_proglog")]);
+    let output = shell.current_dir(place.log().with_file_name("")).output().expect("sh runs");
+    assert_eq!(RunOutput::of(output).success(), "appended 400 records to 40 partitions (fsync)\n");
+    let read = place.run("read --topic t --format %k:%v").success();
+    assert_eq!(BTreeSet::from_iter(read.lines()), BTreeSet::from_iter(lines.lines()));
 }
 
 #[test]

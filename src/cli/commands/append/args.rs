@@ -132,7 +132,7 @@ pub(crate) struct AppendArgs {
     #[arg(value_parser = parse_bytes)]
     pub(super) batch_bytes: u64,
 
-    /// How long a batch that isn't full waits for more input
+    /// How long a batch that isn't full waits for more input from a pipe or a terminal
     #[arg(long, env = "PROGLOG_LINGER", value_name = "DURATION", default_value = "0s")]
     #[arg(value_parser = parse_duration)]
     pub(super) linger: Duration,

@@ -1,6 +1,6 @@
 //! Waits for another writer of a directory. The input of an append may exist only in its pipe, so giving up loses it.
 
-use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::cli::reporting::context::Context;
@@ -18,12 +18,12 @@ pub(super) struct WriterWait<'a> {
     context: &'a Context,
     retry_for: Option<Duration>,
     /// Whether a wait was so long that the user has got a note.
-    has_waited_long: Cell<bool>,
+    has_waited_long: AtomicBool,
 }
 
 impl<'a> WriterWait<'a> {
     pub(super) const fn new(retry_for: Option<Duration>, context: &'a Context) -> Self {
-        WriterWait { context, retry_for, has_waited_long: Cell::new(false) }
+        WriterWait { context, retry_for, has_waited_long: AtomicBool::new(false) }
     }
 
     /// Calls `open` until no other writer is in its way, or the time is up.
@@ -46,14 +46,14 @@ impl<'a> WriterWait<'a> {
                 };
                 return Err(Failure::from(error).hint(format!("{advice}; {MANY_WRITERS}")));
             }
-            if !self.has_waited_long.replace(true) {
+            if !self.has_waited_long.swap(true, Ordering::Relaxed) {
                 self.context.note(&format!("{error}; waiting for as long as --retry-for allows"));
             }
         }
     }
 
     /// Whether what was read before the wait should be read again.
-    pub(super) const fn has_waited_long(&self) -> bool {
-        self.has_waited_long.get()
+    pub(super) fn has_waited_long(&self) -> bool {
+        self.has_waited_long.load(Ordering::Relaxed)
     }
 }

@@ -43,6 +43,8 @@ pub(super) struct Preallocation {
     n_synced_writes: u32,
     /// The bytes of all writes since the log was opened.
     n_written_bytes: u64,
+    /// The most bytes that are reserved beyond a write.
+    max_reserved_bytes: u64,
 }
 
 impl Preallocation {
@@ -53,7 +55,13 @@ impl Preallocation {
             reserved: position,
             n_synced_writes: 0,
             n_written_bytes: 0,
+            max_reserved_bytes: MAX_RESERVED_BYTES,
         }
+    }
+
+    /// Reserves at most this many bytes ahead from now on.
+    pub(super) fn limit_reserving(&mut self, max_bytes: u64) {
+        self.max_reserved_bytes = self.max_reserved_bytes.min(max_bytes);
     }
 
     /// Notes that the file and its blocks end at `position` now.
@@ -82,7 +90,7 @@ impl Preallocation {
         if n_before < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
             return;
         }
-        let to = (needed + n_before.min(MAX_RESERVED_BYTES)).min(end);
+        let to = (needed + n_before.min(self.max_reserved_bytes)).min(end);
         self.reserved = to;
         if store.reserve_ahead(to).is_err() {
             // The call may have taken the last free blocks of the disk. No more are reserved in this
@@ -134,5 +142,21 @@ impl Preallocation {
         } else if store.set_len(position).is_ok() {
             self.reset(position);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_more_is_reserved_than_the_limit_allows() {
+        let store = fs::file_of(&[]);
+        let mut preallocation = Preallocation::none(0);
+        preallocation.limit_reserving(4096);
+        for position in [0, MIN_RESERVING_BYTES] {
+            preallocation.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
+        }
+        assert_eq!(preallocation.reserved, 2 * MIN_RESERVING_BYTES + 4096);
     }
 }
