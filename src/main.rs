@@ -11,7 +11,30 @@ fn main() -> ExitCode {
     if cfg!(target_feature = "crt-static") {
         use_only_built_in_name_services();
     }
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    limit_malloc_arenas();
     proglog::cli::main()
+}
+
+/// Lets all threads share four of glibc's arenas, unless `MALLOC_ARENA_MAX` sets another number.
+///
+/// By default there are eight for each core, and each keeps the memory that its threads have freed. So the same load
+/// would take many times the memory on a large machine.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "no safe crate that we use wraps this function of glibc")]
+fn limit_malloc_arenas() {
+    use std::ffi::c_int;
+
+    const M_ARENA_MAX: c_int = -8;
+
+    unsafe extern "C" {
+        fn mallopt(parameter: c_int, value: c_int) -> c_int;
+    }
+
+    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
+        // SAFETY: The call only stores a number, and no other thread runs yet.
+        unsafe { mallopt(M_ARENA_MAX, 4) };
+    }
 }
 
 /// Makes glibc ignore `/etc/nsswitch.conf`, and use only the services that are built into it since version 2.34.
