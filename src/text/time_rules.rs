@@ -48,6 +48,7 @@ impl NewRecord {
     }
 
     /// The record's timestamp, unless the rules replace it with the time of the append.
+    #[inline]
     pub(crate) fn kept_time(&self, rules: TimeRules, now_us: u64) -> Option<u64> {
         let is_too_far =
             rules.max_ahead.is_some() && self.check_time(MAX_STORED_AHEAD, now_us).is_err();

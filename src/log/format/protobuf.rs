@@ -31,6 +31,13 @@ fn copy_long(out: &mut [u8], bytes: &[u8]) {
     }
 }
 
+/// Writes `bytes` at the start of `out`. Unlike `copy_from_slice`, this needs no call even without link-time
+/// optimization.
+#[inline(always)]
+pub(in crate::log) fn put_array<const N: usize>(out: &mut [u8], bytes: [u8; N]) {
+    *out.first_chunk_mut::<N>().expect("the caller has made room") = bytes;
+}
+
 /// Writes fields into a slice, one after the other. The slice needs 8 bytes more than the fields
 /// take, since a number may be stored as a whole word.
 pub(in crate::log) struct FieldWriter<'a> {
@@ -68,7 +75,7 @@ impl<'a> FieldWriter<'a> {
     /// byte by byte, and the next field overwrites the rest.
     #[inline(always)]
     fn word(&mut self, word: u64, n_bytes: usize) {
-        self.out[self.len..][..8].copy_from_slice(&word.to_le_bytes());
+        put_array(&mut self.out[self.len..], word.to_le_bytes());
         self.len += n_bytes;
     }
 
@@ -274,8 +281,9 @@ impl<'a> Fields<'a> {
 /// Joins the low 7 bits of each byte, the lowest first.
 #[inline(always)]
 fn joined(bytes: [u8; 5]) -> u64 {
-    let [a, b, c, d, e] = bytes.map(|byte| u64::from(byte & 0x7F));
-    a | b << 7 | c << 14 | d << 21 | e << 28
+    // Without link-time optimization, `map` on the array isn't inlined, and doubles the time to decode a short record.
+    let bits = |at: usize| u64::from(bytes[at] & 0x7F) << (7 * at);
+    bits(0) | bits(1) | bits(2) | bits(3) | bits(4)
 }
 
 /// Decodes the varint at the start of `bytes`, of any length, and returns that length.

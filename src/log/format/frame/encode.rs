@@ -8,7 +8,7 @@ use super::layout::{
 use crate::log::format::checksum;
 use crate::log::format::headers;
 use crate::log::format::producer::ProducerStamp;
-use crate::log::format::protobuf::FieldWriter;
+use crate::log::format::protobuf::{FieldWriter, put_array};
 use crate::log::format::record::{NewRecord, RecordRef};
 use crate::log::format::reserved_headers::{CREATED_MS, MAX_CREATED_BYTES};
 use crate::log::types::Offset;
@@ -114,7 +114,7 @@ fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
     end += 1;
     set_prefix(out, end + CHECKSUM_BYTES);
     let checksum = checksum::of(&out[..end]);
-    out[end..][..CHECKSUM_BYTES].copy_from_slice(&checksum.to_le_bytes());
+    put_array(&mut out[end..], checksum.to_le_bytes());
     end + CHECKSUM_BYTES
 }
 
@@ -182,5 +182,5 @@ fn put_numbers(fields: &mut FieldWriter<'_>, record_type: u32, offset: Offset, t
 #[inline(always)]
 fn set_prefix(out: &mut [u8], n_bytes: usize) {
     let payload_len = n_bytes - PREFIX_BYTES as usize;
-    out[..PREFIX_BYTES as usize].copy_from_slice(&(payload_len as u64).to_be_bytes());
+    put_array(out, (payload_len as u64).to_be_bytes());
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use crate::log::format::protobuf::put_array;
 use crate::log::system::fs::{StorageFile, read_full};
 use crate::log::types::{Position, RelativeOffset};
 
@@ -22,10 +23,11 @@ pub(in crate::log) struct Entry {
 }
 
 impl Entry {
+    #[inline]
     pub(in crate::log) fn to_bytes(self) -> EntryBytes {
         let mut bytes = [0; ENTRY_BYTES as usize];
-        bytes[..RELATIVE_BYTES].copy_from_slice(&self.relative.0.to_be_bytes());
-        bytes[RELATIVE_BYTES..].copy_from_slice(&self.position.0.to_be_bytes());
+        put_array(&mut bytes, self.relative.0.to_be_bytes());
+        put_array(&mut bytes[RELATIVE_BYTES..], self.position.0.to_be_bytes());
         bytes
     }
 
