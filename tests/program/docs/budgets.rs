@@ -22,6 +22,7 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
     ("console.md", 500),
+    ("embedding.md", 900),
     ("grpc.md", 900),
     ("http.md", 1600),
     // Raised from 2,200 for its lists, which have to be complete.
