@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proglog::service::{ClusterChange, CommitLog};
+use proglog::service::{ClusterChange, CommitLog, ServerRole};
 
 use crate::cluster::Cluster;
 use crate::memory_disk::End;
@@ -92,10 +92,20 @@ pub(crate) fn damaged_leader(seed: u64) -> Outcome {
     cluster.conclude()
 }
 
+/// Begins a change that needs joint consensus. Adding or removing one voter takes only a single entry.
+fn begin_replacement(cluster: &mut Cluster, leader: &'static str, name: &'static str) {
+    cluster.lose_disk(name);
+    cluster.run_until("the node is back as a learner", |cluster| {
+        let info = cluster.log(leader).and_then(|log| log.cluster());
+        info.is_some_and(|info| info.servers.iter().any(|it| it.role == ServerRole::Learner))
+    });
+    cluster.order(leader, Order::Change(ClusterChange::Replace(name.to_owned())));
+}
+
 /// A former leader has a membership that was never agreed on, and gets a snapshot which takes its place.
 pub(crate) fn snapshot_over_membership(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &["a", "b", "c", "d", "e"]);
-    cluster.order(leader, Order::Change(ClusterChange::Remove(others[0].to_owned())));
+    begin_replacement(&mut cluster, leader, others[0]);
     cluster.run_until("the leader has another list", |cluster| cluster.is_half_changed(leader));
     cluster.isolate(leader);
     assert!(!others.iter().any(|name| cluster.is_half_changed(name)), "only the leader has it");
@@ -164,11 +174,11 @@ pub(crate) fn join_during_removal(seed: u64) -> Outcome {
     cluster.conclude()
 }
 
-/// A leader dies while it removes a node. The next one finishes that, or the loss of one more node might stop a cluster
-/// that seems to have a quorum.
+/// A leader dies while it replaces a node. The next one finishes that, or the loss of one more node might stop a
+/// cluster that seems to have a quorum.
 pub(crate) fn half_a_change(seed: u64) -> Outcome {
     let (mut cluster, leader, others) = begin(seed, &THREE);
-    cluster.order(leader, Order::Change(ClusterChange::Remove(others[0].to_owned())));
+    begin_replacement(&mut cluster, leader, others[0]);
     cluster.run_until("the change is half done", |cluster| cluster.is_half_changed(others[1]));
     cluster.crash(leader, End::Killed);
     cluster.run_for(Duration::from_secs(3));

@@ -1,4 +1,5 @@
-//! Membership changes (joint consensus) and leadership transfer, by openraft.
+//! Membership changes and leadership transfer, by openraft. A change goes through joint consensus unless each old
+//! quorum overlaps each new one, as it does if only one voter is added or removed.
 
 use std::collections::BTreeSet;
 use std::future::Future;

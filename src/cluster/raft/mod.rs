@@ -3,7 +3,7 @@
 //! - `consensus`: the handle: start, proposals, read index, log compaction
 //! - `handlers`: incoming RPCs, including snapshot installation; `network/`: outgoing ones
 //! - `storage/`: the log store and the state machine
-//! - `membership_changes`: joint consensus and leadership transfer
+//! - `membership_changes`: changes of the members, and leadership transfer
 //! - `status`, `progress`: role, leader, commit index, match indexes
 //! - `options`, `types`, `messages`, `membership_codec`, `member_list`: configuration and conversions
 //!
