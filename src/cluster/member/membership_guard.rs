@@ -104,7 +104,11 @@ impl Member {
         // Nobody replicates to a leader that has removed itself, so it would never learn what became of its requests.
         // The caller retries at the successor.
         if removed == Some(self.id()) {
+            let term = self.consensus.status().term;
             self.transfer_leadership(peers::LeaderCause::Removed).await;
+            if self.consensus.status().term != term {
+                return Err(ChangeError::NotLeader);
+            }
         }
         // A leader that has lost its quorum meanwhile would append a change that may never finish.
         match self.consensus.leader() {

@@ -33,7 +33,8 @@ impl Member {
         self.consensus.successor(|id| eligible.contains(&id))
     }
 
-    /// Returns once another node leads. `fallback` chooses the successor if no eligible voter responds now.
+    /// Returns once the next term has a leader, which is this node again if the successor hasn't taken over. `fallback`
+    /// chooses the successor if no eligible voter responds now.
     async fn transfer(&self, cause: LeaderCause, fallback: impl FnOnce() -> Option<u64>) {
         // Two successors would split the vote.
         let _transferring = self.consensus.transferring.lock().await;
@@ -44,13 +45,14 @@ impl Member {
         let is_stopping = |id| self.links.peer_table.has_announced_stop(id);
         let fallback = || fallback().filter(|id| !self.is_unreachable(*id) && !is_stopping(*id));
         let Some(successor) = self.responding_successor().await.or_else(fallback) else { return };
+        let term = self.consensus.status().term;
         if let Err(error) = self.consensus.transfer_leadership(successor, cause).await {
             tracing::warn!(%error, "the leadership transfer failed");
             return;
         }
         let mut changes = self.consensus.changes();
         let transferred = async {
-            while self.consensus.leader().is_none_or(|leader| leader == self.id()) {
+            while self.consensus.leader().is_none() || self.consensus.status().term == term {
                 changes.next().await;
             }
         };
@@ -62,8 +64,8 @@ impl Member {
         }
     }
 
-    /// An eligible voter that responds to a new heartbeat, and has caught up. A transfer can't be cancelled, so one to
-    /// a node that has just died would leave the cluster without a leader until the next election.
+    /// An eligible voter that responds to a new heartbeat, and has caught up. A transfer to a node that has just died
+    /// would leave the cluster without a leader until the next election.
     async fn responding_successor(&self) -> Option<u64> {
         let eligible = self.eligible_voters();
         let begun = Instant::now();

@@ -208,7 +208,7 @@ impl Consensus {
     /// Shuts Raft down, and closes the log.
     pub(crate) async fn close(&self) -> Result<(), LogError> {
         self.log.disk_full.abort();
-        if let Err(error) = self.raft.shutdown().await {
+        if let Err(error) = self.raft.try_shutdown().await {
             tracing::error!(%error, "Raft didn't shut down cleanly");
         }
         let replica = Arc::clone(self.replica());

@@ -36,23 +36,34 @@ pub(crate) async fn route(
         let is_done =
             |now: &NodeInfo| in_doubt.as_ref().is_some_and(|then| is_done(&change, then, now));
         if is_done(&leader) {
-            return Ok(());
-        }
-        match send(member, leader.id, change.clone()).await {
-            Ok(()) => return wait_for_transfer(member, &change, &leader).await,
-            Err(ChangeError::Rejected(reason)) => {
-                // A new leader first finishes a change that is half done, and then rejects the retry.
-                let now = timeout(LEADER_WAIT, describe_leader(state, member));
-                let was_made = in_doubt.is_some() && now.await.is_ok_and(|now| is_done(&now));
-                return if was_made { Ok(()) } else { Err(reason) };
+            if has_committed_members(member, &leader).await {
+                return Ok(());
             }
-            Err(ChangeError::NotLeader) => drop(in_doubt.get_or_insert(leader)),
+        } else {
+            match send(member, leader.id, change.clone()).await {
+                Ok(()) => return wait_for_transfer(member, &change, &leader).await,
+                Err(ChangeError::Rejected(reason)) => {
+                    // A new leader first finishes a change that is half done, and then rejects the retry.
+                    let now = timeout(LEADER_WAIT, describe_leader(state, member));
+                    let was_made = in_doubt.is_some() && now.await.is_ok_and(|now| is_done(&now));
+                    if !was_made {
+                        return Err(reason);
+                    }
+                }
+                Err(ChangeError::NotLeader) => drop(in_doubt.get_or_insert(leader)),
+            }
         }
         sleep(POLL_INTERVAL).await;
         if Instant::now() > deadline + LEADER_WAIT {
             return Err("no leader has committed the change yet; it may still be made".to_owned());
         }
     }
+}
+
+/// Whether the members that a leader has reported are committed. It reports a change as soon as it has appended it, and
+/// the next leader could still undo that. A transfer to the leader itself does nothing, but waits for earlier changes.
+async fn has_committed_members(member: &Member, leader: &NodeInfo) -> bool {
+    send(member, leader.id, Change::Lead(leader.name.clone())).await.is_ok()
 }
 
 /// Waits for a leader that responds, and returns its gossip.

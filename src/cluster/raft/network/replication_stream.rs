@@ -41,8 +41,7 @@ impl<'a, S> ReplicationStream<'a, S>
 where
     S: Stream<Item = AppendEntriesRequest<Types>> + Unpin,
 {
-    /// Opens the stream once there is a first request; `None` if there is none. openraft backs off by delaying that
-    /// request.
+    /// Opens the stream once there is a first request; `None` if there is none.
     pub(crate) async fn open(
         link: &'a Link,
         mut requests: S,
