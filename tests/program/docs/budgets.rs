@@ -18,7 +18,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,600 for the remedy for each failure of a bucket.
     ("bucket.md", 2900),
     // Raised from 2,900 for the warnings of membership changes and of disaster recovery.
-    ("cluster.md", 3000),
+    // Raised from 3,000 for the steps that a cluster with TLS and Kafka's clients needs.
+    ("cluster.md", 3100),
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
     ("console.md", 500),
@@ -35,7 +36,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 500 for the health checks and the log messages.
     ("monitoring.md", 750),
     // Raised from 2,200 for the ways in which a copy fails, and the way back.
-    ("moving.md", 2500),
+    // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
+    ("moving.md", 2600),
     ("operations.md", 1900),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
