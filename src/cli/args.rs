@@ -135,8 +135,8 @@ impl Cli {
             Command::Cursors(args) => &*args.server_mut(),
             Command::Groups(args) => &*args.server_mut(),
             Command::Transactions(args) => &*args.server_mut(),
-            Command::Verify(args) if args.all => {
-                return self.typed.note_no_effect(&["--log"], "with --all", context);
+            Command::Verify(args) if args.all && self.typed.has("--log") => {
+                return context.note("--all checks every log, not only the one that --log names");
             }
             _ => return,
         };

@@ -16,7 +16,7 @@ use crate::cli::reporting::log_failure::replace_node;
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
 use crate::cli::system::{log_dir, named_log};
-use crate::log::{self, Finding, FindingKind, LogName, Report, Verdict};
+use crate::log::{self, CatalogReader, Finding, FindingKind, LogName, Report, Verdict};
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -35,7 +35,7 @@ Examples:
   proglog verify --topic orders
   proglog --dir backup verify --output json | jq .findings";
 
-/// Check the whole log and list what is wrong; changes nothing
+/// Check every log and list what is wrong; changes nothing
 #[derive(Args, Clone, Debug)]
 #[command(after_long_help = DETAILS)]
 pub(crate) struct VerifyArgs {
@@ -71,14 +71,37 @@ pub(crate) fn run(
     }
     let report = with_progress(context, |progress| log::verify(&context.dir, progress))?;
     check_exists(&report, context)?;
+    // A damaged catalog fails only from here on, so that the default log is still checked.
+    if !args.has_log
+        && let Err(error) = &n_others
+    {
+        let failure = Failure::from(error);
+        show_without_catalog(&report, failure.exit, context, out)?;
+        return Err(failure.into());
+    }
     let exit = show(&report, context, false, out)?;
-    // A damaged catalog fails only here, so that the default log is still checked.
     if let Some(others) = named_log::mention(n_others?) {
-        context.note(&format!(
-            "only the default log was checked, and `proglog verify --all` checks all: {others}"
-        ));
+        context.note(&format!("without --log, `verify` also checks {others}"));
+    }
+    if !args.has_log {
+        all::note_unlisted(&CatalogReader::open(&context.root)?, context)?;
     }
     Ok(exit)
+}
+
+/// Prints the default log's report so that it can't pass for that of the directory, whose other logs are unknown.
+fn show_without_catalog(
+    report: &Report,
+    catalog_exit: Exit,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    if !context.is_json() {
+        return show(report, context, true, out).map(drop);
+    }
+    let exit = if report.verdict() == Verdict::Damaged { Exit::Damaged } else { catalog_exit };
+    let document = VerifyDocument { verdict: json_word(exit), ..VerifyDocument::new(report) };
+    Ok(print_json(out, &document)?)
 }
 
 /// Fails if a report is that of a directory without a log.

@@ -114,6 +114,12 @@ fn a_damaged_catalog_stops_named_logs_and_its_hint_brings_them_back() {
     let aside = place.log().with_file_name("aside");
     fs::write(logs.join("catalog"), "damaged").expect("written");
     assert_fails(place.run("--log a read"), 3, "move its folder `logs` aside");
+    let text = place.run("verify");
+    assert!(text.stdout.starts_with("@default: "), "{}", text.stdout);
+    let json = place.run("verify --output json");
+    let document: serde_json::Value = serde_json::from_str(&json.stdout).expect("one document");
+    assert_eq!(document["verdict"], "damaged");
+    assert_eq!([text.exit, json.exit], [Some(3); 2]);
     let server = place.serve();
     call(server.http, "POST /v1/records", &[], "x", 201);
     assert_eq!(call(server.http, "GET /v1/logs/a", &[], "", 503)["code"], "catalog_damaged");
@@ -141,7 +147,7 @@ fn verify_finds_damage_in_a_named_log() {
     bytes[12] ^= 1;
     fs::write(store, bytes).expect("written");
     let alone = place.run("verify --log @default");
-    assert!(alone.exit == Some(0) && alone.stderr.contains("verify --all"), "{}", alone.stderr);
+    assert!(alone.exit == Some(0) && alone.stderr.contains("without --log"), "{}", alone.stderr);
     let all = place.run("verify --all");
     assert_eq!(all.exit, Some(3));
     let whole = place.run("verify");
@@ -174,6 +180,21 @@ fn verify_calls_a_directory_sound_only_if_it_has_checked_every_log() {
     let logs = document["logs"].as_array().expect("logs");
     assert!(logs.contains(&serde_json::json!({"log": "orders", "verdict": "damaged"})), "{logs:?}");
     assert_fails(said, 3, "orders");
+}
+
+#[test]
+fn verify_names_a_log_that_an_older_catalog_lacks() {
+    let place = Place::new();
+    place.run_with("append", b"a\n").success();
+    place.run("read --cursor c").success();
+    let catalog = place.log().join("logs/catalog");
+    let older = fs::read(&catalog).expect("a catalog");
+    place.run("topics create t").success();
+    fs::write(&catalog, older).expect("written");
+    let said = place.run("verify");
+    assert_eq!(said.exit, Some(0));
+    assert!(said.stderr.contains("logs/t@"), "{}", said.stderr);
+    assert_eq!(place.run("verify --log @default").stderr, "");
 }
 
 fn golden() -> Place {

@@ -79,7 +79,7 @@ fn a_typed_flag_without_effect_gets_a_note() {
     for (words, note) in [
         ("read --user a --retry-for 1s", "--user and --retry-for have no effect without --server"),
         ("topics list --tls-ca ca.pem", "--tls-ca has no effect without --server"),
-        ("verify --all --log t", "--log has no effect with --all"),
+        ("verify --all --log t", "--all checks every log"),
         ("append --partitioner murmur2", "--partitioner has no effect without --topic"),
         ("append --topic t --partition 0 --partitioner murmur2", "--partitioner has no effect"),
         ("append --timestamp input", "--timestamp has no effect"),

@@ -79,7 +79,7 @@ fn is_deleted(reader: &CatalogReader, entry: &LogEntry) -> bool {
 }
 
 /// Reports the directories of logs that the catalog doesn't have.
-fn note_unlisted(reader: &CatalogReader, context: &Context) -> Result<(), LogError> {
+pub(super) fn note_unlisted(reader: &CatalogReader, context: &Context) -> Result<(), LogError> {
     let advice = match log_dir::node_of(&context.root) {
         Some(_) => "isn't in the node's checkpoint, and wasn't checked; leave it to the node",
         None => "isn't in the catalog; --dir reads it, and you may remove it",
