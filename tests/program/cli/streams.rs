@@ -5,11 +5,11 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::cli::support::{Place, RunOutput, signal, wait};
+use crate::cli::support::{PATIENCE, Place, RunOutput, signal, wait};
 
 fn line(reader: &mut impl BufRead) -> String {
     let mut line = String::new();
@@ -320,15 +320,31 @@ fn retry_for_waits_for_another_writer() {
     assert_eq!(place.run("read").success(), "first\nsecond\n");
 }
 
+/// Returns once a process has opened the directory to lock it. By then, an append has looked up its topic.
+fn await_lock(place: &Place, child: &Child) {
+    let dir = place.log().canonicalize().expect("a directory");
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let files = std::fs::read_dir(format!("/proc/{}/fd", child.id())).expect("a process");
+        if files.flatten().any(|file| file.path().read_link().is_ok_and(|path| path == dir)) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "the process didn't open the directory");
+        thread::sleep(Duration::from_millis(2));
+    }
+}
+
 #[test]
-fn an_append_that_has_waited_sees_new_partitions() {
+fn an_append_that_has_waited_briefly_sees_new_partitions() {
     let place = Place::new();
     place.run("topics create t").success();
     let mut first = place.start("append --topic t --print-offsets");
     let mut input = first.stdin.take().expect("piped");
     input.write_all(b"first\n").expect("written");
     assert_ne!(line(&mut BufReader::new(first.stdout.as_mut().expect("piped"))), "");
-    let mut second = waiting(&place, "--topic t --partition 1");
+    let mut second = place.start("append --retry-for 1m --topic t --partition 1");
+    second.stdin.take().expect("piped").write_all(b"second\n").expect("written");
+    await_lock(&place, &second);
     place.run("topics set t --partitions 2").success();
     drop(input);
     assert_eq!([wait(&mut first).code(), wait(&mut second).code()], [Some(0); 2]);

@@ -47,13 +47,11 @@ impl<'a> WriterWait<'a> {
                 return Err(Failure::from(error).hint(format!("{advice}; {MANY_WRITERS}")));
             }
             if !self.has_waited_long.swap(true, Ordering::Relaxed) {
-                self.context.note(&format!("{error}; waiting for as long as --retry-for allows"));
+                let dir = self.context.root.display();
+                self.context.note(&format!(
+                    "another writer is using {dir}; waiting for as long as --retry-for allows"
+                ));
             }
         }
-    }
-
-    /// Whether what was read before the wait should be read again.
-    pub(super) fn has_waited_long(&self) -> bool {
-        self.has_waited_long.load(Ordering::Relaxed)
     }
 }
