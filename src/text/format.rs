@@ -46,6 +46,16 @@ impl RecordFormat {
         matches!(self, RecordFormat::Template(template) if template.has_position())
     }
 
+    /// Whether a line feed follows each record.
+    pub(crate) fn ends_in_line_feed(&self, delimiter: u8) -> bool {
+        match self {
+            RecordFormat::Value | RecordFormat::Base64 | RecordFormat::Hex => delimiter == b'\n',
+            RecordFormat::Json => true,
+            RecordFormat::Raw => false,
+            RecordFormat::Template(template) => template.ends_in_line_feed(delimiter),
+        }
+    }
+
     /// Whether the user can choose a delimiter.
     pub(crate) fn has_delimiter(&self) -> bool {
         !matches!(self, RecordFormat::Json | RecordFormat::Raw)

@@ -51,6 +51,14 @@ impl Template {
         self.adds_delimiter
     }
 
+    /// Whether a line feed follows each record.
+    pub(crate) fn ends_in_line_feed(&self, delimiter: u8) -> bool {
+        if self.adds_delimiter {
+            return delimiter == b'\n';
+        }
+        matches!(self.parts.last(), Some(Part::Text(text)) if text.ends_with(b"\n"))
+    }
+
     /// Whether the template has a `%p`.
     pub(crate) fn has_position(&self) -> bool {
         self.parts.contains(&Part::Position)

@@ -62,7 +62,7 @@ pub(crate) fn run(
     let decoder = decoder.map(Arc::new);
     args.decoder.clone_from(&decoder);
     unused_flags::note(&args, context);
-    let mut out = RecordOutput::new(out, args.format.as_ref());
+    let mut out = RecordOutput::new(out, args.format.as_ref(), args.delimiter.unwrap_or(b'\n'));
     let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
     let exit = read(args, context, &mut out)?;
     if let Some(hints) = hints {

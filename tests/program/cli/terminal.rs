@@ -61,3 +61,15 @@ fn a_record_cannot_control_the_terminal() {
         assert!(seen.contains(record), "{flags}: {seen:?}");
     }
 }
+
+#[test]
+fn a_color_cannot_hide_the_next_record_on_its_line() {
+    let place = Place::new();
+    place.run_with("append", b"one\x1b[8m\ntwo\n").success();
+    for flags in ["--delimiter ,", "--format %v --delimiter ,", r"--format '%v,\c'"] {
+        let seen = on_terminal(&place, &format!("$P read {flags}"));
+        assert_eq!(seen, r"one\u001b[8m,two,", "{flags}");
+    }
+    let seen = on_terminal(&place, r"$P read --format '%v\n'");
+    assert_eq!(seen, "one\x1b[8m\x1b[0m\r\ntwo\r\n");
+}

@@ -1,6 +1,7 @@
 //! Shows records on a terminal so that none can control it, or hide other records.
 //!
-//! Colors, tabs and line ends pass. Any other control character appears as an escape, such as `\u001b`.
+//! Tabs and line ends pass, and so do colors if each record ends its line. Any other control character appears as an
+//! escape, such as `\u001b`.
 
 use std::io::{self, Write};
 
@@ -9,8 +10,10 @@ use crate::text::printable::printable;
 const RESET_COLORS: &str = "\x1b[0m";
 
 /// The state between two writes. A sequence that is split between them appears as text.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct TerminalText {
+    /// Whether colors pass. They mustn't if records share a line, since a color lasts until the end of its line.
+    allows_colors: bool,
     /// Whether a carriage return is held back. Unless a line feed follows, it would let text overwrite its line.
     holds_return: bool,
     /// Whether a color is set. It ends with its line, since black on black would hide the later records.
@@ -18,6 +21,10 @@ pub(super) struct TerminalText {
 }
 
 impl TerminalText {
+    pub(super) const fn new(allows_colors: bool) -> Self {
+        TerminalText { allows_colors, holds_return: false, has_color: false }
+    }
+
     pub(super) fn write(&mut self, bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
         for chunk in bytes.utf8_chunks() {
             let mut text = chunk.valid();
@@ -52,7 +59,9 @@ impl TerminalText {
             self.holds_return = true;
             return Ok(1);
         }
-        if let Some(color) = leading_color(text) {
+        if self.allows_colors
+            && let Some(color) = leading_color(text)
+        {
             self.has_color = color != RESET_COLORS;
             return out.write_all(color.as_bytes()).map(|()| color.len());
         }
@@ -86,7 +95,7 @@ mod tests {
 
     fn shown(writes: &[&[u8]]) -> Vec<u8> {
         let mut out = Vec::new();
-        let mut terminal = TerminalText::default();
+        let mut terminal = TerminalText::new(true);
         for bytes in writes {
             terminal.write(bytes, &mut out).expect("a Vec takes all");
         }
