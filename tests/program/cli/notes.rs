@@ -66,6 +66,10 @@ fn a_search_that_cannot_see_into_records_names_decode() {
             assert!(names_decode(&format!("--topic orders {flags}")), "{flags}");
         }
         assert!(names_decode("--log orders~1 --grep PAID"));
+        place.run_with(&format!("append --log orders~1{to}"), b"found\n").success();
+        let piped = place.run(&format!("read --log orders~1 --grep found --cursor c{to} -- cat"));
+        assert!(!piped.stderr.contains("--decode"), "{}", piped.stderr);
+        assert_eq!(piped.success(), "found\n");
         for flags in ["--grep plain", "--header a=b", "--key-hex 00000000020262"] {
             assert!(!names_decode(&format!("--topic orders {flags}")), "{flags}");
         }

@@ -32,7 +32,8 @@ impl Hints {
         context: &Context,
         has_written: Arc<AtomicBool>,
     ) -> Option<Hints> {
-        if context.quiet || args.count == Some(0) {
+        // A command gets its records through a pipe of its own, which `has_written` doesn't see.
+        if context.quiet || args.count == Some(0) || !args.command.is_empty() {
             return None;
         }
         let hints = Hints {
