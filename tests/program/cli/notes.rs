@@ -97,6 +97,7 @@ fn a_typed_flag_without_effect_gets_a_note() {
         ("serve --check-config --bucket-keep 1d", "--bucket-keep has no effect without --bucket"),
         ("serve --check-config --wal-bytes 1GiB", "--wal-bytes has no effect"),
         ("serve --check-config --kafka-partitions 2", "no effect without --kafka-addr"),
+        ("serve --check-config --transaction-max-timeout 1m", "no effect without --kafka-addr"),
         ("serve --check-config --tls-handshake-timeout 1s", "no effect without --tls-cert"),
     ] {
         let said = notes(&place, words);

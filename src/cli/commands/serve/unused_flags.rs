@@ -14,8 +14,12 @@ const OF_BUCKET: &[&str] =
     &["--bucket-interval", "--bucket-keep", "--bucket-cache", "--bucket-instance-role"];
 const OF_CLUSTER: &[&str] =
     &["--advertise-peer", "--election-timeout", "--wal-bytes", "--peer-tls-key", "--peer-tls-ca"];
-const OF_KAFKA: &[&str] =
-    &["--kafka-partitions", "--no-kafka-auto-create", "--no-kafka-fetch-compression"];
+const OF_KAFKA: &[&str] = &[
+    "--kafka-partitions",
+    "--no-kafka-auto-create",
+    "--no-kafka-fetch-compression",
+    "--transaction-max-timeout",
+];
 const OF_TLS: &[&str] = &["--tls-handshake-timeout"];
 
 /// Logs the warnings. They aren't notes, since a server's standard error is a log, and may be JSON.
