@@ -143,7 +143,8 @@ impl ClientError {
         match self {
             ClientError::Refused(refusal) => &refusal.hint,
             ClientError::Unavailable { .. } => {
-                "check that the server runs and listens there for gRPC, and whether it requires TLS"
+                "check that the server runs and listens there for gRPC, and whether it requires TLS, \
+                 or a client certificate (--client-cert on the command line)"
             }
             ClientError::Deadline { .. } => "check the server's load, or allow more time",
             ClientError::OutcomeUnknown { .. } => {
