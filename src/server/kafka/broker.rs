@@ -92,9 +92,12 @@ pub(in crate::server) struct Broker {
     /// Limits the memory for the decoded elements of fetches. A fetch holds that memory during its long poll, so
     /// fetches have a budget of their own and can't hold up other requests.
     pub(super) fetch_budget: ByteBudget,
-    /// Limits the memory for the partitions that connections remember between their fetches, and for their fetch
-    /// sessions. A connection never waits for this budget, but does without either if there is no room.
+    /// Limits the memory for the partitions that connections remember between their fetches. A connection never waits
+    /// for this budget, but forgets its partitions if there is no room.
     pub(super) watch_budget: ByteBudget,
+    /// Limits the memory for fetch sessions. A session may name partitions that don't exist or aren't permitted, so
+    /// with a shared budget, any client could keep all others from remembering their partitions.
+    pub(super) session_budget: ByteBudget,
     /// Limits how many batches are decompressed in advance. Each such batch holds one permit.
     pub(super) decompressions: Arc<Semaphore>,
     /// Limits how many partitions of fetches are compressed at a time.
@@ -130,6 +133,7 @@ impl Broker {
             decoding_budget: ByteBudget::new(config.max_bodies_bytes),
             fetch_budget: ByteBudget::new(config.max_bodies_bytes),
             watch_budget: ByteBudget::new(config.max_bodies_bytes),
+            session_budget: ByteBudget::new(config.max_bodies_bytes),
             decompressions: Arc::new(Semaphore::new(2 * n_cores)),
             compressions: Arc::new(Semaphore::new(n_cores)),
             response_budget: ResponseBudget::new(

@@ -108,7 +108,7 @@ impl FetchSession {
         let topics = self.topics.iter();
         let sizes = topics
             .map(|(name, it)| N_NAME_COPIES * name.len() + (1 + it.len()) * BYTES_PER_ELEMENT);
-        let fits = broker.watch_budget.resize_exactly(&mut self.memory, sizes.sum());
+        let fits = broker.session_budget.resize_exactly(&mut self.memory, sizes.sum());
         if !fits {
             *self = FetchSession::default();
         }

@@ -60,6 +60,10 @@ impl Server {
 
     /// Sends a request in the oldest version of its API, on a new connection.
     async fn send(&self, api: ApiKey, body: &Writer) -> Sent {
+        self.send_in_version(api, *api.versions().start(), body).await
+    }
+
+    async fn send_in_version(&self, api: ApiKey, version: i16, body: &Writer) -> Sent {
         let (mut stream, other_end) = duplex(4096);
         let slots = ConnectionSlots::new(2, 0);
         let slots = SlotHolder::new(slots.claim().slot().await, slots.claim().slot().await);
@@ -73,7 +77,7 @@ impl Server {
             serve(other_end, &broker, &client, &slots, shutdown).await;
         });
         let mut request = Writer::bare();
-        request.i32(0).i16(api.number()).i16(*api.versions().start()).i32(1).string("test");
+        request.i32(0).i16(api.number()).i16(version).i32(1).string("test");
         // Zeros are empty strings and arrays, for the fields that the body leaves out.
         request.raw(&body.bytes).raw(&[0; 64]);
         stream.write_all(&request.finish().bytes).await.expect("the server reads");
@@ -224,6 +228,26 @@ async fn a_connection_keeps_one_entry_for_each_partition_within_a_budget() {
     assert_eq!(budget.reserved_bytes(), 0);
     let _all = Vec::from_iter(std::iter::from_fn(|| budget.try_reserve(1 << 10).ok()));
     assert!(server.send(ApiKey::Fetch, &fetch(END, 10, 1)).await.length().await.is_some());
+}
+
+#[tokio::test]
+async fn fetch_sessions_leave_the_memory_for_remembered_partitions_alone() {
+    let server = Server::start().await;
+    let Broker { session_budget, watch_budget, .. } = &*server.broker;
+    // Version 7 is the first with sessions. The id 0 and the epoch 0 ask for a new one.
+    let mut body = Writer::bare();
+    body.i32(-1).i32(1).i32(1).i32(50 << 20).i8(0).i32(0).i32(0).count(1).string(LOG);
+    body.count(1).i32(0).i64(END).i64(-1).i32(1 << 20);
+
+    let mut with_session = server.send_in_version(ApiKey::Fetch, 7, &body).await;
+    assert!(with_session.length().await.is_some());
+    assert_eq!(watch_budget.reserved_bytes(), 2 << 10);
+    assert_ne!(session_budget.reserved_bytes(), 0);
+
+    let _all = Vec::from_iter(std::iter::from_fn(|| session_budget.try_reserve(1 << 10).ok()));
+    let mut without_session = server.send_in_version(ApiKey::Fetch, 7, &body).await;
+    assert!(without_session.length().await.is_some());
+    assert_eq!(watch_budget.reserved_bytes(), 4 << 10);
 }
 
 #[tokio::test]
