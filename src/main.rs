@@ -16,7 +16,7 @@ fn main() -> ExitCode {
     proglog::cli::main()
 }
 
-/// Lets all threads share four of glibc's arenas, unless `MALLOC_ARENA_MAX` sets another number.
+/// Lets all threads share four of glibc's arenas, unless the environment sets another number.
 ///
 /// By default there are eight for each core, and each keeps the memory that its threads have freed. So the same load
 /// would take many times the memory on a large machine.
@@ -31,7 +31,9 @@ fn limit_malloc_arenas() {
         fn mallopt(parameter: c_int, value: c_int) -> c_int;
     }
 
-    if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
+    let is_tuned = std::env::var("GLIBC_TUNABLES")
+        .is_ok_and(|tunables| tunables.contains("glibc.malloc.arena_max="));
+    if !is_tuned && std::env::var_os("MALLOC_ARENA_MAX").is_none() {
         // SAFETY: The call only stores a number, and no other thread runs yet.
         unsafe { mallopt(M_ARENA_MAX, 4) };
     }

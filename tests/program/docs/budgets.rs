@@ -41,7 +41,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("operations.md", 1900),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
-    ("reliability.md", 1900),
+    // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
+    ("reliability.md", 1950),
     // Raised from 700 for the warnings about timestamps and wrong clocks.
     ("retention.md", 900),
     ("retries.md", 900),

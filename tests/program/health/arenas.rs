@@ -14,7 +14,8 @@ fn n_arenas(variables: &[(&str, &str)]) -> usize {
     let mut command = Command::new(env!("CARGO_BIN_EXE_proglog"));
     command.arg("--dir").arg(dir.path());
     command.args(["serve", "--http-addr", "127.0.0.1:0", "--grpc-addr", "127.0.0.1:0"]);
-    command.env_remove("MALLOC_ARENA_MAX").env("TOKIO_WORKER_THREADS", "32");
+    command.env_remove("MALLOC_ARENA_MAX").env_remove("GLIBC_TUNABLES");
+    command.env("TOKIO_WORKER_THREADS", "32");
     let server = Serving::start(command.envs(variables.iter().copied()));
     let maps = fs::read_to_string(format!("/proc/{}/maps", server.pid().as_raw_nonzero()));
     let is_reserve = |line: &&str| {
@@ -28,4 +29,5 @@ fn n_arenas(variables: &[(&str, &str)]) -> usize {
 fn many_threads_share_few_arenas_unless_the_operator_asks_for_more() {
     assert!(n_arenas(&[]) <= 4);
     assert!(n_arenas(&[("MALLOC_ARENA_MAX", "16")]) > 4);
+    assert!(n_arenas(&[("GLIBC_TUNABLES", "glibc.malloc.arena_max=16")]) > 4);
 }
