@@ -136,6 +136,10 @@ fn a_run_from_memory_neither_opens_a_file_nor_starts_to_read_one() {
     append_large(&log, 3);
     let all = by_scan(&log, Offset(0));
     if let Err(error) = open_store().read_cached_at(&mut [0], 0, 1) {
+        // The page was just written. Ext4 has to find it, but OverlayFS and ZFS, for example, cache it elsewhere.
+        let file = std::fs::File::open(dir.path().join("0.store")).unwrap();
+        let is_missed = error.kind() == std::io::ErrorKind::WouldBlock;
+        assert!(!(is_missed && crate::platform::is_overwritten_in_place(&file)), "{error}");
         assert!(from_memory(&log).is_empty());
         return eprintln!("this system can't read from memory only: {error}");
     }
