@@ -10,17 +10,23 @@ from nodes import cluster, wait_until
 N_PARTITIONS = 8
 
 
+def continues_a_session(member: kafka.KafkaConsumer) -> bool:
+    """Whether a broker has answered an incremental fetch. kafka-python has no public way to tell."""
+    handlers = list(member._fetcher._session_handlers.values())
+    return any(handler.next_metadata.epoch > 1 for handler in handlers)
+
+
 def relay(member: kafka.KafkaConsumer, brokers: str, label: str) -> None:
-    """Writes a record to each partition. The consumer has to get exactly those."""
+    """Writes a record to each partition. The consumer has to get exactly those, and to go on in a session."""
     records = [{"value": f"{label} {number}", "partition": number} for number in range(N_PARTITIONS)]
     produce("orders", records, bootstrap_servers=brokers, enable_idempotence=True)
     seen: list[str] = []
 
     def has_all() -> bool:
         seen.extend(message.value.decode() for messages in member.poll(100).values() for message in messages)
-        return len(seen) >= N_PARTITIONS
+        return len(seen) >= N_PARTITIONS and continues_a_session(member)
 
-    wait_until(f"the records of {label} are consumed", has_all)
+    wait_until(f"the records of {label} are consumed, and a session is in use", has_all)
     assert sorted(seen) == [record["value"] for record in records], seen
 
 
