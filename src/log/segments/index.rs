@@ -80,8 +80,8 @@ impl Index {
         self.checked(relative, entry)
     }
 
-    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but ignores the entries that are held. Their lock
-    /// may wait for the disk.
+    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but ignores the entries that are only in
+    /// memory, because their lock is held while the index is written.
     pub(in crate::log) fn exact_in_file(
         &self,
         relative: u64,

@@ -83,10 +83,10 @@ impl PartitionRead {
         let started = meter.start();
         let fetched = self.log.try_scan(self.from, |mut scan| {
             let mut writer = BatchWriter::new(self.options, 0);
-            let full = write_in_place(&mut scan, rule, ReadMode::CachedOnly, &mut writer);
+            let left_out_bytes = write_in_place(&mut scan, rule, ReadMode::CachedOnly, &mut writer);
             let next = scan.position();
             let is_at_end = !writer.is_empty() && next >= self.stable;
-            let left_out_bytes = full.or(is_at_end.then_some(0))?;
+            let left_out_bytes = left_out_bytes.or(is_at_end.then_some(0))?;
             Some(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
         })?;
         meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
@@ -128,9 +128,9 @@ impl PartitionRead {
             let mut writer = BatchWriter::new(options, n_expected);
             // A consumer with the smallest limit still gets past one aborted record.
             scan.limit_skipping(options.max_bytes.max(1) as u64);
-            let full = stored
+            let left_out_bytes = stored
                 .and_then(|rule| write_in_place(&mut scan, rule, ReadMode::Blocking, &mut writer));
-            let (next, left_out_bytes) = match full {
+            let (next, left_out_bytes) = match left_out_bytes {
                 Some(left_out_bytes) => (scan.position(), left_out_bytes),
                 None => write_frames(&mut scan, stored, &mut writer)?,
             };
