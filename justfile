@@ -1,13 +1,21 @@
 # What is done to this project by hand. `just` lists it.
 
+# The harnesses try a binary of this profile. `just profile=quick e2e` rebuilds it much sooner after an edit.
+profile := "release"
+binary := justfile_directory() / "target" / profile / "proglog"
+
 _default:
     @just --list --unsorted
 
-# The gate: formatting, lints, documentation, tests. Edits nothing.
+# Before a commit: the formatter, clippy and the tests, incrementally. Edits nothing.
 check:
-    .ci/check
+    .ci/run quick
 
-# What CI runs: the gate and the end-to-end checks, or only the jobs named. `just ci release` adds kills, power cuts, failing calls and fuzzing.
+# Builds target/PROFILE/proglog.
+build:
+    cargo build --profile {{ profile }} --locked
+
+# What CI runs: lints, tests and end-to-end checks, or only the jobs named. `just ci release` adds kills, power cuts, failing calls and fuzzing.
 ci *JOBS:
     .ci/run {{ JOBS }}
 
@@ -29,7 +37,7 @@ bless:
 
 # Measures the log next to plain programs that do the same work.
 bench *ARGS:
-    cargo bench --locked {{ ARGS }}
+    cargo bench --profile {{ profile }} --locked {{ ARGS }}
 
 # Measures the log and its server next to others. Redis, NATS and etcd take part if they are installed.
 peers *ARGS:
@@ -44,9 +52,8 @@ deny:
     cargo deny check
 
 # All harnesses in small numbers, or only those named: `just prove kills memory`.
-prove *NAMES:
-    cargo build --release --locked
-    tests/harness/prove small {{ NAMES }}
+prove *NAMES: build
+    PROGLOG_BIN={{ quote(binary) }} tests/harness/prove small {{ NAMES }}
 
 # All harnesses in numbers that take hours: 10,000 kills, 20,000 power cuts, every bit, range and cut.
 soak *NAMES:
@@ -54,24 +61,20 @@ soak *NAMES:
     tests/harness/prove soak {{ NAMES }}
 
 # The end-to-end checks, or only those named: `just e2e tokens_decide_who_gets_in`.
-e2e *NAMES:
-    cargo build --release --locked
-    tests/harness/e2e {{ NAMES }}
+e2e *NAMES: build
+    PROGLOG_BIN={{ quote(binary) }} tests/harness/e2e {{ NAMES }}
 
-# Cuts the power under the release binary, on a file system of the tests' own; needs root and /dev/fuse.
-power-cut CUTS="1000":
-    cargo build --release --locked
-    tests/harness/power-cut {{ CUTS }}
+# Cuts the power under the binary, on a file system of the tests' own; needs root and /dev/fuse.
+power-cut CUTS="1000": build
+    PROGLOG_BIN={{ quote(binary) }} tests/harness/power-cut {{ CUTS }}
 
-# Lets each system call of the release binary fail in turn, or of one scenario: `just faults append`.
-faults *NAMES:
-    cargo build --release --locked
-    tests/harness/faults {{ NAMES }}
+# Lets each system call of the binary fail in turn, or of one scenario: `just faults append`.
+faults *NAMES: build
+    PROGLOG_BIN={{ quote(binary) }} tests/harness/faults {{ NAMES }}
 
-# Runs the release binary on hostile directories under a cap on memory.
-memory *NAMES:
-    cargo build --release --locked
-    tests/harness/memory {{ NAMES }}
+# Runs the binary on hostile directories under a cap on memory.
+memory *NAMES: build
+    PROGLOG_BIN={{ quote(binary) }} tests/harness/memory {{ NAMES }}
 
 # Plants known bugs, and shows that the tests catch each, or one: `just plants torn-tail`.
 plants *NAMES:
