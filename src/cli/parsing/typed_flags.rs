@@ -9,17 +9,6 @@ use clap::parser::ValueSource;
 
 use crate::cli::reporting::context::Context;
 
-/// The flags that say how to log in to a server, or how to verify it.
-pub(crate) const LOGIN_FLAGS: [&str; 7] = [
-    "--tls-ca",
-    "--tls-server-name",
-    "--client-cert",
-    "--client-key",
-    "--token-file",
-    "--user",
-    "--password-file",
-];
-
 /// The long names of the flags that were typed, such as `--retry-for`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TypedFlags(BTreeSet<String>);

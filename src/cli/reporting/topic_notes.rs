@@ -6,12 +6,11 @@ use super::context::Context;
 use super::output::quoted;
 use crate::log::{LogName, describe_hole};
 
-/// The flags that name a directory or a server, or that say how to connect to it.
-const PLACE_FLAGS: [&str; 11] = [
-    "-d",
-    "--dir",
-    "--server",
-    "--config",
+/// The flags that name a directory or a server.
+const PLACE_FLAGS: [&str; 4] = ["-d", "--dir", "--server", "--config"];
+
+/// The flags that say how to log in to a server, or how to verify it.
+pub(crate) const LOGIN_FLAGS: [&str; 7] = [
     "--tls-ca",
     "--tls-server-name",
     "--client-cert",
@@ -24,16 +23,17 @@ const PLACE_FLAGS: [&str; 11] = [
 /// The value of [`Context::place_flags`] for a command line. The environment and the default file of settings apply to a
 /// suggested command anyway.
 pub(crate) fn place_flags(words: &[OsString]) -> String {
+    let is_kept = |flag: &str| PLACE_FLAGS.contains(&flag) || LOGIN_FLAGS.contains(&flag);
     let mut flags = String::new();
     let mut is_value = false;
     for word in words.iter().skip(1).take_while(|word| *word != "--") {
         let text = word.to_string_lossy();
         let name = text.split('=').next().unwrap_or_default();
-        let is_flag = PLACE_FLAGS.contains(&name) || text.starts_with("-d");
+        let is_flag = is_kept(name) || text.starts_with("-d");
         if is_flag || is_value {
             flags = format!("{flags} {}", quoted(word));
         }
-        is_value = !is_value && PLACE_FLAGS.contains(&&*text);
+        is_value = !is_value && is_kept(&text);
     }
     flags
 }
