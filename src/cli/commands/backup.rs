@@ -76,7 +76,7 @@ pub(crate) struct BackupArgs {
 
     /// Remove the records and the logs that the source has removed
     ///
-    /// It also compacts the copy of a compacted log. The source can't be a node's directory.
+    /// This flag also compacts the copy of a compacted log. The source can't be a node's directory.
     #[arg(long)]
     prune: bool,
 

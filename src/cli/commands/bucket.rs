@@ -75,7 +75,8 @@ enum BucketCommand {
     },
     /// Read every object of a backup, and list its logs and the saved times
     ///
-    /// It needs no disk space. The exit code is 3 if an object is missing or damaged, and 1 if the backup is empty.
+    /// The check needs no disk space. The exit code is 3 if an object is missing or damaged, and 1 if the backup is
+    /// empty.
     Verify {
         /// The backup: s3://NAME/PREFIX
         #[arg(value_name = "URL")]

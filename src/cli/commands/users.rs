@@ -74,8 +74,8 @@ struct FileArgs {
 struct UserArgs {
     /// The user's name, which is also the subject in an ACL
     ///
-    /// It has 1 to 256 bytes. It can't contain a colon or a control character, begin with #, or begin or end with a
-    /// space.
+    /// A name has 1 to 256 bytes. It can't contain a colon or a control character, begin with #, or begin or end with
+    /// a space.
     #[arg(value_name = "NAME", value_parser = user_name)]
     name: String,
 

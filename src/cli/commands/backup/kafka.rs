@@ -44,7 +44,7 @@ pub(super) struct KafkaArgs {
 
     /// TLS and the login for --kafka: a properties file as Kafka's tools or kcat take it
     ///
-    /// Its client.id is used, too, so that Kafka's quotas can apply.
+    /// The file's client.id is used, too, so that Kafka's quotas can apply.
     #[arg(long, env = "PROGLOG_KAFKA_CONFIG", value_name = "FILE")]
     kafka_config: Option<PathBuf>,
 

@@ -19,7 +19,7 @@ const JSON_AROUND_RECORD_BYTES: u64 = 16 << 10;
 pub(super) struct LimitArgs {
     /// Connections at a time on each interface; further ones wait
     ///
-    /// It is lowered if all interfaces together would take more than half of `ulimit -n`.
+    /// The limit is lowered if all interfaces together would take more than half of `ulimit -n`.
     #[arg(long, env = "PROGLOG_MAX_CONNECTIONS", value_name = "N", default_value = "4096")]
     #[arg(value_parser = parse_positive)]
     max_connections: u64,

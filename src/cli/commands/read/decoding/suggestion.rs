@@ -26,7 +26,7 @@ pub(in crate::cli::commands::read) fn suggest(
     if !filter.has_pattern() && filter.key.is_none() {
         return;
     }
-    // It is only a note, so failures are ignored.
+    // The suggestion is only a note, so failures are ignored.
     let logs = sampled_logs(target, topic, &context.log).unwrap_or_default();
     if logs.iter().any(|log| has_encoded(target, log, filter).unwrap_or(false)) {
         context.note(
