@@ -26,6 +26,7 @@ mod schema_id;
 mod subjects;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
 pub(crate) use definition::{Definition, split_context};
 pub(crate) use error::DecodeError;

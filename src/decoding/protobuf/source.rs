@@ -4,8 +4,6 @@
 //! is read, so they are replaced with spaces first. That keeps the lines and columns of errors. Karapace also
 //! drops the label `optional` from a descriptor of proto2, so that is put back.
 
-use std::ops::Range;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message;
@@ -13,6 +11,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use protox::file::File;
 
 use crate::decoding::error::{DecodeError, Result, invalid};
+use crate::decoding::tokens::Tokens;
 
 /// Some clients register a file as its descriptor in base64, and some registries store it that way.
 pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
@@ -32,7 +31,7 @@ fn essentials(text: &str) -> Result<String> {
     let blank = |byte: &u8| if *byte == b'\n' { b'\n' } else { b' ' };
     let mut kept = Vec::with_capacity(text.len());
     let mut kept_to = 0;
-    let mut tokens = Tokens { text, at: 0 };
+    let mut tokens = Tokens::of(text);
     let mut place = Place::default();
     while let Some(range) = tokens.next() {
         let token = &text[range.clone()];
@@ -91,71 +90,4 @@ impl<'a> Place<'a> {
             && matches!(self.blocks[..], [.., b"message"])
             && OTHERS.split(' ').all(|other| other.as_bytes() != token)
     }
-}
-
-/// The words, strings and other characters of a text, without its spaces and comments.
-#[derive(Clone)]
-struct Tokens<'a> {
-    text: &'a [u8],
-    at: usize,
-}
-
-impl Tokens<'_> {
-    fn peek(&self) -> &[u8] {
-        &self.text[self.clone().next().unwrap_or_default()]
-    }
-
-    /// Skips all tokens up to an `end` that is outside of further brackets.
-    fn skip_past(&mut self, end: &[u8]) -> Result<()> {
-        let Tokens { text, at: start } = *self;
-        let mut depth = 0_usize;
-        for range in self {
-            match &text[range] {
-                token if depth == 0 && token == end => return Ok(()),
-                b"[" | b"{" => depth += 1,
-                b"]" | b"}" if depth == 0 => break,
-                b"]" | b"}" => depth -= 1,
-                _ => {}
-            }
-        }
-        let line = text[..start].split(|byte| *byte == b'\n').count();
-        Err(invalid(format!("the statement in line {line} lacks a `{}`", end.escape_ascii())))
-    }
-}
-
-impl Iterator for Tokens<'_> {
-    type Item = Range<usize>;
-
-    fn next(&mut self) -> Option<Range<usize>> {
-        let is_of_word = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.');
-        loop {
-            let start = self.at;
-            let rest = &self.text[start..];
-            let (n_bytes, is_token) = match rest {
-                [] => return None,
-                [b'/', b'/', comment @ ..] => (2 + bytes_through(comment, b"\n"), false),
-                [b'/', b'*', comment @ ..] => (2 + bytes_through(comment, b"*/"), false),
-                [b'"' | b'\'', ..] => (string_bytes(rest), true),
-                [first, ..] if first.is_ascii_whitespace() => (1, false),
-                _ => (rest.iter().take_while(is_of_word).count().max(1), true),
-            };
-            self.at += n_bytes;
-            if is_token {
-                return Some(start..self.at);
-            }
-        }
-    }
-}
-
-fn bytes_through(text: &[u8], end: &[u8]) -> usize {
-    text.windows(end.len()).position(|it| it == end).map_or(text.len(), |at| at + end.len())
-}
-
-/// The length of the string at the start of a text, with its quotes.
-fn string_bytes(text: &[u8]) -> usize {
-    let mut at = 1;
-    while at < text.len() && text[at] != text[0] {
-        at += if text[at] == b'\\' { 2 } else { 1 };
-    }
-    text.len().min(at + 1)
 }
