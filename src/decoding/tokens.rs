@@ -74,3 +74,17 @@ fn string_bytes(text: &[u8]) -> usize {
     }
     text.len().min(at + 1)
 }
+
+/// Replaces the comments with spaces, so that the lines and columns of errors stay right.
+pub(super) fn without_comments(text: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::from_iter(text.iter().map(blank));
+    for range in Tokens::of(text) {
+        kept[range.clone()].copy_from_slice(&text[range]);
+    }
+    kept
+}
+
+/// What stands in for a byte that a parser isn't to see.
+pub(super) const fn blank(byte: &u8) -> u8 {
+    if *byte == b'\n' { b'\n' } else { b' ' }
+}

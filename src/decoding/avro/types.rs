@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use super::logical::{BytesAs, NumberAs, Shown, is_variable_decimal};
 use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::limits::check_name;
+use crate::decoding::tokens::without_comments;
 
 /// One parsed text.
 #[derive(Debug, Default)]
@@ -88,8 +89,9 @@ impl Document {
 
     /// The parser of JSON limits the nesting, and with it the recursion of [`Parser`].
     fn read(self, text: &str) -> Result<Document> {
-        let schema =
-            serde_json::from_str(text).map_err(|error| invalid(format!("bad JSON: {error}")))?;
+        // Java's parser accepts comments, and many files begin with a license.
+        let schema = serde_json::from_slice(&without_comments(text.as_bytes()))
+            .map_err(|error| invalid(format!("bad JSON: {error}")))?;
         let mut parser = Parser { document: self, externals: HashMap::new() };
         parser.document.root = parser.any(&schema, "")?;
         Ok(parser.document)

@@ -11,7 +11,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use protox::file::File;
 
 use crate::decoding::error::{DecodeError, Result, invalid};
-use crate::decoding::tokens::Tokens;
+use crate::decoding::tokens::{Tokens, blank};
 
 /// Some clients register a file as its descriptor in base64, and some registries store it that way.
 pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
@@ -28,7 +28,6 @@ pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
 /// The text with only the tokens that matter for reading a record.
 fn essentials(text: &str) -> Result<String> {
     let text = text.trim_start_matches('\u{feff}').as_bytes();
-    let blank = |byte: &u8| if *byte == b'\n' { b'\n' } else { b' ' };
     let mut kept = Vec::with_capacity(text.len());
     let mut kept_to = 0;
     let mut tokens = Tokens::of(text);
