@@ -14,7 +14,7 @@ use super::definition::{Definition, split_context};
 use super::error::{DecodeError, Result, invalid};
 use super::framing::{Framed, Side};
 use super::guid::GuidFields;
-use super::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
+use super::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory};
 use super::record::{Found, Registered};
 use super::schema_id::SchemaId;
 use super::subjects::Subjects;
@@ -73,6 +73,7 @@ impl SchemaIndex {
         if value.is_empty() {
             self.remove(&subject, version);
         } else if seq.is_none_or(|seq| seq == offset)
+            && check_json_memory(value).is_ok()
             && let Ok(TopicValue { id, definition, guid }) = serde_json::from_slice(value)
         {
             let id = Some(SchemaId::Number(id));

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::logical::{BytesAs, NumberAs, Shown, is_variable_decimal};
 use crate::decoding::error::{DecodeError, Result, invalid};
-use crate::decoding::limits::check_name;
+use crate::decoding::limits::{check_json_memory, check_name};
 use crate::decoding::tokens::without_comments;
 
 /// One parsed text.
@@ -89,6 +89,7 @@ impl Document {
 
     /// The parser of JSON limits the nesting, and with it the recursion of [`Parser`].
     fn read(self, text: &str) -> Result<Document> {
+        check_json_memory(text.as_bytes())?;
         // Java's parser accepts comments, and many files begin with a license.
         let schema = serde_json::from_slice(&without_comments(text.as_bytes()))
             .map_err(|error| invalid(format!("bad JSON: {error}")))?;

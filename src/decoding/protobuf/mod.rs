@@ -1,5 +1,6 @@
 //! Protobuf: `source` parses a text with `protox`, `file` makes tables of it, and `link` joins the files of a schema.
 //! `indexes` chooses the message of a record, `wire` splits it into fields, and `reader` writes those as JSON.
+//! `memory` bounds what the parsers may take.
 //!
 //! The descriptor pools of `prost-reflect` aren't used. They can't share a file, so each schema would compile and hold
 //! all its imports again, and they reject schemas that registries and `protoc` accept.
@@ -8,6 +9,7 @@ mod built_in;
 mod file;
 mod indexes;
 mod link;
+mod memory;
 mod reader;
 mod source;
 mod well_known;

@@ -10,19 +10,24 @@ use prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
 use protox::file::File;
 
+use super::memory;
 use crate::decoding::error::{DecodeError, Result, invalid};
+use crate::decoding::json::check_depth;
 use crate::decoding::tokens::{Tokens, blank};
 
 /// Some clients register a file as its descriptor in base64, and some registries store it that way.
 pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
-    let encoded = STANDARD.decode(text).ok();
-    if let Some(file) = encoded.and_then(|bytes| FileDescriptorProto::decode(&*bytes).ok()) {
-        return Ok(file);
+    if let Ok(bytes) = STANDARD.decode(text) {
+        memory::check_descriptor(&bytes)?;
+        if let Ok(file) = FileDescriptorProto::decode(&*bytes) {
+            return Ok(file);
+        }
     }
+    let text = essentials(text)?;
+    memory::check_text(text.as_bytes())?;
     // The error's `Debug` has the line and the column.
-    let file = File::from_source(name, &essentials(text)?)
-        .map_err(|error| invalid(format!("{error:?}")))?;
-    Ok(file.file_descriptor_proto().clone())
+    let file = File::from_source(name, &text).map_err(|error| invalid(format!("{error:?}")))?;
+    Ok(file.into())
 }
 
 /// The text with only the tokens that matter for reading a record.
@@ -49,6 +54,7 @@ fn essentials(text: &str) -> Result<String> {
                 kept.extend_from_slice(token);
                 kept_to = range.end;
                 place.pass(token);
+                check_depth(place.blocks.len())?;
             }
         }
     }

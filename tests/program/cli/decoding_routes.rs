@@ -3,6 +3,8 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::cli::decoding::{PAYMENT, append, fill, framed, order_line, schema_line, value_lines};
@@ -186,4 +188,36 @@ fn decoded_json_counts_towards_the_size_of_a_page() {
     }
     // All records together have a gigabyte of JSON.
     assert!(server.peak_bytes() < 300 << 20, "{}", server.peak_bytes());
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn dense_schemas_take_a_server_little_memory() {
+    let fields = |n: u32| String::from_iter((1..n).map(|n| format!("optional bool f{n}={n};")));
+    let long_name = "a . ".repeat(20_000);
+    let schemas = [
+        ("PROTOBUF", String::from_iter((0..230_000).map(|n| format!("message M{n}{{}}")))),
+        ("PROTOBUF", format!("extend {long_name}A {{ {} }}", fields(18_000))),
+        // A descriptor with a million empty messages.
+        ("PROTOBUF", STANDARD.encode([34, 0].repeat(1_400_000))),
+        ("AVRO", format!("[{}0]", r#"{"":0},"#.repeat(400_000))),
+        // This one is within the limit.
+        ("PROTOBUF", format!("message M {{ {} }}", fields(18_000))),
+    ];
+    let place = Place::new();
+    place.run("topics create _schemas --max-record-bytes 8MiB").success();
+    for (id, (kind, schema)) in (1..).zip(schemas) {
+        let key = json!({"keytype": "SCHEMA", "subject": "any", "version": id});
+        let value = json!({"id": id, "schemaType": kind, "schema": schema});
+        let words = format!("--log _schemas append --format raw --key {key}");
+        place.run_with(&words, value.to_string().as_bytes()).success();
+        append(&place, "@default", &value_lines(&[&[0, 0, 0, 0, id, 0]]), "");
+    }
+    let server = place.serve();
+    for offset in 0..4 {
+        let decoded = get(&server, &format!("records/{offset}?decode=true"))["decoded"].to_string();
+        assert!(decoded.contains("parsing it could take over"), "{offset}: {decoded}");
+    }
+    assert_eq!(get(&server, "records/4?decode=true")["decoded"]["value"], json!({}));
+    assert!(server.peak_bytes() < 250 << 20, "{}", server.peak_bytes());
 }
