@@ -34,7 +34,7 @@ pub(crate) use files::{FileSchema, SchemaText};
 pub(crate) use framing::{Framed, Side};
 pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex};
 pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
-pub(crate) use reading::Style;
+pub(crate) use reading::{Caveat, Style};
 pub(crate) use record::{Decoded, Embedding, Part};
 pub(crate) use schema_id::SchemaId;
 pub(crate) use subjects::Subjects;

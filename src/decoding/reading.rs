@@ -24,6 +24,14 @@ pub(crate) struct Reading {
     pub(super) branches: Vec<Branch>,
     /// Why a field of the JSON has bytes in place of its content.
     pub(super) warning: Option<DecodeError>,
+    pub(super) caveats: Vec<Caveat>,
+}
+
+/// What a reader should know about JSON in which nothing has stayed bytes. Each message is about that key or value.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub(crate) enum Caveat {
+    #[error("its field {number} is left out, since {message} has reserved that number")]
+    ReservedField { number: u32, message: Arc<str> },
 }
 
 /// The type of a nested value in an Avro union of several records, which their JSON doesn't tell apart.

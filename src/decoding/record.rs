@@ -11,7 +11,7 @@ use super::error::{DecodeError, Result};
 use super::files::FileSchema;
 use super::framing::{Framed, Side};
 use super::guid::GuidSource;
-use super::reading::{Reading, Style};
+use super::reading::{Caveat, Reading, Style};
 use super::schema::Schema;
 use super::schema_id::SchemaId;
 
@@ -127,6 +127,13 @@ impl Part {
         }
     }
 
+    pub(crate) fn caveats(&self) -> &[Caveat] {
+        match self {
+            Part::Json(reading, _) => &reading.caveats,
+            _ => &[],
+        }
+    }
+
     /// Writes the fields for one side, each followed by a comma. Writing to a `Vec` never fails.
     fn write_fields(&self, side: Side, embedding: Embedding, out: &mut Vec<u8>) {
         let (reading, schema) = match self {
@@ -149,8 +156,11 @@ impl Part {
             let branches = reading.branches.iter().map(|it| (&it.pointer, &*it.type_name));
             write_field(side, "_branches", BTreeMap::from_iter(branches), out);
         }
-        if let Some(warning) = &reading.warning {
-            write_field(side, "_warning", warning.brief(), out);
+        let caveats = reading.caveats.iter().map(Caveat::to_string);
+        let warnings =
+            Vec::from_iter(reading.warning.iter().map(DecodeError::brief).chain(caveats));
+        if !warnings.is_empty() {
+            write_field(side, "_warning", warnings.join("; "), out);
         }
         if let Some(schema) = schema {
             let _ = write!(out, "\"{}_schema\":", side.name());

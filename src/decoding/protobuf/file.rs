@@ -2,6 +2,7 @@
 //! which import the file can share it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use prost::Message as _;
@@ -61,6 +62,8 @@ pub(super) struct Message {
     pub(super) full_name: Arc<str>,
     /// Sorted by their numbers.
     pub(super) fields: Vec<Field>,
+    /// The numbers of the fields that were removed.
+    pub(super) reserved: Vec<Range<i32>>,
     pub(super) nested: Scope,
     pub(super) form: Form,
     pub(super) is_map_entry: bool,
@@ -262,6 +265,7 @@ impl<'a> Builder<'a> {
             form: Form::of(&full_name),
             full_name: full_name.into(),
             fields: Vec::new(),
+            reserved: descriptor.reserved_range.iter().map(|it| it.start()..it.end()).collect(),
             nested: Scope::default(),
             is_map_entry: is_map_entry(descriptor),
             parent,

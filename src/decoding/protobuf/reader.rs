@@ -1,7 +1,8 @@
 //! Writes a message by Protobuf's JSON mapping, with the field names of the `.proto`.
 //!
 //! Unlike Protobuf's own parsers, this rejects a field that the schema lacks, and a singular message that is given
-//! twice. Otherwise the bytes of another message would be shown as `{}`, or with a part of their content.
+//! twice. Otherwise the bytes of another message would be shown as `{}`, or with a part of their content. A
+//! field whose number is reserved was once part of this message, so it is skipped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,12 +16,15 @@ use super::well_known::{self, Form};
 use super::wire::{self, Raw};
 use crate::decoding::error::{DecodeError, Result, mismatch};
 use crate::decoding::json::{Json, check_depth};
-use crate::decoding::reading::{Reading, Style};
+use crate::decoding::reading::{Caveat, Reading, Style};
 
 /// The most memory for the values of one record, and what each counts. The limit also bounds the time, since a lookup
 /// that takes no memory counts as a byte.
 const MAX_MEMORY_BYTES: usize = 64 << 20;
 const VALUE_BYTES: usize = 64;
+
+/// The most reserved fields that are named for one record.
+const MAX_CAVEATS: usize = 8;
 
 /// Returns the JSON of a message, or why it doesn't fit the schema.
 pub(in crate::decoding) fn decode(
@@ -31,9 +35,17 @@ pub(in crate::decoding) fn decode(
 ) -> Result<Reading> {
     let read = |prints_defaults| {
         let json = Json::for_record(bytes);
-        let mut reader = Reader { schema, prints_defaults, json, spent_bytes: 0, warning: None };
+        let mut reader = Reader {
+            schema,
+            prints_defaults,
+            json,
+            spent_bytes: 0,
+            warning: None,
+            caveats: Vec::new(),
+        };
         reader.message(id, bytes, 0)?;
-        Ok(Reading { json: reader.json.finish()?, warning: reader.warning, ..Reading::default() })
+        let Reader { json, warning, caveats, .. } = reader;
+        Ok(Reading { json: json.finish()?, warning, caveats, ..Reading::default() })
     };
     let mut reading = read(style.prints_defaults)?;
     reading.type_name = Some(Arc::clone(&schema.message(id).full_name));
@@ -80,6 +92,7 @@ struct Reader<'a> {
     json: Json,
     spent_bytes: usize,
     warning: Option<DecodeError>,
+    caveats: Vec<Caveat>,
 }
 
 impl<'a> Reader<'a> {
@@ -89,8 +102,11 @@ impl<'a> Reader<'a> {
         let mut entries = Vec::new();
         while !rest.is_empty() {
             let (number, wire_type) = wire::read_tag(&mut rest)?;
-            let (field, kind) = (self.schema.field(id, number))
-                .ok_or_else(|| mismatch(format!("it has field {number}, which {name} lacks")))?;
+            let Some((field, kind)) = self.schema.field(id, number) else {
+                self.leave_out(id, number)?;
+                Raw::read(&mut rest, number, wire_type, depth)?;
+                continue;
+            };
             let entry = Entry { field, kind, raw: None };
             let mut raw = Raw::read(&mut rest, number, wire_type, depth)?;
             let may_be_packed = field.is_repeated && !matches!(kind, Kind::Message(_));
@@ -109,6 +125,21 @@ impl<'a> Reader<'a> {
         }
         keep_last_of_oneofs(&mut entries);
         Ok(entries)
+    }
+
+    /// Notes a field that a message lacks. Fails unless its number is reserved.
+    fn leave_out(&mut self, id: MessageId, number: u32) -> Result<()> {
+        let message = self.schema.message(id);
+        self.spend(message.reserved.len())?;
+        if !message.reserved.iter().any(|range| range.contains(&number.cast_signed())) {
+            let name = &message.full_name;
+            return Err(mismatch(format!("it has field {number}, which {name} lacks")));
+        }
+        let caveat = Caveat::ReservedField { number, message: Arc::clone(&message.full_name) };
+        if self.caveats.len() < MAX_CAVEATS && !self.caveats.contains(&caveat) {
+            self.caveats.push(caveat);
+        }
+        Ok(())
     }
 
     fn push(&mut self, entries: &mut Vec<Entry<'a>>, entry: Entry<'a>) -> Result<()> {

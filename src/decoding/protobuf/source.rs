@@ -1,8 +1,10 @@
 //! Parses the text of a `.proto` into its descriptor.
 //!
-//! Registries accept and write options and `reserved` statements that the parser rejects. Neither changes how a record
-//! is read, so they are replaced with spaces first. That keeps the lines and columns of errors. Karapace also
-//! drops the label `optional` from a descriptor of proto2, so that is put back.
+//! Registries accept and write options and `reserved` statements that the parser rejects. Only a message's reserved
+//! numbers change how a record is read, so the rest is replaced with spaces first. That keeps the lines and columns of
+//! errors. Karapace also drops the label `optional` from a descriptor of proto2, so that is put back.
+
+use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,6 +16,8 @@ use super::memory;
 use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::json::check_depth;
 use crate::decoding::tokens::{Tokens, blank};
+
+const MAX_FIELD_NUMBER: u32 = (1 << 29) - 1;
 
 /// Some clients register a file as its descriptor in base64, and some registries store it that way.
 pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
@@ -33,8 +37,7 @@ pub(super) fn parse(name: &str, text: &str) -> Result<FileDescriptorProto> {
 /// The text with only the tokens that matter for reading a record.
 fn essentials(text: &str) -> Result<String> {
     let text = text.trim_start_matches('\u{feff}').as_bytes();
-    let mut kept = Vec::with_capacity(text.len());
-    let mut kept_to = 0;
+    let mut kept = Kept { text, bytes: Vec::with_capacity(text.len()), end: 0 };
     let mut tokens = Tokens::of(text);
     let mut place = Place::default();
     while let Some(range) = tokens.next() {
@@ -43,22 +46,84 @@ fn essentials(text: &str) -> Result<String> {
             (b"", b"edition") if place.blocks.is_empty() => return Err(DecodeError::Editions),
             (b"syntax", b"\"editions\"") => return Err(DecodeError::Editions),
             (_, b"[") => tokens.skip_past(b"]")?,
+            (b"", b"reserved") if place.blocks.last().is_some_and(|block| *block != b"enum") => {
+                let statement = tokens.clone();
+                tokens.skip_past(b";")?;
+                kept.add_reserved_numbers(range, statement);
+            }
             (b"", b"option" | b"reserved") if tokens.peek() != b"map_entry" => {
                 tokens.skip_past(b";")?;
             }
             _ => {
-                kept.extend(text[kept_to..range.start].iter().map(blank));
-                if place.needs_label(token) {
-                    kept.extend_from_slice(b"optional ");
-                }
-                kept.extend_from_slice(token);
-                kept_to = range.end;
+                kept.add(if place.needs_label(token) { "optional " } else { "" }, range);
                 place.pass(token);
                 check_depth(place.blocks.len())?;
             }
         }
     }
-    Ok(String::from_utf8_lossy(&kept).into_owned())
+    Ok(String::from_utf8_lossy(&kept.bytes).into_owned())
+}
+
+/// The tokens of a text that the parser gets, each in its place.
+struct Kept<'a> {
+    text: &'a [u8],
+    bytes: Vec<u8>,
+    /// Where in the text the last of these tokens ends.
+    end: usize,
+}
+
+impl Kept<'_> {
+    fn add(&mut self, prefix: &str, token: Range<usize>) {
+        self.bytes.extend(self.text[self.end..token.start].iter().map(blank));
+        self.bytes.extend_from_slice(prefix.as_bytes());
+        self.end = token.end;
+        self.bytes.extend_from_slice(&self.text[token]);
+    }
+
+    /// Adds the valid numbers and ranges of a `reserved` statement, if it has any. `tokens` follow its keyword.
+    fn add_reserved_numbers(&mut self, keyword: Range<usize>, tokens: Tokens<'_>) {
+        let text = self.text;
+        // The keyword, or the comma after the last item that was kept.
+        let mut lead = keyword.clone();
+        let mut item: Vec<Range<usize>> = Vec::new();
+        for token in tokens {
+            if !matches!(&text[token.clone()], b"," | b";") {
+                // An item of four tokens is invalid, whatever follows them.
+                item.truncate(3);
+                item.push(token);
+                continue;
+            }
+            if is_number_range(&Vec::from_iter(item.iter().map(|it| &text[it.clone()]))) {
+                self.add("", std::mem::replace(&mut lead, token.clone()));
+                item.iter().for_each(|it| self.add("", it.clone()));
+            }
+            item.clear();
+            if text[token.start] == b';' {
+                if lead != keyword {
+                    self.add("", token);
+                }
+                return;
+            }
+        }
+    }
+}
+
+fn is_number_range(item: &[&[u8]]) -> bool {
+    match *item {
+        [only] | [only, b"to", b"max"] => is_field_number(only),
+        [first, b"to", last] => is_field_number(first) && is_field_number(last),
+        _ => false,
+    }
+}
+
+fn is_field_number(token: &[u8]) -> bool {
+    let (digits, radix) = match token {
+        [b'0', b'x' | b'X', digits @ ..] => (digits, 16),
+        [b'0', digits @ ..] => (digits, 8),
+        _ => (token, 10),
+    };
+    let number = u32::from_str_radix(&String::from_utf8_lossy(digits), radix);
+    number.is_ok_and(|number| (1..=MAX_FIELD_NUMBER).contains(&number))
 }
 
 /// Where in a text a token is.

@@ -45,7 +45,7 @@ pub(super) struct Decoded {
     key_type: Option<String>,
     /// The types in the key's nested unions of several Avro records, by JSON pointer.
     key_branches: Option<BTreeMap<String, String>>,
-    /// Why a field of the key stays bytes.
+    /// What the key's JSON lacks, or what else its bytes may mean.
     key_warning: Option<String>,
     key_schema: Option<SchemaName>,
     /// Why the key can't be decoded.
@@ -56,7 +56,7 @@ pub(super) struct Decoded {
     value_type: Option<String>,
     /// The types in the value's nested unions of several Avro records, by JSON pointer.
     value_branches: Option<BTreeMap<String, String>>,
-    /// Why a field of the value stays bytes.
+    /// What the value's JSON lacks, or what else its bytes may mean.
     value_warning: Option<String>,
     value_schema: Option<SchemaName>,
     /// Why the value can't be decoded.

@@ -53,6 +53,11 @@ impl Decoder {
         if decoded.key.error().is_some() || decoded.value.error().is_some() {
             self.notes.lock().add(&record, partition, self.filter.as_ref());
         }
+        for (side, part) in [(Side::Key, &decoded.key), (Side::Value, &decoded.value)] {
+            for caveat in part.caveats() {
+                self.notes.lock().add_caveat(caveat, side, record.stored.offset, partition);
+            }
+        }
         let is_match = self.filter.as_ref().is_none_or(|filter| record.matches(filter));
         if is_match {
             record.write(format, partition, delimiter, text);

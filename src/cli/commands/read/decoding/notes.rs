@@ -1,10 +1,11 @@
 //! Notes on records that can't be decoded: one for each broken record, and one for each cause that many share.
+//! A caveat about decoded records is noted once, too.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
-use crate::decoding::{DecodeError, Part, Side};
+use crate::decoding::{Caveat, DecodeError, Part, Side};
 use crate::log::Offset;
 use crate::text::decoded_record::DecodedRecord;
 use crate::text::filter::RecordFilter;
@@ -18,6 +19,7 @@ pub(super) struct Notes {
     last_failed: HashMap<Option<u32>, Offset>,
     /// The causes that were noted once for many records.
     shared_causes: HashSet<(Side, String)>,
+    noted_caveats: HashSet<(Side, Caveat)>,
     n_notes: u64,
     n_records: u64,
     /// The records of which a search has seen only bytes.
@@ -31,6 +33,7 @@ impl Notes {
             context: context.clone(),
             last_failed: HashMap::new(),
             shared_causes: HashSet::new(),
+            noted_caveats: HashSet::new(),
             n_notes: 0,
             n_records: 0,
             n_unsearched: 0,
@@ -52,12 +55,25 @@ impl Notes {
         self.last_failed.insert(partition, offset);
         self.n_records += 1;
         self.n_unsearched += u64::from(filter.is_some_and(|it| record.is_undecoded_for(it)));
-        let place = match partition {
-            Some(partition) => format!("offset {offset} of partition {partition}"),
-            None => format!("offset {offset}"),
-        };
+        let place = place(offset, partition);
         self.note(&record.decoded.key, Side::Key, &place);
         self.note(&record.decoded.value, Side::Value, &place);
+    }
+
+    /// Takes a caveat about the key or the value of a record.
+    pub(super) fn add_caveat(
+        &mut self,
+        caveat: &Caveat,
+        side: Side,
+        offset: Offset,
+        partition: Option<u32>,
+    ) {
+        let has_room = (self.noted_caveats.len() as u64) < MAX_NOTES;
+        if has_room && self.noted_caveats.insert((side, caveat.clone())) {
+            let place = place(offset, partition);
+            self.context
+                .note(&format!("about the {} at {place}, and all like it: {caveat}", side.name()));
+        }
     }
 
     fn note(&mut self, part: &Part, side: Side, place: &str) {
@@ -98,5 +114,12 @@ impl Notes {
                 counted(self.n_records, "record")
             ));
         }
+    }
+}
+
+fn place(offset: Offset, partition: Option<u32>) -> String {
+    match partition {
+        Some(partition) => format!("offset {offset} of partition {partition}"),
+        None => format!("offset {offset}"),
     }
 }
