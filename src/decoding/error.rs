@@ -1,5 +1,6 @@
 //! Why a key or a value isn't decoded. Each message continues a sentence about that record or its schema.
 
+use super::framing::Side;
 use super::schema_id::SchemaId;
 
 /// Messages quote schemas and records, which can be long.
@@ -32,9 +33,10 @@ pub(crate) enum DecodeError {
     Ambiguous(String),
     #[error(
         "it may be a number such as Java's Long, since it has eight bytes and names no known schema \
-         of this topic's keys"
+         of this topic's {}s",
+        .0.name()
     )]
-    MayBeNumber,
+    MayBeNumber(Side),
     #[error("it looks like the format of {0}, whose schemas can't be looked up")]
     OtherRegistry(&'static str),
     #[error("it has an Any of type `{0}`, which the schema lacks")]

@@ -29,7 +29,7 @@ impl Side {
 pub(crate) struct Framed<'a> {
     pub(crate) id: SchemaId,
     pub(crate) side: Side,
-    /// Whether this is a key of eight bytes. From 2^24 on, a number of that size begins like an id.
+    /// Whether it has eight bytes. From 2^24 on, a number of that size begins like an id.
     pub(crate) may_be_number: bool,
     /// If the id is in a header: what follows it there.
     pub(super) rest_of_header: Option<&'a [u8]>,
@@ -80,7 +80,7 @@ impl<'a> Framed<'a> {
 
     fn by_prefix(bytes: &'a [u8], side: Side) -> Result<Option<Framed<'a>>> {
         if let Some((id, payload)) = split_number(bytes) {
-            let may_be_number = side == Side::Key && bytes.len() == size_of::<i64>();
+            let may_be_number = bytes.len() == size_of::<i64>();
             return Ok(Some(Framed { id, side, may_be_number, rest_of_header: None, payload }));
         }
         match bytes {

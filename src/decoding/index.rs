@@ -17,7 +17,7 @@ use super::guid::GuidFields;
 use super::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory};
 use super::record::{Found, Registered};
 use super::schema_id::SchemaId;
-use super::subjects::Subjects;
+use super::subjects::{Relation, Subjects};
 
 /// The topic in which registries keep their schemas by default.
 pub(crate) const DEFAULT_TOPIC: &str = "_schemas";
@@ -167,19 +167,22 @@ impl SchemaIndex {
         let Some(registered) = known.and_then(|known| choose(known, framed, subjects)) else {
             let is_full = self.index_bytes > MAX_INDEX_BYTES;
             let cause = || format!("all schemas together exceed {} MiB", MAX_INDEX_BYTES >> 20);
-            return is_full.then(|| Found(Err(DecodeError::OverLimit(cause()))));
+            let relation = Relation::Foreign;
+            return is_full
+                .then(|| Found { schema: Err(DecodeError::OverLimit(cause())), relation });
         };
+        let relation = subjects.relation(&registered.subject, framed.side);
         if known.is_some_and(|known| differs_between_contexts(known, registered)) {
             let cause =
                 "several contexts have this id for the topic's subject, with different schemas";
-            return Some(Found(Err(invalid(cause))));
+            return Some(Found { schema: Err(invalid(cause)), relation });
         }
         let schema = self.compiled.get(&registered.definition, || {
             let mut all = Gathered::default();
             all.add(ROOT_NAME, registered, &self.by_subject)?;
             Ok(all.texts)
         });
-        Some(Found(schema.map(|schema| (Arc::clone(registered), schema))))
+        Some(Found { schema: schema.map(|schema| (Arc::clone(registered), schema)), relation })
     }
 }
 
@@ -189,7 +192,7 @@ fn list(subjects: &mut SubjectsOfId, registered: &Arc<Registered>) {
 }
 
 /// Prefers the topic's own subjects. Each of Confluent's contexts has its own numbers, so of other subjects only those
-/// of the default context count. A key that may be a number gets only a schema that is meant for this topic's keys.
+/// of the default context count. A key or a value that may be a number gets only a schema that may be meant for it.
 fn choose<'a>(
     known: &'a SubjectsOfId,
     framed: &Framed<'_>,
@@ -197,6 +200,7 @@ fn choose<'a>(
 ) -> Option<&'a Arc<Registered>> {
     let sides: &[Side] = match framed.side {
         Side::Key if framed.may_be_number => &[Side::Key],
+        Side::Value if framed.may_be_number => &[Side::Value],
         Side::Key => &[Side::Key, Side::Value],
         Side::Value => &[Side::Value, Side::Key],
     };
@@ -209,7 +213,8 @@ fn choose<'a>(
     }
     known.values().flatten().find(|other| {
         (is_in_default_context(other) || matches!(framed.id, SchemaId::Guid(_)))
-            && (!framed.may_be_number || subjects.is_for_keys(&other.subject))
+            && (!framed.may_be_number
+                || subjects.relation(&other.subject, framed.side) != Relation::Foreign)
     })
 }
 

@@ -37,4 +37,4 @@ pub(crate) use limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
 pub(crate) use reading::{Caveat, Style};
 pub(crate) use record::{Decoded, Embedding, Part};
 pub(crate) use schema_id::SchemaId;
-pub(crate) use subjects::Subjects;
+pub(crate) use subjects::{Relation, Subjects};

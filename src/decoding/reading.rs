@@ -32,6 +32,11 @@ pub(crate) struct Reading {
 pub(crate) enum Caveat {
     #[error("its field {number} is left out, since {message} has reserved that number")]
     ReservedField { number: u32, message: Arc<str> },
+    #[error(
+        "it may be a number such as Java's Long instead, since it has eight bytes and the subject of \
+         its schema is named after a record"
+    )]
+    MayBeNumber,
 }
 
 /// The type of a nested value in an Avro union of several records, which their JSON doesn't tell apart.

@@ -14,6 +14,7 @@ use super::guid::GuidSource;
 use super::reading::{Caveat, Reading, Style};
 use super::schema::Schema;
 use super::schema_id::SchemaId;
+use super::subjects::Relation;
 
 /// A schema in a registry.
 #[derive(Debug)]
@@ -48,8 +49,13 @@ impl Registered {
     }
 }
 
-/// The compiled schema of an id, or why it can't be used.
-pub(crate) struct Found(pub(super) Result<(Arc<Registered>, Arc<Schema>)>);
+/// The schema of an id.
+pub(crate) struct Found {
+    /// The compiled schema, or why it can't be used.
+    pub(super) schema: Result<(Arc<Registered>, Arc<Schema>)>,
+    /// How closely its subject belongs to the key or the value.
+    pub(crate) relation: Relation,
+}
 
 /// What has become of a key or a value.
 #[derive(Debug, Default)]
@@ -72,13 +78,22 @@ impl Part {
     ) -> Part {
         let id = framed.id;
         Part::Failed(match found {
-            None if framed.may_be_number => DecodeError::MayBeNumber,
+            None if framed.may_be_number => DecodeError::MayBeNumber(framed.side),
             None => DecodeError::UnknownSchema { id, reason: if_unknown.into() },
-            Some(Found(Err(cause))) => DecodeError::UnusableSchema { id, cause: cause.into() },
-            Some(Found(Ok((registered, schema)))) => match schema.decode(framed, style) {
-                Ok(reading) => return Part::Json(reading, Some(registered)),
-                Err(cause) => DecodeError::WithSchema { id, cause: cause.into() },
-            },
+            Some(Found { schema: Err(cause), .. }) => {
+                DecodeError::UnusableSchema { id, cause: cause.into() }
+            }
+            Some(Found { schema: Ok((registered, schema)), relation }) => {
+                match schema.decode(framed, style) {
+                    Ok(mut reading) => {
+                        if framed.may_be_number && relation != Relation::Own {
+                            reading.caveats.push(Caveat::MayBeNumber);
+                        }
+                        return Part::Json(reading, Some(registered));
+                    }
+                    Err(cause) => DecodeError::WithSchema { id, cause: cause.into() },
+                }
+            }
         })
     }
 

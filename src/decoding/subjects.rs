@@ -30,13 +30,26 @@ impl Subjects {
         }
     }
 
-    /// Whether a serializer could use this subject for the topic's keys. It names a subject `TOPIC-key`, `TOPIC-RECORD`
-    /// or `RECORD`, and the name of a record has no hyphen.
-    pub(crate) fn is_for_keys(&self, subject: &str) -> bool {
-        match split_context(subject).1.rsplit_once('-') {
-            Some((topic, rest)) => topic == self.topic && rest != "value",
-            // Such a subject has a file that other schemas import.
-            None => !subject.ends_with(".proto"),
+    /// Whether a serializer could use this subject for the topic's keys or values. It names a subject `TOPIC-key` or
+    /// `TOPIC-value`, `TOPIC-RECORD` or `RECORD`, and the name of a record has no hyphen.
+    pub(crate) fn relation(&self, subject: &str, side: Side) -> Relation {
+        let name = split_context(subject).1;
+        match name.rsplit_once('-') {
+            _ if name == self.own(side) => Relation::Own,
+            Some((_, "key" | "value")) => Relation::Foreign,
+            Some((topic, _)) if topic == self.topic => Relation::Possible,
+            // A subject with this ending has a file that other schemas import.
+            None if !name.ends_with(".proto") => Relation::Possible,
+            _ => Relation::Foreign,
         }
     }
+}
+
+/// How closely a subject belongs to a topic's keys, or to its values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Relation {
+    Foreign,
+    /// The subject is named after a record, which doesn't tell where that record is used.
+    Possible,
+    Own,
 }

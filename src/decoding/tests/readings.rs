@@ -36,7 +36,7 @@ fn a_key_of_eight_bytes_needs_a_subject_for_the_topics_keys() {
         };
         let number = 42_000_129_u64.to_be_bytes();
         assert_eq!(read(&number, Side::Key).is_ok(), is_decoded, "{subject}");
-        assert!(read(&number, Side::Value).is_ok() && read(&[0, 0, 0, 0, 2, 7], Side::Key).is_ok());
+        assert!(read(&[0, 0, 0, 0, 2, 7], Side::Key).is_ok());
     }
 }
 

@@ -276,9 +276,8 @@ fn registry() -> (SocketAddr, Receiver<String>) {
                     (200, json!({"schema": "\"Order\"", "references": [reference]}))
                 }
                 // The orders are in another context than the default one, which has these ids.
-                "/api/schemas/ids/1" | "/api/schemas/ids/3" | "/api/schemas/ids/4" => {
-                    (200, json!({"schema": "\"long\""}))
-                }
+                "/api/schemas/ids/1" | "/api/schemas/ids/3" | "/api/schemas/ids/4"
+                | "/api/schemas/ids/5" => (200, json!({"schema": "\"long\""})),
                 "/api/subjects/%3A%2Eshop%3Aa%2Fb/versions/3?deleted=true" => {
                     (200, json!({"schema": ORDER}))
                 }
@@ -288,6 +287,7 @@ fn registry() -> (SocketAddr, Receiver<String>) {
                 _ if path.ends_with("0101/ids") => (200, json!([{"context": ".shop"}])),
                 _ if path.contains("/3/versions") => (200, json!([{"subject": "orders-key"}])),
                 _ if path.contains("/4/versions") => (200, json!([{"subject": "other-key"}])),
+                _ if path.contains("/5/versions") => (200, json!([{"subject": "shop.Key"}])),
                 _ if path.starts_with("/api/") => (404, json!({"error_code": 40403})),
                 _ => (404, json!("no such page")),
             };
@@ -321,7 +321,7 @@ fn a_registry_is_asked_in_the_topics_context_and_not_for_each_record() {
 }
 
 #[test]
-fn numbers_as_keys_cause_few_requests_and_one_note() {
+fn numbers_as_keys_cause_few_requests_and_few_notes() {
     let place = Place::new();
     place.run("topics create orders").success();
     place.write("password", "open-sesame\n", 0o600);
@@ -335,10 +335,11 @@ fn numbers_as_keys_cause_few_requests_and_one_note() {
         "read --topic orders --format json --schema-registry http://{address}/api \
          --schema-registry-user ann --schema-registry-password-file password"
     ));
-    assert_eq!(output.stderr.matches("Java's Long").count(), 1, "{}", output.stderr);
+    assert_eq!(output.stderr.matches("Java's Long").count(), 2, "{}", output.stderr);
     let text = output.success();
-    assert_eq!(text.matches(r#""key":8192"#).count(), 1);
-    assert_eq!(text.matches("key_error").count(), 999);
+    assert_eq!(text.matches(r#""key":8192"#).count(), 2);
+    assert_eq!(text.matches("key_warning").count(), 1);
+    assert_eq!(text.matches("key_error").count(), 998);
     assert!(text.contains(r#""value":{"id":4711}"#));
     assert!(asked.try_iter().count() < 100);
 }

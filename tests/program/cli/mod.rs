@@ -23,6 +23,7 @@
 //! - `compaction`: compacted and compressed logs
 //! - `filters`: searches by key, header and pattern
 //! - `decoding` and `decoding_routes`: `read --decode` and HTTP's `decode`, with schemas from a topic, a registry or a file
+//! - `decoding_doubts`: bytes that can be read in two ways
 //! - `decoding_files`: the choices among the files of `--schema`, and what those files may have
 //! - `pack` and `pack_kills`: packing by the command and by a server, and kills amid it
 //! - `backup`: copies of a directory and of a server
@@ -45,6 +46,7 @@ mod compaction;
 mod cursors;
 mod damage;
 pub(crate) mod decoding;
+mod decoding_doubts;
 mod decoding_files;
 mod decoding_routes;
 mod deploy;

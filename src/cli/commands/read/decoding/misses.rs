@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use crate::decoding::{Framed, Side};
 
-/// The failed lookups that one period allows: for keys that may be numbers, for other keys, and for values. They are
-/// counted apart, so that binary keys don't keep the values from being decoded.
-const ALLOWED: [u32; 3] = [20, 50, 100];
+/// The failed lookups that one period allows: for keys that may be numbers, for other keys, and likewise for values.
+/// They are counted apart, so that binary keys don't keep the values from being decoded.
+const ALLOWED: [u32; 4] = [20, 50, 20, 100];
 
 pub(super) struct Misses {
     period: Duration,
     since: Instant,
-    left: [u32; 3],
+    left: [u32; 4],
 }
 
 impl Misses {
@@ -41,6 +41,7 @@ const fn kind(framed: &Framed<'_>) -> usize {
     match framed.side {
         Side::Key if framed.may_be_number => 0,
         Side::Key => 1,
-        Side::Value => 2,
+        Side::Value if framed.may_be_number => 2,
+        Side::Value => 3,
     }
 }

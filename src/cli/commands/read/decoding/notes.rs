@@ -80,7 +80,7 @@ impl Notes {
         let Some(error) = part.error() else { return };
         let scope = match error {
             _ if error.is_of_schema() => ", like all with its id",
-            DecodeError::MayBeNumber
+            DecodeError::MayBeNumber(_)
             | DecodeError::OtherRegistry(_)
             | DecodeError::UnknownAny(_) => ", like all with this cause",
             _ => "",

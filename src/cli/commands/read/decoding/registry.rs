@@ -14,7 +14,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::schema_registry::{RegistryError, SchemaRegistry};
 use crate::decoding::{
-    Definition, Framed, MAX_REFERENCES, Part, SchemaId, SchemaIndex, Side, Style, Subjects,
+    Definition, Framed, MAX_REFERENCES, Part, Relation, SchemaId, SchemaIndex, Side, Style,
+    Subjects,
 };
 
 const MISSES_PERIOD: Duration = Duration::from_secs(60);
@@ -28,8 +29,8 @@ pub(super) struct RegistrySchemas {
     subjects: Subjects,
     /// For each id that was asked for, whether the registry has it.
     known: HashMap<(SchemaId, Side), bool>,
-    /// For the id of each key that may be a number, whether it belongs to this topic's keys.
-    for_keys: HashMap<SchemaId, bool>,
+    /// For the id of each key or value that may be a number, how closely its subjects belong to this topic.
+    relations: HashMap<(SchemaId, Side), Relation>,
     /// The subjects and versions that were fetched as references.
     fetched: HashSet<(String, i32)>,
     misses: Misses,
@@ -45,24 +46,31 @@ impl RegistrySchemas {
             index: SchemaIndex::default(),
             subjects,
             known: HashMap::new(),
-            for_keys: HashMap::new(),
+            relations: HashMap::new(),
             fetched: HashSet::new(),
             misses: Misses::per(MISSES_PERIOD),
         })
     }
 
     pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
-        let (found, if_unknown) = match self.has_schema(framed).map_err(|it| self.failure(&it))? {
-            Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
-            Some(false) => (None, &*self.if_unknown),
-            None => (None, NOT_ASKED),
-        };
+        let (mut found, if_unknown) =
+            match self.has_schema(framed).map_err(|it| self.failure(&it))? {
+                Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
+                Some(false) => (None, &*self.if_unknown),
+                None => (None, NOT_ASKED),
+            };
+        // The index knows only the subject with which the registry was asked.
+        if let Some(found) = &mut found
+            && let Some(relation) = self.relations.get(&(framed.id, framed.side))
+        {
+            found.relation = *relation;
+        }
         Ok(Part::with_id(framed, found, if_unknown, style))
     }
 
     /// Fetches the schema if that is needed. Returns `None` if the registry may not be asked now.
     fn has_schema(&mut self, framed: &Framed<'_>) -> Result<Option<bool>, RegistryError> {
-        if framed.may_be_number && !self.is_for_keys(framed)? {
+        if framed.may_be_number && self.relation(framed)? == Relation::Foreign {
             return Ok(Some(false));
         }
         if let Some(is_known) = self.known.get(&(framed.id, framed.side)) {
@@ -79,18 +87,20 @@ impl RegistrySchemas {
         Ok(Some(is_known))
     }
 
-    fn is_for_keys(&mut self, framed: &Framed<'_>) -> Result<bool, RegistryError> {
-        if !self.for_keys.contains_key(&framed.id) && self.may_ask(framed) {
-            let own = self.subjects.own(Side::Key);
+    fn relation(&mut self, framed: &Framed<'_>) -> Result<Relation, RegistryError> {
+        let Framed { id, side, .. } = *framed;
+        if !self.relations.contains_key(&(id, side)) && self.may_ask(framed) {
+            let own = self.subjects.own(side);
             let subjects =
-                outside_runtime(|| self.runtime.block_on(self.client.subjects_of(framed.id, own)))?;
-            let is_for_keys = subjects.iter().any(|subject| self.subjects.is_for_keys(subject));
-            if !is_for_keys {
+                outside_runtime(|| self.runtime.block_on(self.client.subjects_of(id, own)))?;
+            let relations = subjects.iter().map(|subject| self.subjects.relation(subject, side));
+            let relation = relations.max().unwrap_or(Relation::Foreign);
+            if relation == Relation::Foreign {
                 self.misses.add(framed);
             }
-            self.for_keys.insert(framed.id, is_for_keys);
+            self.relations.insert((id, side), relation);
         }
-        Ok(self.for_keys.get(&framed.id) == Some(&true))
+        Ok(self.relations.get(&(id, side)).copied().unwrap_or(Relation::Foreign))
     }
 
     fn may_ask(&mut self, framed: &Framed<'_>) -> bool {
