@@ -37,6 +37,8 @@ pub(crate) enum Caveat {
          its schema is named after a record"
     )]
     MayBeNumber,
+    #[error("it is shown as {shown}, but may be {other}, since {reason}")]
+    MayBeOther { shown: Arc<str>, other: Arc<str>, reason: &'static str },
 }
 
 /// The type of a nested value in an Avro union of several records, which their JSON doesn't tell apart.

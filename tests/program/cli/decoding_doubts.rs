@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use crate::cli::decoding::{append, schema_line};
+use crate::cli::decoding::{append, schema_line, value_lines};
 use crate::cli::support::Place;
 
 /// Reads records of the topic `t`, which has these schemas. Returns the field `decoded` of each, and the notes.
@@ -50,4 +50,33 @@ fn a_long_is_never_silently_shown_as_a_record() {
     }
     // One note for each side and each of the two causes.
     assert_eq!(notes.matches("Java's Long").count(), 4, "{notes}");
+}
+
+#[test]
+fn another_message_that_fits_is_named() {
+    // The writer's file may have had `Paid` and `Refunded` between the maps, and `Refunded` then has the index 2.
+    let event = "syntax = 'proto3'; message Event { map<bool, bool> a = 5; map<bool, bool> b = 6; int32 id = 1;
+        message Paid { int32 paid = 1; bool by_card = 2; } message Refunded { int32 refunded = 1; } }";
+    let values = value_lines(&[
+        b"\0\0\0\0\x01\x04\0\x04\x08\x07",
+        b"\0\0\0\0\x01\x04\0\x04\x10\x01",
+        // These have no indexes.
+        b"\0\0\0\0\x01\x08\x07",
+        b"\0\0\0\0\x01\x2a\0",
+        // This has the indexes of `Event`.
+        b"\0\0\0\0\x01\0\x08\x07",
+    ]);
+    let (decoded, notes) = decode(&schema_line("t-value", 1, event), &values);
+    let of_maps = "shown as Event.Paid, but may be Event.Refunded";
+    let of_nested = "shown as Event, but may be Event.Paid";
+    let expected = [Some(of_maps), None, Some(of_nested), None, None];
+    assert_eq!(decoded.len(), expected.len());
+    for (record, words) in decoded.iter().zip(expected) {
+        assert!(record["value"].is_object(), "{record}");
+        match (record["value_warning"].as_str(), words) {
+            (Some(warning), Some(words)) => assert!(warning.contains(words), "{warning}"),
+            (warning, words) => assert_eq!(warning, words),
+        }
+    }
+    assert!(notes.contains(of_maps) && notes.contains(of_nested), "{notes}");
 }
