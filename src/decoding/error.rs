@@ -41,6 +41,8 @@ pub(crate) enum DecodeError {
     OtherRegistry(&'static str),
     #[error("it has an Any of type `{0}`, which the schema lacks")]
     UnknownAny(String),
+    #[error("several files define {0}: name only the right one as a file")]
+    DefinedTwice(String),
     #[error("schema {id} {reason}")]
     UnknownSchema { id: SchemaId, reason: Box<str> },
     #[error("schema {id} can't be used: {cause}")]

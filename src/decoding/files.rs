@@ -1,15 +1,16 @@
 //! A schema from files, which may use each other's types.
 //!
-//! The type of the values is the one that the user names. Otherwise it has to be the only candidate: the type of the one
-//! file that no other uses. Files that were named themselves go before those that were found in a folder.
+//! The type of the values is the one that the user names. Otherwise it is the type of the one file that no other uses,
+//! with a note if there are several. Files that were named themselves go before those that were found in a folder.
 
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::avro::{self, AvroSchema, Document};
 use super::error::{DecodeError, Result, invalid, mismatch};
 use super::framing::Framed;
-use super::protobuf::{self, MessageId, ProtoFile, ProtoSchema};
+use super::protobuf::{self, MessageId, ProtoFile, ProtoSchema, Rank};
 use super::reading::{Reading, Style};
 
 pub(crate) struct SchemaText {
@@ -19,11 +20,15 @@ pub(crate) struct SchemaText {
     pub(crate) is_named: bool,
 }
 
-/// Takes the path of the values' `.proto` and the name of an import, and returns the text of that import, if it exists.
+/// Takes the path of a `.proto` and the name of an import, and returns the text of that import, if it exists.
 type Import<'a> = &'a dyn Fn(&str, &str) -> Result<Option<String>>;
 
 #[derive(Debug)]
-pub(crate) struct FileSchema(Language);
+pub(crate) struct FileSchema {
+    language: Language,
+    /// What was chosen or left out without being asked for.
+    pub(crate) notes: Vec<String>,
+}
 
 #[derive(Debug)]
 enum Language {
@@ -39,10 +44,14 @@ impl FileSchema {
             document.map_err(|error| invalid(format!("{}: {error}", file.path)))
         })?;
         let choose = |_, name: &str, defining: &[usize]| files.definition(name, defining);
-        let link = |(root, name)| AvroSchema::link(files.parsed.clone(), root, name, &choose);
-        let schema =
-            files.avro_root(name).and_then(link).map_err(|error| files.explained(error))?;
-        Ok(FileSchema(Language::Avro(schema)))
+        let (root, root_name) = files.avro_root(name).map_err(|error| files.explained(error))?;
+        let schema = AvroSchema::link(files.parsed.clone(), root, root_name, &choose)
+            .map_err(|error| files.explained(error))?;
+        let mut notes = Vec::new();
+        if name.is_none() {
+            notes.extend(files.note_choice(root, files.parsed[root].root_name()));
+        }
+        Ok(FileSchema { language: Language::Avro(schema), notes })
     }
 
     pub(crate) fn proto(
@@ -52,18 +61,18 @@ impl FileSchema {
     ) -> Result<FileSchema> {
         let files = Files::parse(texts, name, |file| ProtoFile::parse(&file.path, &file.text))?;
         let root = files.proto_root(name).map_err(|error| files.explained(error))?;
-        let path = &files.texts[root].path;
-        let import = |name: &str| {
-            import(path, name)?.map(|text| ProtoFile::parse(name, &text).map(Arc::new)).transpose()
-        };
-        let schema =
-            ProtoSchema::link(vec![(path.clone(), Arc::clone(&files.parsed[root]))], &import)?;
+        let (schema, mut notes) = files.link(root, import)?;
         let message =
             match choose_message(&schema, schema.messages_of(schema.root()).collect(), name) {
                 Err(error) if name.is_some() => return Err(files.explained(error)),
+                // A file that only has extensions uses the one that has the message.
+                Err(DecodeError::InvalidSchema(_)) => Err(files.any_message()),
                 message => message,
             };
-        Ok(FileSchema(Language::Protobuf(schema, message)))
+        if name.is_none() {
+            notes.extend(files.note_choice(root, message.as_ref().ok().map(|id| schema.name(*id))));
+        }
+        Ok(FileSchema { language: Language::Protobuf(schema, message), notes })
     }
 
     pub(crate) fn descriptor_set(bytes: &[u8], name: Option<&str>) -> Result<FileSchema> {
@@ -73,19 +82,19 @@ impl FileSchema {
         let usual = (0..n_files).flat_map(|file| schema.messages_of(file));
         let usual = usual.filter(|id| !schema.name(*id).starts_with("google.protobuf."));
         let message = choose_message(&schema, usual.collect(), name)?;
-        Ok(FileSchema(Language::Protobuf(schema, Ok(message))))
+        Ok(FileSchema { language: Language::Protobuf(schema, Ok(message)), notes: Vec::new() })
     }
 
     /// Fails if the type of values without an id is unknown.
     pub(crate) fn check_type(&self) -> Result<()> {
-        match &self.0 {
+        match &self.language {
             Language::Protobuf(_, Err(error)) => Err(error.clone()),
             _ => Ok(()),
         }
     }
 
     pub(super) fn decode(&self, bytes: &[u8], style: Style) -> Result<Reading> {
-        match &self.0 {
+        match &self.language {
             Language::Avro(schema) => avro::decode(schema, bytes, style),
             Language::Protobuf(schema, message) => {
                 protobuf::decode(schema, message.clone()?, bytes, style)
@@ -94,7 +103,7 @@ impl FileSchema {
     }
 
     pub(super) fn decode_framed(&self, framed: &Framed<'_>, style: Style) -> Result<Reading> {
-        match &self.0 {
+        match &self.language {
             Language::Avro(schema) => avro::decode_framed(schema, framed.payload, style),
             Language::Protobuf(schema, Err(_)) => {
                 protobuf::decode_framed(schema, schema.root(), framed, style)
@@ -169,6 +178,18 @@ impl<'a, T> Files<'a, T> {
         }
     }
 
+    /// Says which file and type the values are read with, if other files could be meant, too.
+    fn note_choice(&self, root: usize, type_name: Option<&str>) -> Option<String> {
+        let path = &self.texts[root].path;
+        let chosen =
+            type_name.map_or(format!("with {path}"), |name| format!("as {name} of {path}"));
+        (self.preferred(|_| true).len() > 1).then(|| {
+            format!(
+                "values are read {chosen}, which no other file uses; --message names another type"
+            )
+        })
+    }
+
     fn defined_twice(&self, name: &str, one: usize, other: usize) -> DecodeError {
         let [one, other] = [one, other].map(|file| &self.texts[file].path);
         invalid(format!(
@@ -227,10 +248,44 @@ impl Files<'_, ProtoFile> {
             let file_name = Path::new(&self.texts[file].path).file_name();
             user.import_names().any(|name| Path::new(name).file_name() == file_name)
         };
-        self.only_unused(imports).ok_or_else(|| {
-            let files = self.preferred(|_| true).into_iter();
-            type_needed(files.flat_map(|file| self.parsed[file].outer_names()))
-        })
+        self.only_unused(imports).ok_or_else(|| self.any_message())
+    }
+
+    /// Asks for one of the messages that could be meant.
+    fn any_message(&self) -> DecodeError {
+        let files = self.preferred(|_| true).into_iter();
+        type_needed(files.flat_map(|file| self.parsed[file].outer_names()))
+    }
+
+    /// Links `root`, and then all other files. Also returns a note for each named file that can't be linked.
+    fn link(&self, root: usize, import: Import<'_>) -> Result<(ProtoSchema, Vec<String>)> {
+        // An import has to be the very file that is listed, or an extension would extend a copy of its message.
+        let by_text: HashMap<&str, &Arc<ProtoFile>> =
+            self.texts.iter().map(|file| &*file.text).zip(&self.parsed).collect();
+        let parsed = |file: &SchemaText| Arc::clone(by_text[&*file.text]);
+        let imported = |user: &SchemaText, name: &str| -> Result<Option<Arc<ProtoFile>>> {
+            let Some(text) = import(&user.path, name)? else { return Ok(None) };
+            Ok(Some(match by_text.get(&*text) {
+                Some(listed) => Arc::clone(listed),
+                None => Arc::new(ProtoFile::parse(name, &text)?),
+            }))
+        };
+        let root = self.texts[root];
+        let own = vec![(root.path.clone(), parsed(root))];
+        let mut schema = ProtoSchema::link(own, &|name| imported(root, name))?;
+        let mut notes = Vec::new();
+        for (rank, is_named) in [(Rank::Named, true), (Rank::InFolder, false)] {
+            for file in self.texts.iter().copied().filter(|file| file.is_named == is_named) {
+                // A folder's other files may have nothing to do with the values.
+                if let Err(error) =
+                    schema.add_further(parsed(file), rank, &|name| imported(file, name))
+                    && is_named
+                {
+                    notes.push(format!("{} isn't used: {}", file.path, error.brief()));
+                }
+            }
+        }
+        Ok((schema, notes))
     }
 }
 

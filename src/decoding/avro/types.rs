@@ -107,6 +107,11 @@ impl Document {
         self.by_full_name.keys().map(|name| &**name)
     }
 
+    /// The full name of the type that the whole document stands for, if it has one.
+    pub(in crate::decoding) fn root_name(&self) -> Option<&str> {
+        self.names().find(|name| self.find(name) == Some(self.root))
+    }
+
     pub(in crate::decoding) fn name_bytes(&self) -> usize {
         self.names().chain(self.externals.iter().map(|it| &*it.full_name)).map(str::len).sum()
     }

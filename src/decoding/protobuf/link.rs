@@ -1,6 +1,8 @@
 //! Joins files into a schema, by finding the types that each takes from its imports.
 //!
 //! A missing import is an error only if a type is missing, too, since many imports only define options.
+//!
+//! Further files can be added, which the schema doesn't import. They supply extensions, and the types in an `Any`.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
@@ -26,9 +28,24 @@ pub(in crate::decoding) struct ProtoSchema {
     pub(super) files: Vec<Arc<ProtoFile>>,
     /// For each file, the file and the declaration of each of its externals.
     links: Vec<Vec<(usize, Declared)>>,
+    /// The rank of each file. No file has a higher rank than an earlier one.
+    ranks: Vec<Rank>,
+    /// The index of each file by its name; `None` for an import that is missing.
+    names: HashMap<String, Option<usize>>,
     /// By a message and the number of a field: the file that adds this field, and its index among the extensions there.
     extensions: HashMap<(MessageId, u32), (usize, usize)>,
+    /// The extensions that two further files of the same rank define.
+    contested: HashSet<(MessageId, u32)>,
     root: usize,
+}
+
+/// Why a file is in a schema, from the highest rank to the lowest. Of two definitions, that of the higher rank counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::decoding) enum Rank {
+    /// The schema's own file, or one that it imports.
+    Own,
+    Named,
+    InFolder,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,9 +62,6 @@ pub(super) enum Kind<'a> {
     Message(MessageId),
 }
 
-/// The index of each file in a schema, by its name; `None` for an import that is missing.
-type Names = HashMap<String, Option<usize>>;
-
 impl ProtoSchema {
     /// `files` keep their positions, and what they import is added after them.
     pub(in crate::decoding) fn link(
@@ -55,57 +69,83 @@ impl ProtoSchema {
         import: Import<'_>,
     ) -> Result<ProtoSchema> {
         let mut schema = ProtoSchema::default();
-        let mut names = Names::new();
         for (name, file) in files {
-            names.insert(name, Some(schema.files.len()));
+            schema.names.insert(name, Some(schema.files.len()));
             schema.files.push(file);
         }
-        schema.add_imports(&mut names, import)?;
-        let mut lookups = Lookups::default();
-        for user in 0..schema.files.len() {
-            let links = schema.find_externals(user, &names, &mut lookups)?;
-            schema.links.push(links);
-            schema.add_extensions(user)?;
-        }
+        schema.link_new_files(Rank::Own, import)?;
         // As in Confluent's serializers, a file that only passes another on stands for that one.
         if let Some(first) = schema.files.first()
             && first.messages.is_empty()
             && let [only] = &first.imports[..]
             && only.is_public
         {
-            schema.root = names[&only.name].unwrap_or(0);
+            schema.root = schema.names[&only.name].unwrap_or(0);
         }
         Ok(schema)
     }
 
-    fn add_imports(&mut self, names: &mut Names, import: Import<'_>) -> Result<()> {
-        let mut n_visited = 0;
-        while let Some(file) = self.files.get(n_visited).cloned() {
+    /// Adds a file that the schema doesn't import. Add the files by rank. After an error, the schema is still usable.
+    pub(in crate::decoding) fn add_further(
+        &mut self,
+        file: Arc<ProtoFile>,
+        rank: Rank,
+        import: Import<'_>,
+    ) -> Result<()> {
+        let n_files = self.files.len();
+        self.add_once(file);
+        self.link_new_files(rank, import).inspect_err(|_| {
+            self.files.truncate(n_files);
+            self.links.truncate(n_files);
+            self.ranks.truncate(n_files);
+            self.names.retain(|_, file| file.is_none_or(|file| file < n_files));
+        })
+    }
+
+    /// Returns the index of a file. Its path and an import may be two names for it.
+    fn add_once(&mut self, file: Arc<ProtoFile>) -> usize {
+        self.files.iter().position(|known| Arc::ptr_eq(known, &file)).unwrap_or_else(|| {
+            self.files.push(file);
+            self.files.len() - 1
+        })
+    }
+
+    /// Links the files that have no links yet, and those that they import.
+    fn link_new_files(&mut self, rank: Rank, import: Import<'_>) -> Result<()> {
+        let first = self.links.len();
+        self.add_imports(first, import)?;
+        self.ranks.resize(self.files.len(), rank);
+        let mut lookups = Lookups::default();
+        for user in first..self.files.len() {
+            let links = self.find_externals(user, &mut lookups)?;
+            self.links.push(links);
+        }
+        (first..self.files.len()).try_for_each(|file| self.add_extensions(file))
+    }
+
+    fn add_imports(&mut self, first: usize, import: Import<'_>) -> Result<()> {
+        let max_names = self.names.len() + MAX_REFERENCES;
+        let mut user = first;
+        while let Some(file) = self.files.get(user).cloned() {
             for name in file.import_names() {
-                if !names.contains_key(name) {
-                    let found = imported(name, import)?;
-                    names.insert(name.to_owned(), found.is_some().then_some(self.files.len()));
-                    self.files.extend(found);
+                if !self.names.contains_key(name) {
+                    let index = imported(name, import)?.map(|found| self.add_once(found));
+                    self.names.insert(name.to_owned(), index);
                 }
-                if names.len() > MAX_REFERENCES + 1 {
+                if self.names.len() > max_names {
                     return Err(DecodeError::OverLimit(format!(
                         "it has more than {MAX_REFERENCES} files"
                     )));
                 }
             }
-            n_visited += 1;
+            user += 1;
         }
         Ok(())
     }
 
-    fn find_externals(
-        &self,
-        user: usize,
-        names: &Names,
-        lookups: &mut Lookups,
-    ) -> Result<Vec<(usize, Declared)>> {
+    fn find_externals(&self, user: usize, lookups: &mut Lookups) -> Result<Vec<(usize, Declared)>> {
         let file = &self.files[user];
-        let (visible, missing) = self.visible(user, names, lookups)?;
+        let (visible, missing) = self.visible(user, lookups)?;
         let find = |name: &String| {
             for full_name in meanings(&file.package, name) {
                 lookups.count(&full_name, visible.len())?;
@@ -127,12 +167,7 @@ impl ProtoSchema {
 
     /// The files whose types `user` sees: itself, its imports, and what those pass on with `import public`. Also
     /// returns the names of those that are missing.
-    fn visible(
-        &self,
-        user: usize,
-        names: &Names,
-        lookups: &mut Lookups,
-    ) -> Result<(Vec<usize>, Vec<&str>)> {
+    fn visible(&self, user: usize, lookups: &mut Lookups) -> Result<(Vec<usize>, Vec<&str>)> {
         let mut visible = vec![user];
         let mut missing = Vec::new();
         let mut seen = HashSet::new();
@@ -141,7 +176,7 @@ impl ProtoSchema {
             for import in &self.files[file].imports {
                 lookups.count(&import.name, 1)?;
                 if (file == user || import.is_public) && seen.insert(&import.name) {
-                    match names[&import.name] {
+                    match self.names[&import.name] {
                         Some(found) => visible.push(found),
                         None => missing.push(&*import.name),
                     }
@@ -154,13 +189,15 @@ impl ProtoSchema {
 
     fn add_extensions(&mut self, file: usize) -> Result<()> {
         for (index, (extended, field)) in self.files[file].extensions.iter().enumerate() {
-            if let Kind::Message(message) = self.resolve(file, *extended)
-                && self.extensions.insert((message, field.number), (file, index)).is_some()
-            {
-                return Err(invalid(format!(
-                    "the number of the extension {} is taken",
-                    field.name
-                )));
+            let Kind::Message(message) = self.resolve(file, *extended) else { continue };
+            let key = (message, field.number);
+            let first = *self.extensions.entry(key).or_insert((file, index));
+            if first != (file, index) && self.ranks[first.0] == self.ranks[file] {
+                if self.ranks[file] == Rank::Own {
+                    let name = &field.name;
+                    return Err(invalid(format!("the number of the extension {name} is taken")));
+                }
+                self.contested.insert(key);
             }
         }
         Ok(())
@@ -172,7 +209,7 @@ impl ProtoSchema {
     }
 
     pub(in crate::decoding) fn n_links(&self) -> usize {
-        self.links.iter().map(Vec::len).sum::<usize>() + self.extensions.len()
+        self.links.iter().map(Vec::len).sum::<usize>() + self.extensions.len() + self.names.len()
     }
 
     /// The messages of a file that aren't nested.
@@ -181,7 +218,22 @@ impl ProtoSchema {
     }
 
     pub(in crate::decoding) fn find_message(&self, full_name: &str) -> Option<MessageId> {
-        (0..self.files.len()).find_map(|file| match self.files[file].find(full_name)? {
+        self.definitions(full_name).next()
+    }
+
+    /// Finds the message in an `Any`. Fails if two further files of the same rank define it.
+    pub(super) fn find_packed(&self, full_name: &str) -> Result<Option<MessageId>> {
+        let mut definitions = self.definitions(full_name);
+        let Some(first) = definitions.next() else { return Ok(None) };
+        let rank = self.ranks[first.file];
+        if rank != Rank::Own && definitions.next().is_some_and(|it| self.ranks[it.file] == rank) {
+            return Err(DecodeError::DefinedTwice(format!("its type `{full_name}`")));
+        }
+        Ok(Some(first))
+    }
+
+    fn definitions(&self, full_name: &str) -> impl Iterator<Item = MessageId> {
+        (0..self.files.len()).filter_map(move |file| match self.files[file].find(full_name)? {
             Declared::Message(index) => Some(MessageId { file, index }),
             Declared::Enum(_) => None,
         })
@@ -196,13 +248,16 @@ impl ProtoSchema {
     }
 
     /// A field or an extension of a message, with its type.
-    pub(super) fn field(&self, id: MessageId, number: u32) -> Option<(&Field, Kind<'_>)> {
+    pub(super) fn field(&self, id: MessageId, number: u32) -> Result<Option<(&Field, Kind<'_>)>> {
         if let Some(field) = self.message(id).field(number) {
-            return Some((field, self.kind(id.file, field)));
+            return Ok(Some((field, self.kind(id.file, field))));
         }
-        let (file, index) = *self.extensions.get(&(id, number))?;
+        if self.contested.contains(&(id, number)) {
+            return Err(DecodeError::DefinedTwice(format!("its extension {number}")));
+        }
+        let Some(&(file, index)) = self.extensions.get(&(id, number)) else { return Ok(None) };
         let (_, field) = &self.files[file].extensions[index];
-        Some((field, self.kind(file, field)))
+        Ok(Some((field, self.kind(file, field))))
     }
 
     /// The type of a field that is declared in `file`.

@@ -17,5 +17,5 @@ mod wire;
 
 pub(super) use self::file::ProtoFile;
 pub(super) use self::indexes::decode_framed;
-pub(super) use self::link::{MessageId, ProtoSchema};
+pub(super) use self::link::{MessageId, ProtoSchema, Rank};
 pub(super) use self::reader::decode;

@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
         let mut entries = Vec::new();
         while !rest.is_empty() {
             let (number, wire_type) = wire::read_tag(&mut rest)?;
-            let Some((field, kind)) = self.schema.field(id, number) else {
+            let Some((field, kind)) = self.schema.field(id, number)? else {
                 self.leave_out(id, number)?;
                 Raw::read(&mut rest, number, wire_type, depth)?;
                 continue;
@@ -322,12 +322,14 @@ impl<'a> Reader<'a> {
     /// Writes the content of an `Any` into an open object.
     fn packed(&mut self, name: &str, bytes: &'a [u8], depth: usize) -> Result<()> {
         self.spend(self.schema.files.len() * (1 + name.len() / VALUE_BYTES))?;
-        let find = |schema: &'a ProtoSchema| Some((schema, schema.find_message(name)?));
-        let Some((schema, id)) = find(self.schema).or_else(|| find(&BUILT_IN)) else {
-            self.warning.get_or_insert_with(|| DecodeError::UnknownAny(name.to_owned()));
-            self.label("@bytes");
-            self.json.base64(bytes);
-            return Ok(());
+        let (schema, id) = match find_packed(self.schema, name) {
+            Ok(found) => found,
+            Err(cause) => {
+                self.warning.get_or_insert(cause);
+                self.label("@bytes");
+                self.json.base64(bytes);
+                return Ok(());
+            }
         };
         let outer = std::mem::replace(&mut self.schema, schema);
         if schema.message(id).form == Form::Object {
@@ -340,6 +342,15 @@ impl<'a> Reader<'a> {
         self.schema = outer;
         Ok(())
     }
+}
+
+/// The message in an `Any`, and the schema that has it.
+fn find_packed<'a>(schema: &'a ProtoSchema, name: &str) -> Result<(&'a ProtoSchema, MessageId)> {
+    if let Some(id) = schema.find_packed(name)? {
+        return Ok((schema, id));
+    }
+    let id = BUILT_IN.find_message(name).ok_or_else(|| DecodeError::UnknownAny(name.to_owned()))?;
+    Ok((&*BUILT_IN, id))
 }
 
 /// Of the fields of a `oneof`, only the one that comes last is set.

@@ -54,3 +54,62 @@ fn a_reserved_field_is_left_out_with_one_note() {
     assert_fails(read("-o 4 -n 1"), 0, "field 7, which Order lacks");
     assert_fails(read("-o 5"), 0, "cut off");
 }
+
+#[test]
+fn a_type_that_is_chosen_among_several_is_named() {
+    let order = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
+    let refund = r#"{"type":"record","name":"Refund","fields":[{"name":"of","type":"Order"}]}"#;
+    let of_protobuf = [
+        ("order.proto", "message Order {}"),
+        ("refund.proto", "import 'order.proto'; message Refund { optional Order of = 1; }"),
+    ];
+    for files in [[("order.avsc", order), ("refund.avsc", refund)], of_protobuf] {
+        let place = place_with(&[&[]], &files);
+        let is_noted = |flags: &str| {
+            let output = place.run(&format!("read --schema {flags}"));
+            let is_noted = output.stderr.contains("values are read as Refund");
+            output.success();
+            is_noted
+        };
+        let [order, refund] = files.map(|(name, _)| name);
+        assert!(is_noted("all") && is_noted(&format!("all/{order} --schema all/{refund}")));
+        assert!(!is_noted("all --message Refund"));
+        assert!(!is_noted(&format!("all --schema all/{refund}")));
+    }
+}
+
+#[test]
+fn files_that_are_not_imported_supply_extensions_and_the_types_in_an_any() {
+    let envelope = "import 'google/protobuf/any.proto';
+        message Envelope { optional google.protobuf.Any event = 1; extensions 2 to 9; }";
+    let placed = "message Placed { optional int32 id = 1; }";
+    let city = "import 'envelope.proto'; extend Envelope { optional int32 track = 2; }";
+    let broken = "import 'placed.proto'; message Broken { optional Missing missing = 1; }";
+    let files = [
+        ("broken.proto", broken),
+        ("city.proto", city),
+        ("copy.proto", placed),
+        ("envelope.proto", envelope),
+        ("placed.proto", placed),
+    ];
+    let place = place_with(&[b"\x0a\x0e\x0a\x08a/Placed\x12\x02\x08\x07", b"\x10\x05"], &files);
+    let read = |flags: &str| place.run(&format!("read --message Envelope --schema {flags}"));
+    let expected = "{\"event\":{\"@type\":\"a/Placed\",\"id\":7}}\n{\"[track]\":5}\n";
+    let named = "all/city.proto --schema all/placed.proto";
+    assert_eq!(read(&format!("{named} --schema all/envelope.proto")).success(), expected);
+    assert_eq!(read("all").success(), expected);
+    assert_fails(read("all --schema all/broken.proto"), 0, "all/broken.proto isn't used");
+    assert_fails(
+        place.run("read --schema all/envelope.proto --schema all/city.proto"),
+        2,
+        "--message",
+    );
+
+    // Of two versions in a folder, neither is taken unless it is named.
+    place.write("all/copy.proto", &placed.replace("id", "cents"), 0o644);
+    place.write("all/town.proto", &city.replace("track", "platform"), 0o644);
+    for what in ["its type `Placed`", "its extension 2"] {
+        assert_fails(read("all"), 0, &format!("several files define {what}"));
+    }
+    assert_eq!(read(&format!("{named} --schema all")).success(), expected);
+}

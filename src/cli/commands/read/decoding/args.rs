@@ -60,8 +60,9 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
 
     /// The schema of values without an id: an .avsc, a .proto, a folder of them, or a descriptor set
     ///
-    /// Repeat it for the files that the schema refers to. Imports are also looked for in the file's folder and those
-    /// above it. If two files define a type differently, name the right one.
+    /// Repeat it for the files that the schema refers to, that extend it, or that have the type in an `Any`. Imports
+    /// are also looked for in the file's folder and those above it. If two files define a type differently, name the
+    /// right one.
     #[arg(long, value_name = "PATH")]
     schema: Vec<PathBuf>,
 
@@ -98,14 +99,15 @@ impl DecodeArgs {
                 subjects,
             )),
         };
+        let file =
+            schema_file::load(&self.schema, self.message.as_deref(), self.schema_overrides_id)?;
+        for note in file.iter().flat_map(|file| &file.notes) {
+            context.note(note);
+        }
         let filter = filter.take_key_and_pattern();
         Ok(Some(Decoder {
             schemas: Mutex::new(schemas),
-            file: schema_file::load(
-                &self.schema,
-                self.message.as_deref(),
-                self.schema_overrides_id,
-            )?,
+            file,
             file_overrides_id: self.schema_overrides_id,
             style: Style {
                 prints_defaults: self.print_defaults,

@@ -82,6 +82,7 @@ impl Notes {
             _ if error.is_of_schema() => ", like all with its id",
             DecodeError::MayBeNumber(_)
             | DecodeError::OtherRegistry(_)
+            | DecodeError::DefinedTwice(_)
             | DecodeError::UnknownAny(_) => ", like all with this cause",
             _ => "",
         };
