@@ -143,7 +143,7 @@ impl Cli {
         };
         if server.server.is_none() {
             let mut flags = LOGIN_FLAGS.to_vec();
-            if !matches!(self.command, Command::Append(_)) {
+            if !matches!(self.command, Command::Append(_)) && !self.typed.has("--schema-registry") {
                 flags.push("--retry-for");
             }
             self.typed.note_no_effect(&flags, "without --server", context);

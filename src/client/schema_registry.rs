@@ -1,29 +1,42 @@
 //! A client of a schema registry with Confluent's HTTP API, which only fetches schemas.
 //!
-//! Each request has a connection of its own, since a reader needs few schemas, at long intervals.
+//! Each request has a connection of its own, since a reader needs few schemas, at long intervals. As in
+//! Confluent's clients, a request is repeated after a network error, a timeout, a rate limit or a server's error.
 
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
 use hyper::client::conn::http1::handshake;
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST};
+use hyper::header::{ACCEPT, AUTHORIZATION, HOST, RETRY_AFTER};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
+use tokio::time::{Instant, sleep_until, timeout};
 
+use super::RetryConfig;
 use super::address::is_loopback;
+use super::backoff::Backoff;
 use super::error::innermost;
 use super::token::Token;
 use crate::decoding::{Definition, MAX_SCHEMA_BYTES, SchemaId, split_context};
-use crate::net;
-use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, TlsConnector};
+use crate::net::{self, DialError, Transport};
+use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, ConnectError, TlsConnector};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a request is repeated by default, and the pauses between its attempts.
+const RETRY_FOR: Duration = Duration::from_secs(20);
+const PAUSES: RetryConfig = RetryConfig {
+    total: Duration::MAX,
+    first_pause: Duration::from_millis(250),
+    max_pause: Duration::from_secs(2),
+};
 
 /// A schema is a string in its response, so its quotes are escaped.
 const MAX_RESPONSE_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
@@ -33,14 +46,27 @@ const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').
 /// Why a registry hasn't said whether it has a schema.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RegistryError {
-    #[error("can't be reached: {0}")]
-    Unreachable(String),
+    #[error("can't be reached: {cause}")]
+    Unreachable { cause: String, is_transient: bool },
+    #[error("is unavailable ({status})")]
+    Unavailable { status: StatusCode, retry_after: Duration },
     #[error("has denied access ({0})")]
     Denied(StatusCode),
     #[error("has several contexts, and doesn't say which has the references of schema {0}")]
     UnknownContext(SchemaId),
     #[error("has responded to GET {path} with {status}, and without a schema")]
     Unexpected { path: String, status: StatusCode },
+}
+
+impl RegistryError {
+    /// The least time until the next attempt; `None` if another attempt wouldn't help.
+    const fn retry_after(&self) -> Option<Duration> {
+        match self {
+            RegistryError::Unreachable { is_transient: true, .. } => Some(Duration::ZERO),
+            RegistryError::Unavailable { retry_after, .. } => Some(*retry_after),
+            _ => None,
+        }
+    }
 }
 
 pub(crate) struct SchemaRegistry {
@@ -52,6 +78,7 @@ pub(crate) struct SchemaRegistry {
     prefix: String,
     tls: Option<TlsConnector>,
     login: Option<Token>,
+    retry_for: Duration,
 }
 
 /// The body of a registry's error. A 404 without one comes from another program, or from a wrong path.
@@ -74,6 +101,7 @@ impl SchemaRegistry {
         url: &str,
         ca: Option<PathBuf>,
         login: Option<Token>,
+        retry_for: Option<Duration>,
     ) -> Result<SchemaRegistry, String> {
         const FORM: &str = "use a URL such as https://registry:8081";
         let url: Uri = url.parse().map_err(|_| FORM)?;
@@ -97,6 +125,7 @@ impl SchemaRegistry {
             prefix: url.path().trim_end_matches('/').to_owned(),
             tls,
             login,
+            retry_for: retry_for.unwrap_or(RETRY_FOR),
         })
     }
 
@@ -171,7 +200,7 @@ impl SchemaRegistry {
         };
         match self.request(&path).await? {
             (status @ StatusCode::UNAUTHORIZED, _) => Err(RegistryError::Denied(status)),
-            (status, _) if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+            (status, _) if status.is_server_error() => {
                 Err(RegistryError::Unexpected { path, status })
             }
             (_, body) => Ok(serde_json::from_slice(&body).unwrap_or_default()),
@@ -209,18 +238,37 @@ impl SchemaRegistry {
         }
     }
 
+    /// Repeats a request as long as its failure may pass, and the next attempt would begin in time.
     async fn request(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        net::within(RESPONSE_TIMEOUT, self.get(path)).await.map_err(RegistryError::Unreachable)
+        let started = Instant::now();
+        let mut backoff = Backoff::new(&PAUSES);
+        let mut has_warned = false;
+        loop {
+            let error = match timeout(RESPONSE_TIMEOUT, self.get(path)).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(error)) => error,
+                Err(_) => not_reached(net::no_response(RESPONSE_TIMEOUT), true),
+            };
+            let earliest = error.retry_after().and_then(|pause| Instant::now().checked_add(pause));
+            let time = earliest.zip(backoff.next_attempt(None)).map(|(one, other)| one.max(other));
+            let Some(time) = time.filter(|time| *time - started <= self.retry_for) else {
+                return Err(error);
+            };
+            if !has_warned {
+                let SchemaRegistry { authority, retry_for, .. } = self;
+                tracing::warn!(
+                    "the schema registry at {authority} {error}; retrying for up to {retry_for:?}"
+                );
+                has_warned = true;
+            }
+            sleep_until(time).await;
+        }
     }
 
-    async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), String> {
-        let attempt = |address| {
-            net::within(CONNECT_TIMEOUT, tls::open(address, &self.host, self.tls.as_ref()))
-        };
-        let stream = net::connect(&self.host, self.port, attempt).await;
-        let stream = stream.map_err(|error| error.describe(&self.host, self.port))?;
-        let (mut requests, connection) =
-            handshake(TokioIo::new(stream)).await.map_err(|error| innermost(&error))?;
+    async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
+        let broken = |error: hyper::Error| not_reached(innermost(&error), !error.is_parse());
+        let stream = TokioIo::new(self.connect().await?);
+        let (mut requests, connection) = handshake(stream).await.map_err(broken)?;
         // The task ends when `requests` is dropped, and its errors are those of the request.
         tokio::spawn(connection);
         let mut request = Request::get(path)
@@ -229,11 +277,47 @@ impl SchemaRegistry {
         if let Some(login) = &self.login {
             request = request.header(AUTHORIZATION, login.current().as_bytes());
         }
-        let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
-        let response = requests.send_request(request).await.map_err(|error| innermost(&error))?;
+        let request = request.body(Empty::<Bytes>::new());
+        let request = request.map_err(|error| not_reached(error.to_string(), false))?;
+        let response = requests.send_request(request).await.map_err(broken)?;
         let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
-        Ok((status, body.map_err(|error| innermost(&*error))?.to_bytes()))
+        if matches!(status.as_u16(), 408 | 429 | 500 | 502..=504) {
+            let header = response.headers().get(RETRY_AFTER);
+            let seconds = header.and_then(|it| it.to_str().ok()?.parse().ok());
+            let retry_after = Duration::from_secs(seconds.unwrap_or(0));
+            return Err(RegistryError::Unavailable { status, retry_after });
+        }
+        match Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await {
+            Ok(body) => Ok((status, body.to_bytes())),
+            Err(error) => Err(not_reached(innermost(&*error), !error.is::<LengthLimitError>())),
+        }
+    }
+
+    async fn connect(&self) -> Result<Box<dyn Transport>, RegistryError> {
+        let attempt = |address| async move {
+            let late =
+                |_| ConnectError::Unreached(io::Error::other(net::no_response(CONNECT_TIMEOUT)));
+            let opening = tls::open(address, &self.host, self.tls.as_ref());
+            timeout(CONNECT_TIMEOUT, opening).await.map_err(late)?
+        };
+        net::connect(&self.host, self.port, attempt).await.map_err(|error| {
+            let is_rejected =
+                matches!(&error, DialError::Addresses(all) if all.iter().any(|(_, it)| is_rejection(it)));
+            not_reached(error.describe(&self.host, self.port), !is_rejected)
+        })
+    }
+}
+
+const fn not_reached(cause: String, is_transient: bool) -> RegistryError {
+    RegistryError::Unreachable { cause, is_transient }
+}
+
+/// Whether TLS has failed because of a certificate or the protocol, and not because the connection has broken.
+fn is_rejection(error: &ConnectError) -> bool {
+    match error {
+        ConnectError::Failed(error) => error.kind() == io::ErrorKind::InvalidData,
+        ConnectError::NoAddress(_) | ConnectError::BadServerName(_) => true,
+        ConnectError::TimedOut(_) | ConnectError::Unreached(_) => false,
     }
 }
 

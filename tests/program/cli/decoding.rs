@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -347,8 +348,10 @@ fn numbers_as_keys_cause_few_requests_and_few_notes() {
 #[test]
 fn a_registry_that_hangs_up_is_an_error_and_moves_no_cursor() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a valid result");
-    let flag =
-        format!("--schema-registry http://{}", listener.local_addr().expect("a valid result"));
+    let flag = format!(
+        "--retry-for 0s --schema-registry http://{}",
+        listener.local_addr().expect("a valid result")
+    );
     thread::spawn(move || listener.incoming().for_each(drop));
     let place = Place::new();
     fill(&place, "");
@@ -356,6 +359,49 @@ fn a_registry_that_hangs_up_is_an_error_and_moves_no_cursor() {
         assert_fails(place.run(&format!("read {source} {flag}")), 1, "can't be reached");
     }
     assert_eq!(place.run("read --log orders --cursor c --decode -n 1").success(), "{\"id\":1}\n");
+}
+
+/// Starts a registry that sends these responses and then always a schema. Also returns the time of each request.
+fn failing_registry(failures: &'static [&'static str]) -> (SocketAddr, Receiver<Instant>) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("an address");
+    let (times, asked) = channel();
+    let schema = format!("HTTP/1.0 200 -\r\n\r\n{}", json!({"schema": ORDER}));
+    thread::spawn(move || {
+        for (n_earlier, mut stream) in listener.incoming().map(Result::unwrap).enumerate() {
+            let mut lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            lines.find(String::is_empty).expect("a whole request");
+            times.send(Instant::now()).expect("the test is running");
+            let response = failures.get(n_earlier).copied().unwrap_or(&schema);
+            stream.write_all(response.as_bytes()).expect("sent");
+        }
+    });
+    (address, asked)
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn an_outage_or_a_rate_limit_of_a_registry_is_waited_out_within_a_bound() {
+    let place = Place::new();
+    append(&place, "@default", &value_lines(&[b"\0\0\0\0\x01\x02"]), "");
+    let read = |failures: &'static [&'static str], flags: &str| {
+        let (address, asked) = failing_registry(failures);
+        let output = place.run(&format!("read --schema-registry http://{address}{flags}"));
+        (output, Vec::from_iter(asked.try_iter()))
+    };
+    let (output, times) =
+        read(&["HTTP/1.0 429 -\r\nRetry-After: 1\r\n\r\n", "", "HTTP/1.0 503 -\r\n\r\n"], "");
+    assert_eq!(output.stderr.matches("retrying").count(), 1, "{}", output.stderr);
+    assert_eq!(output.success(), "{\"id\":1}\n");
+    assert!(times[1] - times[0] >= Duration::from_secs(1));
+
+    let (output, _) = read(&["HTTP/1.0 500 -\r\n\r\n"; 100], " --retry-for 500ms");
+    assert!(!output.stderr.contains("no effect"), "{}", output.stderr);
+    assert_fails(output, 1, "is unavailable (500");
+    let (output, _) = read(&["HTTP/1.0 429 -\r\nRetry-After: 3600\r\n\r\n"], "");
+    assert_fails(output, 1, "is unavailable (429");
+    let (output, _) = read(&["HTTP/1.0 401 -\r\n\r\n"], "");
+    assert_fails(output, 1, "has denied access");
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub(in crate::cli::commands::read) struct DecodeArgs {
     schemas_topic: Option<LogName>,
 
     /// Ask this registry for the schemas, such as https://registry:8081
+    ///
+    /// After an outage or a rate limit, a request is repeated for as long as --retry-for says, by default for 20s.
     #[arg(long, value_name = "URL", conflicts_with = "schemas_topic")]
     schema_registry: Option<String>,
 
@@ -93,7 +95,9 @@ impl DecodeArgs {
         }
         let subjects = Subjects::of_topic(log.topic(), true);
         let schemas = match &self.schema_registry {
-            Some(url) => Schemas::Registry(RegistrySchemas::new(self.registry(url)?, subjects)?),
+            Some(url) => {
+                Schemas::Registry(RegistrySchemas::new(self.registry(url, server)?, subjects)?)
+            }
             None => Schemas::Topic(TopicSchemas::new(
                 self.topic(server, skips_corrupt, context)?,
                 subjects,
@@ -140,7 +144,7 @@ impl DecodeArgs {
         })
     }
 
-    fn registry(&self, url: &str) -> Result<SchemaRegistry, Failure> {
+    fn registry(&self, url: &str, server: &ServerArgs) -> Result<SchemaRegistry, Failure> {
         let login = match (&self.schema_registry_user, &self.schema_registry_password_file) {
             (Some(user), Some(path)) => Some(
                 Token::password_file(user, path)
@@ -148,7 +152,7 @@ impl DecodeArgs {
             ),
             _ => None,
         };
-        SchemaRegistry::new(url, self.schema_registry_ca.clone(), login)
+        SchemaRegistry::new(url, self.schema_registry_ca.clone(), login, server.retry_for)
             .map_err(|reason| Failure::usage(format!("can't use --schema-registry: {reason}")))
     }
 }

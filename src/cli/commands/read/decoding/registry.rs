@@ -138,10 +138,11 @@ impl RegistrySchemas {
 
     fn failure(&self, error: &RegistryError) -> Failure {
         let (code, hint) = match error {
-            RegistryError::Unreachable(_) => (
+            RegistryError::Unreachable { .. } => (
                 "unavailable",
                 "without --schema-registry, the schemas come from the topic _schemas",
             ),
+            RegistryError::Unavailable { .. } => ("unavailable", "--retry-for 5m waits longer"),
             RegistryError::Denied(_) => {
                 ("permission_denied", "check --schema-registry-user and its password")
             }
