@@ -23,7 +23,7 @@ pub(crate) use metrics::{
     GroupStats, HealthStats, LogSetStats, NamedLogStats, PackFigures, TransactionEnd,
     TransactionStats, WriterStats,
 };
-pub(crate) use traces::HttpExport;
+pub(crate) use traces::{HttpExport, retry_policy};
 #[doc(hidden)]
 pub use traces::{
     SPANS, TraceContext, Traces, TracesError, TracesResource, continue_from, note_answer, pass_on,

@@ -11,7 +11,7 @@ use tonic::transport::Endpoint;
 
 use self::variables::{Destination, Protocol, Variables};
 use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, system_ca_bundle};
-use crate::telemetry::{HttpExport, TracesResource};
+use crate::telemetry::{HttpExport, TracesResource, retry_policy};
 
 pub(crate) use crate::telemetry::{SPANS, Traces};
 
@@ -52,14 +52,13 @@ fn without_traces(reason: &str) -> String {
 fn exporter(destination: &Destination) -> Result<SpanExporter, Box<dyn std::error::Error>> {
     let Destination { protocol, endpoint, timeout } = destination;
     let tls = destination.is_encrypted().then(load_tls).transpose()?;
+    let over_grpc = || SpanExporter::builder().with_tonic().with_retry_policy(retry_policy());
     Ok(match (protocol, tls) {
-        (Protocol::Grpc, None) => {
-            SpanExporter::builder().with_tonic().with_endpoint(endpoint).build()?
-        }
+        (Protocol::Grpc, None) => over_grpc().with_endpoint(endpoint).build()?,
         (Protocol::Grpc, Some(tls)) => {
             let channel = Endpoint::from_shared(endpoint.clone())?.timeout(*timeout);
             let channel = channel.connect_with_connector_lazy(tls.connector(*timeout));
-            SpanExporter::builder().with_tonic().with_channel(channel).build()?
+            over_grpc().with_channel(channel).build()?
         }
         (Protocol::Http, None) => over_http(destination, HttpExport::new(tcp(*timeout), *timeout))?,
         (Protocol::Http, Some(tls)) => {
@@ -76,6 +75,7 @@ fn over_http(
     SpanExporter::builder()
         .with_http()
         .with_http_client(client)
+        .with_retry_policy(retry_policy())
         .with_protocol(opentelemetry_otlp::Protocol::HttpBinary)
         .with_endpoint(&destination.endpoint)
         .build()

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use opentelemetry::trace::TracerProvider;
-use opentelemetry_otlp::{ExporterBuildError, SpanExporter};
+use opentelemetry_otlp::{ExporterBuildError, RetryPolicy, SpanExporter, WithTonicConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use thiserror::Error;
@@ -20,6 +20,12 @@ use super::span::SPANS;
 
 /// How long the end of the process may be delayed to send the last spans.
 const FLUSH_DEADLINE: Duration = Duration::from_secs(5);
+
+/// Retries an export until its timeout, which is 10 s by default. The exporter's own policy gives up after a second,
+/// which is less than a collector takes to restart. New spans wait in a bounded queue meanwhile.
+pub(crate) fn retry_policy() -> RetryPolicy {
+    RetryPolicy::recommended().with_max_retries(usize::MAX)
+}
 
 /// Why spans can't be exported.
 #[derive(Debug, Error)]
@@ -46,7 +52,9 @@ impl Traces {
     /// # Errors
     /// A variable has an invalid value, or the system can't start a thread.
     pub fn start(resource: TracesResource<'_>) -> Result<Traces, TracesError> {
-        Traces::start_with(resource, || Ok(SpanExporter::builder().with_tonic().build()?))
+        Traces::start_with(resource, || {
+            Ok(SpanExporter::builder().with_tonic().with_retry_policy(retry_policy()).build()?)
+        })
     }
 
     /// Starts to export spans with the exporter that a closure creates. The closure is called within the runtime on

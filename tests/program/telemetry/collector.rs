@@ -3,6 +3,7 @@
 use std::io::Read;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -29,13 +30,20 @@ pub(crate) struct Collector {
     received: Arc<Mutex<Vec<ExportTraceServiceRequest>>>,
     /// The header `x-key` of each HTTP request.
     keys: Arc<Mutex<Vec<String>>>,
+    /// How many of the first requests get the response that the collector is unavailable.
+    n_failures: usize,
+    n_requests: Arc<AtomicUsize>,
 }
 
 impl Collector {
     pub(crate) async fn start() -> (Collector, SocketAddr) {
+        Collector::start_failing(0).await
+    }
+
+    pub(crate) async fn start_failing(n_failures: usize) -> (Collector, SocketAddr) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let collector = Collector::default();
+        let collector = Collector { n_failures, ..Collector::default() };
         let serving = axum::serve(listener, collector.router());
         tokio::spawn(async move { serving.await.expect("it serves") });
         (collector, address)
@@ -62,7 +70,15 @@ impl Collector {
         routes.prepare().into_axum_router().route("/v1/traces", post(take))
     }
 
+    /// Counts a request, and returns whether it is to fail.
+    fn fails(&self) -> bool {
+        self.n_requests.fetch_add(1, Ordering::Relaxed) < self.n_failures
+    }
+
     fn take(&self, headers: &HeaderMap, body: &[u8]) -> (StatusCode, Vec<u8>) {
+        if self.fails() {
+            return (StatusCode::TOO_MANY_REQUESTS, Vec::new());
+        }
         let mut unpacked = Vec::new();
         let body = if headers.get("content-encoding").is_some_and(|encoding| encoding == "gzip") {
             GzDecoder::new(body).read_to_end(&mut unpacked).expect("gzip");
@@ -107,6 +123,9 @@ impl TraceService for Collector {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
+        if self.fails() {
+            return Err(Status::unavailable("starting"));
+        }
         self.received.lock().expect("what was received").push(request.into_inner());
         Ok(Response::new(ExportTraceServiceResponse::default()))
     }

@@ -216,6 +216,7 @@ async fn a_protocol_that_is_not_there_is_rejected_at_the_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
 async fn a_collector_that_is_not_there_holds_nothing_up() {
     let address = own_address().parse().expect("an address");
     let dir = tempfile::tempdir().expect("a directory");
@@ -225,4 +226,16 @@ async fn a_collector_that_is_not_there_holds_nothing_up() {
     let stopped = tokio::task::spawn_blocking(move || serving.stop(Signal::TERM)).await;
     assert_eq!(stopped.expect("it stops").0, Some(0));
     assert!(started.elapsed() < Duration::from_secs(20), "{:?}", started.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/run runs it"]
+async fn spans_outlast_a_short_outage_of_the_collector() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for protocol in ["grpc", "http/protobuf"] {
+        let (collector, address) = Collector::start_failing(4).await;
+        let endpoint = format!("http://{address}");
+        let serving = serve_with(&dir, &[("ENDPOINT", &endpoint), ("PROTOCOL", protocol)]);
+        append_and_stop(serving, &collector).await;
+    }
 }
