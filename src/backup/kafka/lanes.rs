@@ -27,12 +27,15 @@ pub(crate) struct Lanes {
 impl Lanes {
     /// A client connects only when it is first used.
     pub(crate) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Lanes, BackupError> {
-        let client = || {
+        let client = |contact_for| {
+            let mut config = config.clone();
+            config.contact_for = contact_for;
             let stop = stop.clone();
-            KafkaClient::new(config.clone(), move || stop.is_requested())
+            KafkaClient::new(config, move || stop.is_requested())
         };
-        let others = (1..N_LANES).map(|_| client()).collect::<Result<_, _>>()?;
-        Ok(Lanes { first: client()?, others })
+        // When the other lanes connect, the first has shown that the address is right.
+        let others = (1..N_LANES).map(|_| client(config.retry_for)).collect::<Result<_, _>>()?;
+        Ok(Lanes { first: client(config.contact_for)?, others })
     }
 
     /// The client for calls outside of [`Lanes::run`].

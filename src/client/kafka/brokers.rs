@@ -47,10 +47,14 @@ impl Brokers {
         Retries::new(self.config.retry_for)
     }
 
-    /// Makes the first contact, without retries, so that a mistake in the address or the login is reported at once.
+    /// Makes the first contact, unless that was done.
     pub(super) async fn contact(&self) -> Result<(), KafkaError> {
         let is_first = self.known.lock().is_empty();
-        if is_first { self.layout(Some(&[])).await.map(drop) } else { Ok(()) }
+        if is_first {
+            let retries = Retries::new(self.config.contact_for);
+            retries.run(|| self.layout(Some(&[])), |_| Vec::new()).await?;
+        }
+        Ok(())
     }
 
     /// Sends a request to one broker.

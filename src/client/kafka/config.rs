@@ -27,8 +27,10 @@ const OTHER_LOGIN: &str = "use a listener with SCRAM, PLAIN or client certificat
 pub(crate) struct KafkaConfig {
     /// What the user should know about the properties file, such as the keys that have no effect.
     pub(crate) notes: Vec<String>,
-    /// How long a call is retried without progress. The first contact with the cluster isn't retried.
+    /// How long a call is retried without progress.
     pub(crate) retry_for: Duration,
+    /// How long the first contact is retried. That is shorter, since its failure is often a mistake in the address.
+    pub(crate) contact_for: Duration,
     pub(super) bootstrap: Vec<Address>,
     pub(super) client_id: String,
     pub(super) tls: Option<Arc<rustls::ClientConfig>>,
@@ -59,6 +61,7 @@ impl KafkaConfig {
         let mut config = KafkaConfig {
             notes: Vec::new(),
             retry_for: Duration::from_secs(60),
+            contact_for: Duration::from_secs(10),
             bootstrap: addresses(bootstrap.unwrap_or_default())?,
             client_id: "proglog-backup".to_owned(),
             tls: None,

@@ -5,6 +5,7 @@
 //! - `groups`: committed offsets, the summary, and `--final`
 //! - `rules`: other histories, gaps, `--prune`, `--exclude`, and topics that fail
 //! - `empty_fetches`: a response without records is no gap
+//! - `outages`: a source that is down when the command starts
 //! - `logins`: TLS, certificates, passwords, and an ACL
 //! - `recorded`: transactions, from the responses of a real Kafka
 //!
@@ -13,6 +14,7 @@
 mod empty_fetches;
 mod groups;
 mod logins;
+mod outages;
 mod proxy;
 mod recorded;
 mod records;

@@ -39,6 +39,9 @@ const RETRY_AFTER_SIGNAL: Duration = Duration::from_secs(2);
 #[derive(Args, Clone, Debug)]
 pub(super) struct KafkaArgs {
     /// Copy from the Apache Kafka cluster with these brokers: a:9092,b:9092
+    ///
+    /// An outage is retried for as long as --retry-for says: by default 10s at the start, and later 60s. With --follow,
+    /// a later outage never ends the command.
     #[arg(long, value_name = "HOST:PORT")]
     kafka: Option<String>,
 
@@ -101,6 +104,7 @@ impl KafkaArgs {
         let mut config = config.map_err(|error| Failure::from(&BackupError::from(error)))?;
         let default = if follows { RETRY_WHILE_FOLLOWING } else { config.retry_for };
         config.retry_for = retry_for.unwrap_or(default);
+        config.contact_for = retry_for.unwrap_or(config.contact_for);
         Ok(Some(KafkaRun { config, follows, is_final: self.is_final }))
     }
 }
@@ -168,6 +172,7 @@ impl KafkaRun {
         // The signal has ended all calls of the lanes' clients.
         let mut config = self.config.clone();
         config.retry_for = RETRY_AFTER_SIGNAL;
+        config.contact_for = RETRY_AFTER_SIGNAL;
         pass.compare(&KafkaClient::new(config, || false)?)
     }
 }

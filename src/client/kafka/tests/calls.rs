@@ -157,7 +157,7 @@ fn a_request_that_the_broker_lacks_is_an_error_and_no_empty_list() {
 }
 
 #[test]
-fn the_first_contact_with_a_wrong_port_fails_at_once_and_says_why() {
+fn the_first_contact_with_a_wrong_port_says_why() {
     for (response, expected) in [
         (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "doesn't respond in Kafka's protocol"),
         (b"\x15\x03\x03\x00\x02\x02\x50", "expects TLS"),
@@ -171,7 +171,8 @@ fn the_first_contact_with_a_wrong_port_fails_at_once_and_says_why() {
             assert!(stream.read(&mut [0; 1024]).expect("a request") > 0);
             stream.write_all(response).expect("a response");
         });
-        let config = KafkaConfig::load(Some(&address), None).expect("a configuration");
+        let mut config = KafkaConfig::load(Some(&address), None).expect("a configuration");
+        config.contact_for = Duration::ZERO;
         let client = KafkaClient::new(config, || false).expect("a client");
         let error = client.metadata().expect_err("it isn't Kafka");
         assert!(error.message.contains(&address) && error.message.ends_with(expected), "{error}");
