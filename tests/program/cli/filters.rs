@@ -353,3 +353,36 @@ fn an_inverted_pattern_leaves_its_matches_out() {
         assert!(get("invert_match=true", 400).to_string().contains("needs the parameter `grep`"));
     }
 }
+
+#[test]
+fn a_character_also_matches_its_escape_in_json() {
+    let place = Place::new();
+    let values = [
+        r#"{"name":"M\u00fcller"}"#,
+        r#"{"name":"M\u00DCLLER \ud83d\ude00"}"#,
+        r#"{"url":"https:\/\/x?a\u003d1\u0026b\u002B"}"#,
+        r#"{"path":"M\\u00fcller"} \ud83d \u00f \"#,
+    ];
+    place.run_with("append", (values.join("\n") + "\n").as_bytes()).success();
+    let serving = place.serve();
+    for (pattern, expected) in [
+        ("Müller", &[0][..]),
+        ("(?i)müller", &[0, 1]),
+        ("😀\"}$", &[1]),
+        (r"//x\?a=1&b\+", &[2]),
+        // The stored bytes are still found, and other patterns see only those.
+        (r"M\\u00fc", &[0]),
+        (r"[^\x00-\x7f]+", &[]),
+    ] {
+        let others = Vec::from_iter((0..values.len()).filter(|it| !expected.contains(it)));
+        let server = format!(" --server {}", serving.grpc);
+        for (flags, offsets) in
+            [("", expected), (&*server, expected), (" --invert-match", &others[..])]
+        {
+            let found = place.run(&format!("read --format json --grep {pattern}{flags}")).success();
+            assert_eq!(offsets_in(found.lines()), offsets, "{pattern}{flags}");
+        }
+    }
+    let found = get(&serving, "offset=0:1&grep=M%C3%BCller", "Accept: application/json");
+    assert!(found.contains(r#""offset":0"#), "{found}");
+}

@@ -31,6 +31,8 @@ pub(super) struct FilterArgs {
     header: Vec<Header>,
 
     /// Only records whose value matches this regular expression, in the syntax of ripgrep
+    ///
+    /// A character that some JSON writers escape, such as ü or &, also matches its escape.
     #[arg(short, long, value_name = "REGEX", allow_hyphen_values = true)]
     #[arg(help_heading = "Filters")]
     grep: Option<String>,
