@@ -170,3 +170,18 @@ def check_large_offsets_are_exact() -> None:
         page.get_by_role("link", name="Cursors").click()
         page.get_by_role("link", name=str(first + 2)).click()
         expect(values(page).first).to_have_text("3")
+
+
+def check_a_search_finds_escaped_characters_and_can_ignore_case() -> None:
+    with server():
+        append("@default", *({"text": json.dumps({"name": name})} for name in ["MÜLLER"] * 60 + ["Meier", "Müller"]))
+        with visit(f"{CONSOLE}#/logs/@default") as page:
+            expect(offsets(page)).to_have_count(50)
+            search_anew(page, value="Müller")
+            expect(offsets(page)).to_have_text(["61"])
+            page.get_by_label("Ignore case").check()
+            search_anew(page, value="müller")
+            expect(offsets(page)).to_have_count(50)
+            page.get_by_role("link", name="Older").click()
+            expect(offsets(page)).to_have_count(11)
+            expect(page.get_by_label("Ignore case")).to_be_checked()

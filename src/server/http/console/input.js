@@ -29,8 +29,9 @@ function hexIn(text) {
  * The regular expression that finds a text, also one that was copied from a value as it is shown: with other spaces
  * around JSON's punctuation, with an escape for a control character, or as hex.
  * @param {string} typed
+ * @param {string} flags
  */
-function patternOf(typed) {
+function patternOf(typed, flags) {
   const text = typed.trim() || typed;
   const tokens = /\s*([{}[\],:])\s*|(\s+)|\\u([0-9a-f]{4})|[\\.+*?()|^$]/g;
   const literal = text.replace(tokens, (token, punctuation, spaces, code) => {
@@ -40,8 +41,8 @@ function patternOf(typed) {
     return isEscape ? `(?:${token}|\\${token})` : `\\${token}`;
   });
   const digits = hexIn(text);
-  const bytes = digits ? `|(?-u:${digits.replace(/ ?(\w\w)/g, "\\x$1")})` : "";
-  const pattern = literal.replaceAll("\\s*\\s*", "\\s*") + bytes;
+  const bytes = digits ? `|(?-iu:${digits.replace(/ ?(\w\w)/g, "\\x$1")})` : "";
+  const pattern = flags + literal.replaceAll("\\s*\\s*", "\\s*") + bytes;
   if (new Blob([pattern]).size > MAX_PATTERN_BYTES) throw badInput("the text is too long: search for a part of it");
   return pattern;
 }
@@ -76,12 +77,13 @@ export function withZone(typed) {
  * The parameters of a read for those of a view; `undefined` without a condition.
  * @param {import("./links.js").Parameters} parameters
  */
-export function filterOf({ text, grep, invert, key, header }) {
+export function filterOf({ text, grep, invert, ignore_case, key, header }) {
   if (!(text || grep || key || header)) return undefined;
   if ([key, header].some((typed) => typed?.length > MAX_CHIP_CHARACTERS))
     throw badInput("the key or header is too long to search for");
+  const flags = ignore_case ? "(?i)" : "";
   return {
-    grep: grep || (text && patternOf(text)),
+    grep: grep ? flags + grep : text && patternOf(text, flags),
     invert_match: Boolean(invert && (text || grep)),
     key: key && rawOf(bytesOf(key)),
     header: header && headerFilter(header),

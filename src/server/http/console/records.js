@@ -95,8 +95,8 @@ export class RecordsView {
 
   /** @param {Query} place */
   #href(place) {
-    const { text, grep, invert, key, header, partition, offset } = this.#parameters;
-    return this.#source.link({ text, grep, invert, key, header, partition, offset, ...place });
+    const { text, grep, invert, ignore_case, key, header, partition, offset } = this.#parameters;
+    return this.#source.link({ text, grep, invert, ignore_case, key, header, partition, offset, ...place });
   }
 
   /**

@@ -8,7 +8,8 @@ import { go } from "./links.js";
  * @param {import("./records.js").Source} source
  * @param {import("./links.js").Parameters} parameters
  */
-export function searchForm({ partitions, link }, { text, grep, invert, key, header, partition, offset, live }) {
+export function searchForm({ partitions, link }, parameters) {
+  const { text, grep, invert, ignore_case, key, header, partition, offset, live } = parameters;
   const apply = (/** @type {import("./api.js").Query} */ more) => {
     const { value, regex, offset, ...others } = valuesOf(form);
     go(link({ [regex ? "grep" : "text"]: value, ...others, offset: withZone(offset), ...more }));
@@ -26,8 +27,13 @@ export function searchForm({ partitions, link }, { text, grep, invert, key, head
       "div",
       { class: "with-option" },
       field("Value contains", { id: "search", name: "value", value: grep || text }),
-      checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
-      checkbox("Invert", { name: "invert", value: "true", checked: Boolean(invert) }),
+      element(
+        "div",
+        { class: "options" },
+        checkbox("Ignore case", { name: "ignore_case", value: "true", checked: Boolean(ignore_case) }),
+        checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
+        checkbox("Invert", { name: "invert", value: "true", checked: Boolean(invert) }),
+      ),
     ),
     field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
     field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
