@@ -185,3 +185,22 @@ def check_a_search_finds_escaped_characters_and_can_ignore_case() -> None:
             page.get_by_role("link", name="Older").click()
             expect(offsets(page)).to_have_count(11)
             expect(page.get_by_label("Ignore case")).to_be_checked()
+
+
+def check_the_value_comes_first_and_long_headers_are_folded() -> None:
+    trace = "java.lang.IllegalStateException: no stock" + "\n\tat shop.Orders.place(Orders.java:42)" * 25
+    headers = [{"name": "trace", "text": trace}, {"name": "offset", **binary((-2).to_bytes(8, signed=True))}]
+    headers += [{"name": "topic", "text": "orders-7"}]
+    with server():
+        append("@default", {"key": binary((2**60 + 1).to_bytes(8)), "headers": headers, "text": "tea"})
+        for name, options in ("headers", {}), ("headers-phone", PHONE):
+            with visit(f"{CONSOLE}#/logs/@default", **options) as page:
+                expect(page.locator(".key")).to_have_text(f"hex:1000000000000001 = {2**60 + 1}")
+                details = opened(page, 0)
+                expect(details.locator("dt")).to_have_text(["Time", "Value", "Key", "Headers"])
+                expect(details.locator(".long")).to_have_text([f" = {2**60 + 1}", " = -2"])
+                assert details.locator("details").bounding_box()["height"] < 40
+                look(page, name)
+                details.locator("summary").click()
+                assert details.locator("details pre").inner_text() == trace
+                look(page, f"{name}-unfolded")

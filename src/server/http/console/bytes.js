@@ -88,3 +88,14 @@ export const writtenName = (name) =>
  */
 export const nameOf = (typed) =>
   typed.replace(/\\(?:([:=\\])|u([0-9a-f]{4}))/g, (_, plain, code) => plain ?? String.fromCharCode(parseInt(code, 16)));
+
+/**
+ * The number in eight binary bytes, as Java's `LongSerializer` writes it.
+ * @param {Bytes} bytes
+ */
+export function longOf(bytes) {
+  // Eight bytes have at most twelve characters, so nothing long is converted.
+  const isShort = (bytes.text ?? bytes.value ?? "").length <= 12;
+  const raw = isShort && isBinary(bytes) ? rawOf(bytes) : undefined;
+  return raw?.length === 8 ? new DataView(raw.buffer).getBigInt64(0) : undefined;
+}

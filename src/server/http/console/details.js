@@ -2,17 +2,20 @@
 
 import { ApiError, errorView, logPath, request } from "./api.js";
 import { deleteKey, sendAgain, writableTopics } from "./append.js";
-import { keyBytes, writtenName } from "./bytes.js";
+import { isBinary, keyBytes, written, writtenName } from "./bytes.js";
 import { DECODE, hiddenKey, schemaText, shownRecord, typeText } from "./decoded.js";
 import { button, element, muted, row } from "./dom.js";
 import { count, time, visible } from "./format.js";
-import { chip } from "./parts.js";
-import { copyJsonButton, valueButtons, valueView } from "./value.js";
+import { chip, chipWithNumber } from "./parts.js";
+import { copyJsonButton, valueButtons, valueLine, valueView } from "./value.js";
 
 /** @typedef {import("./api.js").LogRecord} LogRecord */
 /** @typedef {{log: import("./api.js").Partition, offset: bigint, tag: string}} Address */
 
 const MAX_HEADERS = 50;
+
+/** A longer header is folded. */
+const MAX_UNFOLDED_CHARACTERS = 120;
 
 /** Kafka's value for a record without a producer's timestamp. */
 const NO_TIMESTAMP = -1;
@@ -49,29 +52,41 @@ function bytesButton(record) {
   return control;
 }
 
+/**
+ * A long header takes one line until it is opened. Its text then has its line breaks, as a stack trace needs them.
+ * @param {import("./api.js").Bytes & {name: string}} header
+ */
+function headerView(header) {
+  const name = `${writtenName(header.name)}=`;
+  if (name.length + written(header).length <= MAX_UNFOLDED_CHARACTERS) return chipWithNumber(header, name);
+  const summary = element("summary", {}, muted(name.slice(0, MAX_UNFOLDED_CHARACTERS)), valueLine(header));
+  const isText = header.text && !isBinary(header) && name.length <= MAX_UNFOLDED_CHARACTERS;
+  return element("details", { class: "folded" }, summary, ...(isText ? valueView(header) : [chip(header, name)]));
+}
+
 /** @param {LogRecord} record */
 function fieldsOf(record) {
   const { timestamp, created_ms = NO_TIMESTAMP, key, headers = [], decoded = {} } = shownRecord(record);
   const storedKey = hiddenKey(record);
   const keySchema = schemaText(decoded.key_schema, decoded.key_error);
   const valueSchema = schemaText(decoded.value_schema, decoded.value_error);
-  const chips = headers.slice(0, MAX_HEADERS).map((header) => chip(header, `${writtenName(header.name)}=`));
+  const chips = headers.slice(0, MAX_HEADERS).map(headerView);
   const more = headers.length > MAX_HEADERS && muted(`and ${count(headers.length - MAX_HEADERS)} more`);
   /** @type {[title: string, content: import("./dom.js").Child[], style?: string][]} */
   const fields = [
     ["Time", [timestamp && time(timestamp)], "stored"],
     ["Producer's timestamp", [created_ms !== NO_TIMESTAMP && time(created_ms)], "created"],
-    ["Key", [key !== undefined && chip(keyBytes(key))]],
-    ["Key's type", [visible(typeText(decoded.key_type, decoded.key_branches))], "schema"],
-    ["Not decoded in the key", [visible(decoded.key_warning ?? "")], "schema"],
-    ["Key's schema", [keySchema && visible(keySchema)], "schema"],
-    ["Key's bytes", [storedKey && chip(storedKey)]],
-    ["Headers", [chips.length > 0 && row(...chips, more)]],
     ["Value", valueView(shownRecord(record))],
     ["Value's type", [visible(typeText(decoded.value_type, decoded.value_branches))], "schema"],
-    ["Not decoded in the value", [visible(decoded.value_warning ?? "")], "schema"],
+    ["Warning about the value", [visible(decoded.value_warning ?? "")], "schema"],
     ["Value's schema", [valueSchema && visible(valueSchema)], "schema"],
     ["Value's bytes", [decoded.value !== undefined && bytesButton(record)]],
+    ["Key", [key !== undefined && chipWithNumber(keyBytes(key))]],
+    ["Key's type", [visible(typeText(decoded.key_type, decoded.key_branches))], "schema"],
+    ["Warning about the key", [visible(decoded.key_warning ?? "")], "schema"],
+    ["Key's schema", [keySchema && visible(keySchema)], "schema"],
+    ["Key's bytes", [storedKey && chipWithNumber(storedKey)]],
+    ["Headers", [chips.length > 0 && row(...chips, more)]],
   ];
   const present = fields.filter(([, [first]]) => first);
   return element(

@@ -1,7 +1,7 @@
 // Parts that several views share: titles, tabs, polled content, keys and headers, and the outcome of a change.
 
 import { errorView, poll } from "./api.js";
-import { HEX_PREFIX, isBinary, written } from "./bytes.js";
+import { HEX_PREFIX, isBinary, longOf, written } from "./bytes.js";
 import { element, muted, show } from "./dom.js";
 import { MAX_CHIP_CHARACTERS } from "./input.js";
 
@@ -64,6 +64,17 @@ export function chip(bytes, name = "") {
   const nMuted = name.length + (isBinary(bytes) ? HEX_PREFIX.length : 0);
   const style = bytes.value === null ? "chip null" : "chip";
   return element("code", { class: style }, muted(shown.slice(0, nMuted)), shown.slice(nMuted));
+}
+
+/**
+ * A chip, and the number that it may stand for. That number isn't part of the chip, which is copied into searches.
+ * @param {import("./api.js").Bytes} bytes
+ * @param {string} [name]
+ */
+export function chipWithNumber(bytes, name) {
+  const number = longOf(bytes);
+  if (number === undefined) return chip(bytes, name);
+  return element("span", {}, chip(bytes, name), element("span", { class: "long muted" }, ` = ${number}`));
 }
 
 /** @type {HTMLElement[]} */

@@ -8,7 +8,7 @@ import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
 import { counted, time, visible } from "./format.js";
 import { logLink, titleOf } from "./links.js";
-import { chip } from "./parts.js";
+import { chipWithNumber } from "./parts.js";
 import { valueLine } from "./value.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
@@ -52,6 +52,8 @@ export function recordItem(log, record) {
   const shown = shownRecord(record);
   const { offset, tag, timestamp, key } = shown;
   const types = visible(shortTypes(record));
+  const warning = record.decoded?.value_warning ?? record.decoded?.key_warning;
+  const mark = warning && element("span", { class: "bad", title: visible(warning) }, "(warning) ");
   const opener = element("button", { class: "opener", "aria-label": `Record ${offset}`, "aria-expanded": "false" });
   const item = element(
     "li",
@@ -60,8 +62,8 @@ export function recordItem(log, record) {
     element("span", { class: "partition" }, `${log.partition ?? 0}`),
     element("a", { href: logLink(log.name, { offset }) }, `${offset}`),
     element("time", { datetime: timestamp }, timestamp && time(timestamp)),
-    element("span", { class: "key" }, key !== undefined && chip(keyBytes(key))),
-    element("span", { class: "value" }, types !== "" && muted(`${types} `), valueLine(shown)),
+    element("span", { class: "key" }, key !== undefined && chipWithNumber(keyBytes(key))),
+    element("span", { class: "value" }, mark, types !== "" && muted(`${types} `), valueLine(shown)),
   );
   item.addEventListener("click", toggler(item, opener, { log, offset, tag }));
   return item;

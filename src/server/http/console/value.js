@@ -22,13 +22,13 @@ const COPIED_MS = 1500;
 /** @param {Bytes} bytes */
 const blocksOf = (bytes) => (isBinary(bytes) ? hexBlocks(rawOf(bytes)) : textBlocks(bytes.text ?? ""));
 
-/** @param {import("./api.js").LogRecord} record */
+/** @param {Bytes & {key?: unknown}} record or header */
 const absence = ({ key, value }) =>
   element("i", { class: "muted" }, value !== null ? "empty" : key === undefined ? "null" : "null (delete marker)");
 
 /**
  * The start of the value, in one line.
- * @param {import("./api.js").LogRecord} record
+ * @param {Bytes & {key?: unknown}} record or header
  */
 export function valueLine(record) {
   const { text, value } = record;
@@ -41,7 +41,7 @@ export function valueLine(record) {
 
 /**
  * JSON is indented, and binary data is a hex dump.
- * @param {import("./api.js").LogRecord} record
+ * @param {Bytes & {key?: unknown}} record or header
  */
 export function valueView(record) {
   if (!record.text && !record.value) return [absence(record)];
