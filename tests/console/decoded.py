@@ -98,3 +98,34 @@ def check_events_show_their_types_and_a_search_counts_what_it_could_not_decode()
             expect(values(page)).to_have_count(0)
             expect(page.get_by_role("alert")).to_contain_text("2 records couldn't be decoded")
             expect(page.get_by_text("No record matches")).to_have_count(0)
+
+
+def check_text_is_stored_among_records_with_a_schema_only_after_a_warning() -> None:
+    with server():
+        fill()
+        for topic in "foreign", "empty", "sums":
+            create_topic(topic, 2)
+        register("empty-value", 1, ORDER)
+        produce("foreign", 1, [binary(b"\0\0\0\0\x09?")])
+        produce("sums", 0, [binary((58_890_344).to_bytes(8))])
+        with visit(f"{CONSOLE}#/topics/orders") as page:
+            for place, topic in ("topics", "orders"), ("logs", "foreign"), ("topics", "empty"), ("topics", "sums"):
+                page.goto(f"{CONSOLE}#/{place}/{topic}")
+                expect(page.get_by_role("heading")).to_contain_text(topic)
+                before = exported(topic)
+                press(page, "Append")
+                page.get_by_label("Value", exact=True).fill('{"id":1}')
+                press(page, "Append")
+                if topic != "sums":
+                    expect(page.get_by_role("alert")).to_contain_text("Nothing was stored")
+                    expect(page.get_by_role("dialog")).to_contain_text("consumers may stop")
+                    assert exported(topic) == before
+                    look(page, f"append-{topic}")
+                    page.get_by_label("Store it anyway").check()
+                    press(page, "Append")
+                expect(values(page).first).to_have_text('{"id":1}')
+            opened(page, 0)
+            press(page, "Send again")
+            page.locator("dialog [name=topic]").select_option("orders")
+            press(page, "Send")
+            expect(page.get_by_role("alert")).to_contain_text("Nothing was stored")

@@ -50,6 +50,7 @@ pub(super) fn resources() -> Vec<Resource> {
         "record.js",
         "records.js",
         "scan.js",
+        "schemas.js",
         "search.js",
         "tail.js",
         "topic.js",

@@ -3,10 +3,11 @@
 import { ApiError, DEFAULT_LOG, eachTopic, errorView, logPath, request, sentence, topicPath } from "./api.js";
 import { bytesOf, keyBytes } from "./bytes.js";
 import { ask } from "./dialogs.js";
-import { choice, element, field, problem, success } from "./dom.js";
+import { choice, element, field, problem, success, valuesOf } from "./dom.js";
 import { headerOf } from "./input.js";
 import { logLink, placeOf, titleOf, topicLink } from "./links.js";
 import { announce, chip, link } from "./parts.js";
+import { hasSchema, SchemaWarning } from "./schemas.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 /** @typedef {import("./api.js").Query} Query */
@@ -106,22 +107,34 @@ function recordOf({ text, key, headers }) {
 /** @param {{name: string, log_id?: string, settings?: import("./api.js").Settings}} log */
 export function appendToLog(log) {
   const sender = new Sender();
-  ask(`Append to ${log.name}`, recordFields(log.settings), ["Append", "primary"], async (values) => {
-    announce(await sender.toLog(log, recordOf(values)));
-    return logLink(log.name);
-  });
+  const warning = new SchemaWarning();
+  warning.check(placeOf(log.name).topic);
+  ask(
+    `Append to ${log.name}`,
+    [...recordFields(log.settings), warning.element],
+    ["Append", "primary"],
+    async (values) => {
+      await warning.requireConsent();
+      announce(await sender.toLog(log, recordOf(values)));
+      return logLink(log.name);
+    },
+  );
 }
 
 /** @param {import("./api.js").Topic} topic */
 export function appendToTopic({ name, partitions, settings }) {
   const sender = new Sender();
+  const warning = new SchemaWarning();
+  warning.check(name);
   const numbers = Array.from({ length: partitions }, (_, number) => [`${number}`, `${number}`]);
   const options = [["", "by the key (without one, any partition)"], ...numbers];
   const content = [
     ...recordFields(settings),
     ...(partitions > 1 ? [choice("Partition", { name: "partition" }, options), sender.partitioner] : []),
+    warning.element,
   ];
   ask(`Append to ${name}`, content, ["Append", "primary"], async (values) => {
+    await warning.requireConsent();
     announce(await sender.toTopic(name, { partition: values.partition }, recordOf(values)));
     return topicLink(name);
   });
@@ -138,7 +151,8 @@ export async function* writableTopics() {
  * @param {import("./api.js").LogRecord} record
  * @param {HTMLElement} outcome
  */
-export async function sendAgain(log, { key, headers, text, value, type }, outcome) {
+export async function sendAgain(log, record, outcome) {
+  const { key, headers, text, value, type } = record;
   const options = [];
   try {
     for await (const name of writableTopics()) options.push([name, name]);
@@ -146,17 +160,24 @@ export async function sendAgain(log, { key, headers, text, value, type }, outcom
     return outcome.replaceChildren(errorView(error));
   }
   const sender = new Sender();
-  const attributes = { name: "topic", required: true, change: () => sender.offer(undefined) };
+  const warning = new SchemaWarning();
+  const check = (/** @type {string} */ topic) => value === null || hasSchema(record) || warning.check(topic);
+  const change = () => (sender.offer(undefined), check(valuesOf(form).topic));
+  const attributes = { name: "topic", required: true, change };
   const note = "The copy has the same key, headers and value, and the present time. Its key chooses the partition.";
   const content = [
     choice("Topic", attributes, [["", "Choose one"], ...options], placeOf(log.name).topic),
     sender.partitioner,
     element("p", { class: "muted" }, note),
+    warning.element,
   ];
-  ask("Send the record again", content, ["Send", "primary"], async ({ topic }) => {
+  /** @type {HTMLFormElement} */
+  const form = ask("Send the record again", content, ["Send", "primary"], async ({ topic }) => {
+    await warning.requireConsent();
     const copy = { key, headers, text, value, type };
     outcome.replaceChildren(...(await sender.toTopic(topic, { partition: "key", timestamp: "now" }, copy)));
   });
+  check(valuesOf(form).topic);
 }
 
 /**
