@@ -22,7 +22,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("cluster.md", 3100),
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
-    ("console.md", 500),
+    // Raised from 500 for the warning about text among records with a schema.
+    ("console.md", 560),
     ("embedding.md", 900),
     ("grpc.md", 900),
     ("http.md", 1600),
@@ -46,7 +47,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 700 for the warnings about timestamps and wrong clocks.
     ("retention.md", 900),
     ("retries.md", 900),
-    ("search.md", 1700),
+    // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
+    ("search.md", 1850),
     ("security.md", 2200),
     ("test-against.md", 800),
     ("topics.md", 2400),
