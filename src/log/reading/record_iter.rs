@@ -8,9 +8,9 @@ use crate::log::types::{LogError, Offset};
 
 /// The records of a log in order, each copied out of the read buffer. It doesn't borrow its log.
 ///
-/// Its items and errors are those of [`Scan::next_record`]. It ends at the end of the visible records, and after an
-/// error. If it is used again, it continues with newer records, or retries the one that has failed. To skip damage, or
-/// to learn which records a repair has discarded, use a [`Scan`].
+/// The items and errors are those of [`Scan::next_record`]. The iterator ends at the end of the visible records, and
+/// after an error. If it is used again, it continues with newer records, or retries the one that has failed. To skip
+/// damage, or to learn which records a repair has discarded, use a [`Scan`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct RecordIter {
