@@ -112,7 +112,7 @@ async fn long_poll(
             return Some((in_order_of_request(&partitions, found), memory));
         }
         // Records aren't kept during the wait, because other fetches may need their memory.
-        let unchanged = Some(found).filter(|_| n_bytes == 0);
+        let unchanged = (n_bytes == 0).then_some(found);
         drop((compressions, memory));
         let mut downloads = FuturesUnordered::from_iter(downloads.into_iter().map(Arrival::wait));
         let waited = tokio::select! {
