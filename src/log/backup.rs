@@ -33,6 +33,7 @@ use crate::log::format::frame::{self, Stamp};
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
+use crate::log::opening::bounds::Bounds;
 use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{Frames, tag_before};
@@ -486,6 +487,7 @@ impl LogCopy {
 /// Removes all records of a closed log from the segment at `base` on, the newest segment first. The segment at `base`
 /// is replaced by an empty one, so that the log ends there.
 fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
+    Bounds::remove(dir)?;
     for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
         dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;
     }

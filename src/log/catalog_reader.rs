@@ -9,6 +9,7 @@ use crate::log::catalog::{
     SharedCatalog,
 };
 use crate::log::checking::verify::{Report, verify_in};
+use crate::log::opening::bounds::Bounds;
 use crate::log::raft::RaftDir;
 use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
@@ -88,6 +89,12 @@ impl CatalogReader {
     /// [`CatalogError::LogMissing`], in a node's directory `NodeDamaged`; or an I/O error.
     pub fn locate(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         Ok(existing_dir(&self.file.folder, log)?.path)
+    }
+
+    /// Like [`CatalogReader::locate`], also for a log that has lost all of its segments, if its end is still known.
+    pub(crate) fn locate_for_repair(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
+        let dir = self.file.folder.log_dir(&log.name, log.id);
+        if matches!(Bounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
     }
 
     /// Opens a log for reading.

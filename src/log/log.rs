@@ -2,6 +2,7 @@
 
 mod committed_log;
 mod deletion;
+mod kept_bounds;
 mod open;
 mod outcomes;
 mod packs;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
+use self::kept_bounds::KeptBounds;
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::EvictionWatch;
@@ -65,6 +67,7 @@ pub struct Log {
     packing: Mutex<()>,
     /// Held while the file `outcomes` is saved. Locked before the writer.
     saving: Mutex<()>,
+    bounds: Mutex<KeptBounds>,
     recovery: Recovery,
     tailing_readers: Arc<TailingReaders>,
     background_sync: Mutex<Option<BackgroundSync>>,
@@ -334,6 +337,7 @@ impl Log {
         if offset > self.view.next() {
             return Err(self.view.out_of_range(offset));
         }
+        self.forget_lost_start(offset)?;
         // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
         let limit = self.view.stable().max(self.committed.lowest());
         self.remove_below(offset.min(limit), &mut lock)?;
@@ -385,6 +389,7 @@ impl Log {
             // A server has acknowledged the batch, and its frame can't be cut.
             return Err(LogError::Committed { offset, committed: batch.end() });
         }
+        self.withdraw_bounds()?;
         self.dir.remove_producers()?;
         writer.truncate_after(offset, committing)
     }
@@ -413,7 +418,7 @@ impl Log {
         drop(background_sync);
         let result = self.group_commit.writer().close();
         self.tailing_readers.close();
-        result
+        result.inspect(|()| self.save_bounds())
     }
 }
 

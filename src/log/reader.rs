@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 use crate::locks::Mutex;
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
+use crate::log::opening::bounds::Bounds;
 use crate::log::opening::segment_state::CleanSegment;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::pack_status::PackStatus;
@@ -133,6 +134,12 @@ impl LogReader {
     #[must_use]
     pub fn recovery(&self) -> Recovery {
         self.last.lock().recovery.clone()
+    }
+
+    /// Whether the log begins later than it did when it was last closed.
+    pub(crate) fn has_lost_start(&self) -> Result<bool, LogError> {
+        let oldest = self.view.lowest_in_segments();
+        Ok(Bounds::load(&self.dir)?.is_some_and(|bounds| bounds.missing_before(oldest).is_some()))
     }
 
     /// Reads one record.

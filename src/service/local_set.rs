@@ -19,7 +19,7 @@ pub use self::config::LocalLogSetConfig;
 use self::direct::Direct;
 use self::directory::Directory;
 use self::slots::Slots;
-use super::local::slot::Slot;
+use super::local::slot::{Slot, SlotOwner};
 use super::local::storage::Storage;
 use super::logs::service::warn_of_hole;
 use super::meter::Meter;
@@ -119,9 +119,13 @@ impl LocalLogSet {
         let _ = self.direct.slots.directory.bucket.set(served);
     }
 
-    /// Says where to record the damage that reads find.
+    /// Says where to record the damage that reads find, and the segments that logs have lost.
     pub(crate) fn set_scrub(&self, scrub: Arc<ScrubState>) {
-        let _ = self.direct.slots.directory.scrub.set(scrub);
+        let Slots { directory, default, .. } = &*self.direct.slots;
+        let _ = directory.scrub.set(scrub);
+        for slot in directory.open_logs().all().iter().chain([default]) {
+            slot.if_open(|log| slot.note_lost_segments(log));
+        }
     }
 
     /// Lets a server serve these logs.

@@ -262,6 +262,9 @@ impl StepDocument {
             RepairStep::AcceptIncompleteCopy => {
                 ("accept_incomplete_copy", Offset(0), None, None, None)
             }
+            RepairStep::AcceptLostStart { offsets } => {
+                ("accept_lost_start", offsets.start, Some(offsets.start.0), last(offsets.end), None)
+            }
             RepairStep::AcceptUnknownOutcomes => {
                 ("accept_unknown_outcomes", Offset(0), None, None, None)
             }

@@ -145,7 +145,8 @@ fn hint(error: &LogError) -> Option<String> {
              `proglog -d DIR restore URL --take-over --yes`"
         }
         LogError::Catalog(CatalogError::LogMissing { .. }) => {
-            "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`"
+            "restore that directory from a backup, or give the log up with `proglog logs delete NAME --yes`. If only its \
+             segments are gone, `proglog repair --log NAME` may let it continue at its old end"
         }
         LogError::Catalog(CatalogError::TooManyLogs { .. }) => "delete a log, or raise --max-logs",
         LogError::Catalog(CatalogError::TooManyPartitions { .. }) => {

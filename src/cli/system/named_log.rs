@@ -19,6 +19,15 @@ pub(crate) fn locate(context: &mut Context) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Like [`locate`], also for a log that has lost all of its segments.
+pub(crate) fn locate_for_repair(context: &mut Context) -> anyhow::Result<()> {
+    if !context.log.is_default() {
+        let (catalog, entry) = find(&context.root, &context.log)?;
+        context.dir = catalog.locate_for_repair(&entry)?;
+    }
+    Ok(())
+}
+
 /// A context for each partition of a topic, in their order.
 pub(crate) fn partitions(context: &Context, topic: &LogName) -> anyhow::Result<Vec<Context>> {
     let reader = CatalogReader::open(&context.root)?;

@@ -192,6 +192,12 @@ impl OutcomeWatch {
         Ok(self.entry()?.map(|entry| entry.numbers))
     }
 
+    /// The offset below which the catalog or the file says that records are deleted.
+    pub(in crate::log) fn deleted_to(&mut self) -> Result<Offset, LogError> {
+        let sources = self.look()?;
+        Ok(sources.deleted_to.max(sources.saved_deleted_to()))
+    }
+
     /// Reads the catalog, and then the file.
     pub(in crate::log) fn look(&mut self) -> Result<OutcomeSources, LogError> {
         let entry = self.entry()?;

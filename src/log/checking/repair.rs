@@ -12,7 +12,9 @@ use super::all_segments::check_all;
 use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
-use super::{repair_outcomes, rewrite};
+use super::{lost_start, repair_outcomes, rewrite};
+use crate::log::catalog::OutcomeWatch;
+use crate::log::opening::bounds::Bounds;
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
@@ -52,6 +54,8 @@ pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
         return Err(LogError::InUse { dir: dir.path });
     }
     let mut steps = check(&dir)?.steps;
+    let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, None))?;
+    steps.extend(lost.map(|offsets| RepairStep::AcceptLostStart { offsets }));
     steps.extend(dir.list()?.is_incomplete.then_some(RepairStep::AcceptIncompleteCopy));
     Ok(Plan { steps })
 }
@@ -99,6 +103,15 @@ fn carry_out(
     // Again, since a node may have been created while this waited for the lock.
     RaftDir::reject_member(&dir)?;
     let mut repaired = repair_segments(&dir, &mut lock, consent, quarantine)?;
+    if let Some(offsets) = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, None))? {
+        match consent {
+            Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
+            Consent::AcceptLoss => {
+                lost_start::accept(&dir, &offsets)?;
+                repaired.done.push(RepairStep::AcceptLostStart { offsets });
+            }
+        }
+    }
     if dir.list()?.is_incomplete {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptIncompleteCopy),
@@ -172,6 +185,7 @@ fn check(dir: &LogDir) -> Result<Checked, LogError> {
     let highest = highest.max_by_key(|record| record.number);
     let examined = checks.into_iter().map(|check| check.examined).collect();
     let mut planned = recover::make_plan(dir, examined);
+    planned.check_bounds(dir, Bounds::load(dir)?);
     planned.check_end(dir);
     let of_segments = plan(&planned);
     let mut steps = repair_outcomes::plan(dir, highest, &of_segments)?;

@@ -80,6 +80,11 @@ pub enum RepairStep {
         /// The stable offset, at which the oldest of them begins.
         offset: Offset,
     },
+    /// Let the log begin at its oldest segment, although it had older ones when it was last closed.
+    AcceptLostStart {
+        /// Offsets of the missing records.
+        offsets: Range<Offset>,
+    },
 }
 
 impl RepairStep {
@@ -95,6 +100,7 @@ impl RepairStep {
             | RepairStep::Quarantine { .. }
             | RepairStep::AcceptUnknownOutcomes
             | RepairStep::AbortTransactions { .. }
+            | RepairStep::AcceptLostStart { .. }
             | RepairStep::AcceptIncompleteCopy => true,
         }
     }
@@ -117,6 +123,10 @@ impl RepairStep {
             }
             RepairStep::AbortTransactions { offset } => format!(
                 "abort the transactions that are open from offset {offset} on, in all their logs, since they may lose records"
+            ),
+            RepairStep::AcceptLostStart { offsets } => format!(
+                "accept that the oldest records are missing, from offset {} up to, not including, {}",
+                offsets.start, offsets.end
             ),
             RepairStep::RebuildIndex { segment } => {
                 format!("segment {segment}: rebuild the index from the store")

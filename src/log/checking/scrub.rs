@@ -15,7 +15,7 @@ use crate::log::system::dir::LogDir;
 use crate::log::system::fs::direct::DirectFile;
 use crate::log::system::fs::{self, Access, OsFileSystem, attribute};
 use crate::log::transactions::Outcomes;
-use crate::log::types::{CorruptReason, LogError, LogId, LogName, Offset};
+use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset};
 
 /// The file in `logs/` with the scrub's state.
 const STATE_FILE: &str = "scrub.json";
@@ -109,6 +109,9 @@ impl ScrubbedDir {
             LogError::Corrupt(found) if found.reason == CorruptReason::UnknownOutcome => {
                 return None;
             }
+            LogError::Corrupt(Corruption {
+                reason: CorruptReason::Missing { next }, offset, path, ..
+            }) => (path, Some(*offset..*next)),
             LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
             LogError::Io { action: "read", path, .. } if is_disk_fault(error) => (path, None),
             _ => return None,

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, outcomes_check, replacement, replica};
+use super::{entries, losses, lost_start, outcomes_check, replacement, replica};
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
+use crate::log::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::State;
 use crate::log::raft::RaftDir;
 use crate::log::segments::frame_cursor::RecordPosition;
 use crate::log::segments::segment::corruption;
-use crate::log::system::dir::LogDir;
+use crate::log::system::dir::{Listing, LogDir};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::{CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail};
 
@@ -96,7 +97,9 @@ pub(in crate::log) fn verify_in(
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Report, LogError> {
     let mut live_writer = dir.has_writer()?;
-    let strays = dir.list()?.strays;
+    let Listing { strays, has_bounds, .. } = dir.list()?;
+    // The bounds are read first, since a writer that comes and goes meanwhile saves a later end.
+    let bounds = if has_bounds { Bounds::load(&dir)? } else { None };
     let mut checks = check_all(&dir, live_writer, progress)?;
     if dir.has_writer()? != live_writer {
         // A writer has started or ended, and what it changed during the check may look like damage.
@@ -123,6 +126,7 @@ pub(in crate::log) fn verify_in(
     }
     let mut planned = recover::make_plan(&dir, examined);
     if !live_writer && node.is_none() {
+        planned.check_bounds(&dir, bounds);
         planned.check_end(&dir);
     }
     findings.extend(planned_findings(&dir, &planned));
@@ -130,11 +134,13 @@ pub(in crate::log) fn verify_in(
         findings.retain(|finding| !finding.kind.is_damage());
     }
     findings.extend(of_node);
-    if let Some((root, id)) = node {
-        compare_with_checkpoint(&root, (&dir, id), &mut findings)?;
+    let mut watch = OutcomeWatch::new(&dir, catalog);
+    if let Some((root, id)) = &node {
+        compare_with_checkpoint(root, (&dir, *id), &mut findings)?;
+    } else if let Some(lost) = lost_start::find(&dir, &mut watch)? {
+        findings.push(damage(&lost_start_damage(&dir, &lost)));
     }
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
-    let watch = OutcomeWatch::new(&dir, catalog);
     findings.extend(outcomes_check::finding(&dir, watch, highest, lowest_offset)?);
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
     findings.extend(incomplete_copy(&dir, lowest_offset));

@@ -33,6 +33,7 @@ pub(in crate::log) enum FileKind {
     Root = 12,
     Manifest = 13,
     Increment = 14,
+    Bounds = 15,
 }
 
 impl FileKind {
@@ -52,6 +53,7 @@ impl FileKind {
             FileKind::Root => "root",
             FileKind::Manifest => "manifest",
             FileKind::Increment => "increment",
+            FileKind::Bounds => "bounds",
         }
     }
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::kept_bounds::KeptBounds;
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
@@ -104,13 +105,15 @@ impl Log {
         let listing = dir.list()?;
         let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
         let may_lose_lock = lock.is_on_linked_store(&dir);
-        let plan = recover_all(&dir, listing, &config)?;
+        let bounds = KeptBounds::load(&dir, &listing, &config)?;
+        let plan = recover_all(&dir, listing, &bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
         }
         let recovery = plan.recovery.clone();
         let resume = resume(&plan);
         let is_new = plan.kept.is_empty();
+        let lost_end = plan.lost_end;
         let ends_in_part_of_batch = plan.kept.last().is_some_and(|last| last.last.has_more);
         let view = Arc::new(open_view(&dir, &config, plan)?);
         if is_new || may_lose_lock {
@@ -126,6 +129,8 @@ impl Log {
         if let Some(damaged) = damaged(&dir, &recovery) {
             // Recovery has synced nothing. Sealed segments were synced when they were sealed.
             view.set_durable(view.segments().last().map_or(view.lowest(), |newest| newest.base));
+            // A reader has to reach the missing records, to learn of them.
+            view.set_next(lost_end.unwrap_or(view.next()));
             writer.latch(damaged);
             lock.share(&dir)?;
         } else if ends_in_part_of_batch {
@@ -146,6 +151,7 @@ impl Log {
             syncing: Mutex::default(),
             packing: Mutex::default(),
             saving: Mutex::default(),
+            bounds: Mutex::new(bounds),
             view,
             group_commit,
             config,
@@ -162,6 +168,7 @@ impl Log {
 fn recover_all(
     dir: &LogDir,
     listing: Listing,
+    bounds: &KeptBounds,
     config: &LogConfig,
 ) -> Result<RecoveryPlan, LogError> {
     let Listing { segments, has_producers, .. } = listing;
@@ -192,6 +199,7 @@ fn recover_all(
     };
     let examined: Result<Vec<_>, LogError> = (0..).zip(segments).map(examine).collect();
     let mut plan = recover::make_plan(dir, examined?);
+    plan.check_bounds(dir, bounds.found);
     // A node's checkpoint says where its logs end, and a copy may not have got there yet.
     if plan.is_compacted()
         && config.commit == CommitPolicy::OnAppend
@@ -202,6 +210,7 @@ fn recover_all(
     if plan.recovery.damage.is_empty() {
         recover::apply(dir, &mut plan)?;
         sync_names(dir, config, &plan)?;
+        bounds.begin_writing(dir)?;
     }
     Ok(plan)
 }

@@ -171,7 +171,7 @@ enum OpenSegment {
     Storeless(SegmentReport),
 }
 
-fn blank_report(files: SegmentFiles) -> SegmentReport {
+pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
     SegmentReport {
         files,
         store_id: None,

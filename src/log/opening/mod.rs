@@ -3,6 +3,7 @@
 //! `examine` reports on one segment, `recover` decides on all of them together and then makes the
 //! harmless changes.
 
+pub(in crate::log) mod bounds;
 pub(in crate::log) mod damage;
 pub(in crate::log) mod examine;
 mod examine_pack;

@@ -13,6 +13,8 @@ use std::sync::Arc;
 
 use tracing::warn;
 
+use super::bounds::Bounds;
+use super::examine::blank_report;
 use super::segment_state::{Files, SegmentReport, State};
 use crate::log::reading::view::View;
 use crate::log::segments::frame_cursor::{FrameCursor, RecordPosition};
@@ -58,9 +60,27 @@ impl RecoveryPlan {
     /// Reports damage if the log ends below a pack's `compacted_to`: records were removed for successors that are
     /// missing. Only for a plan of all segments, which nobody is writing.
     pub(in crate::log) fn check_end(&mut self, dir: &LogDir) {
-        let Some(last) = self.kept.last() else { return };
-        let end = self.kept.iter().map(SegmentReport::next).max().unwrap_or_default();
         let reached = self.kept.iter().map(SegmentReport::compacted_to).max().unwrap_or_default();
+        self.check_reaches(dir, reached);
+    }
+
+    /// Reports damage if the log ends earlier than it did when it was closed. Only for a plan of all segments.
+    pub(in crate::log) fn check_bounds(&mut self, dir: &LogDir, bounds: Option<Bounds>) {
+        let Some(Bounds { first, end }) = bounds else { return };
+        if self.kept.is_empty() && end > Offset(0) {
+            // A segment without files stands for the lost ones. A repair needs one tombstone to mark the log's end.
+            let base = first.min(Offset(end.0 - 1));
+            let files = SegmentFiles { base, has_store: false, has_index: false, next_base: None };
+            self.kept.push(blank_report(files));
+            self.first_visible.push(base);
+        }
+        self.check_reaches(dir, end);
+    }
+
+    fn check_reaches(&mut self, dir: &LogDir, reached: Offset) {
+        let Some(last) = self.kept.last() else { return };
+        let ends = self.kept.iter().map(SegmentReport::next).chain(self.lost_end);
+        let end = ends.max().unwrap_or_default();
         if end < reached {
             self.recovery.damage.push(missing(dir, last, end..reached));
             self.lost_end = Some(reached);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::{DirectoryState, LastRefresh, LogReader, RecordTail};
+use crate::log::opening::bounds::Bounds;
 use crate::log::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::opening::recover;
 use crate::log::opening::segment_state::{CleanSegment, SegmentReport};
@@ -170,6 +171,8 @@ impl LogReader {
         has_writer: bool,
         clean: &mut Vec<CleanSegment>,
     ) -> Result<Recovery, LogError> {
+        // The bounds are read first, since a writer that comes and goes meanwhile saves a later end.
+        let bounds = if has_writer { None } else { Bounds::load(&self.dir)? };
         let mut examined = self.examine_all(has_writer, clean)?;
         for _ in 1..REFRESH_ATTEMPTS {
             if !examined.is_empty() || self.dir.list()?.segments.is_empty() {
@@ -180,6 +183,9 @@ impl LogReader {
         }
         *clean = examined.iter().filter_map(CleanSegment::of).collect();
         let mut plan = recover::make_plan(&self.dir, examined);
+        if bounds.is_some() && self.must_be_whole()? {
+            plan.check_bounds(&self.dir, bounds);
+        }
         if !has_writer && plan.is_compacted() && self.must_be_whole()? {
             plan.check_end(&self.dir);
         }
@@ -200,8 +206,8 @@ impl LogReader {
         Ok(recovery)
     }
 
-    /// Whether the log has to reach its packs' `compacted_to`. A node's checkpoint says where its logs end, and a copy
-    /// may not have got there yet.
+    /// Whether the log has to reach its saved end and its packs' `compacted_to`. A node's checkpoint says where its
+    /// logs end, and a copy may not have got there yet.
     fn must_be_whole(&self) -> Result<bool, LogError> {
         let root = self.dir.root();
         Ok(!RaftDir::of(&root).is_member()? && !root.is_in_incomplete_copy())

@@ -14,6 +14,7 @@ use crate::log::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::checking::losses;
 use crate::log::log::Log;
 use crate::log::member::{Boundary, Identity, MemberLog};
+use crate::log::opening::bounds::Bounds;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::FileSystem;
@@ -119,6 +120,8 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
         }
     }
     log.close()?;
+    // From now on, the checkpoint has the log's bounds.
+    Bounds::remove(log.dir())?;
     // Sync all files, because the log may have been written by a program that never syncs, such as the Go original.
     log.sync_all_files()?;
     stored_end(log, log.first_stored(), log.next_offset())

@@ -45,6 +45,10 @@ const PRODUCERS_FILE: &str = "producers";
 /// The file with the outcomes of the log's transactions.
 const OUTCOMES_FILE: &str = "outcomes";
 
+/// The file with the bounds of a closed log. Versions before 0.1.6 would remove segments without updating it. They take
+/// this name for an unfinished index, and so delete the file when they open the log for writing.
+const BOUNDS_FILE: &str = "18446744073709551615.index.new";
+
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";
 
@@ -87,6 +91,8 @@ pub(in crate::log) struct Listing {
     pub(in crate::log) has_producers: bool,
     /// Whether there is a file with the outcomes of transactions.
     pub(in crate::log) has_outcomes: bool,
+    /// Whether there is a file with the log's bounds.
+    pub(in crate::log) has_bounds: bool,
 }
 
 impl LogDir {
@@ -168,6 +174,10 @@ impl LogDir {
 
     pub(in crate::log) fn producers_path(&self) -> PathBuf {
         self.path.join(PRODUCERS_FILE)
+    }
+
+    pub(in crate::log) fn bounds_path(&self) -> PathBuf {
+        self.path.join(BOUNDS_FILE)
     }
 
     /// Removes the saved producer table durably, if there is one.
@@ -355,6 +365,7 @@ impl LogDir {
                 _ if !entry.is_dir && entry.name == INCOMPLETE_FILE => listing.is_incomplete = true,
                 _ if !entry.is_dir && entry.name == PRODUCERS_FILE => listing.has_producers = true,
                 _ if !entry.is_dir && entry.name == OUTCOMES_FILE => listing.has_outcomes = true,
+                _ if !entry.is_dir && entry.name == BOUNDS_FILE => listing.has_bounds = true,
                 _ if !entry.is_dir && is_unfinished(&entry.name) => {
                     listing.unfinished.push(entry.name);
                 }

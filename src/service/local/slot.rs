@@ -97,6 +97,8 @@ pub(super) struct LogState {
     limits: StableLimits,
     /// The records below this offset are deleted.
     deleted_to: Offset,
+    /// While the log is closed: the offsets that it has lost before its oldest segment.
+    lost_start: Option<Range<Offset>>,
     /// Why the log itself rejects appends, if it does.
     pub(super) refusal: Option<ServiceError>,
     /// Why no record will follow: the server stops, or the log is deleted.
@@ -139,6 +141,7 @@ impl Slot {
             stable: next,
             limits: StableLimits::default(),
             deleted_to: Offset(0),
+            lost_start: None,
             refusal: None,
             end: None,
             files: Files::Closed(segments.clone()),
@@ -235,7 +238,19 @@ impl Slot {
             now.files = Files::Open(Arc::clone(&log));
             now.follow(self.numbers().as_ref());
         });
+        if self.owner.is_some() {
+            log.keep_bounds();
+        }
+        self.note_lost_segments(&log);
         log
+    }
+
+    /// Records the segments that the open log has lost. Nobody may ever try to read them.
+    pub(in crate::service) fn note_lost_segments(&self, log: &Log) {
+        let Some(owner) = &self.owner else { return };
+        for damage in log.lost_segments() {
+            owner.note_damage(&LogError::Corrupt(damage));
+        }
     }
 
     /// Publishes the state of the open log. Waits for the write or sync in flight.
@@ -297,10 +312,12 @@ impl Slot {
         let Some(log) = files.log() else { return Ok(()) };
         self.producers.save_before_close(log);
         self.save_outcomes_before_close(log);
+        let lost_start = log.lost_start();
         let closed = files.close();
         self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
         self.state.send_modify(|now| {
             now.files = files.clone();
+            now.lost_start = lost_start;
             now.refusal = None;
             now.follow(None);
         });
@@ -386,6 +403,11 @@ impl ServedLog for Arc<Slot> {
 
     fn problem(&self) -> Option<ServiceError> {
         self.info().refusal
+    }
+
+    fn lost_start(&self) -> Option<Range<Offset>> {
+        let now = self.state.borrow();
+        now.files.log().map_or_else(|| now.lost_start.clone(), Log::lost_start)
     }
 
     fn pack_status(&self) -> Result<PackStatus, LogError> {

@@ -92,7 +92,7 @@ impl Slots {
         let slot = Arc::clone(slot);
         drop(named);
         // A sync alone would not do: after a failed one, only recovery writes the records again.
-        if !log.recovery().is_clean() {
+        if !log.recovery().is_clean() || log.has_lost_start()? {
             slot.with_log(|_| Ok(()))?;
         }
         Ok(slot)

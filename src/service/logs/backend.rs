@@ -219,6 +219,11 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     /// Why this log rejects appends while others accept them.
     fn problem(&self) -> Option<ServiceError>;
 
+    /// The offsets that a standalone log has lost before its oldest segment.
+    fn lost_start(&self) -> Option<Range<Offset>> {
+        None
+    }
+
     /// What is packed, and what is left to pack. Reads the files of a closed log.
     fn pack_status(&self) -> Result<PackStatus, LogError>;
 

@@ -1,6 +1,7 @@
 //! The segments that a log has on this server's disk, as the server lists them at one moment.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
 use crate::service::ServiceError;
@@ -28,7 +29,13 @@ impl Listing {
             log => log?,
         };
         let mut segments = log.segments();
-        let start = log.first_local().max(log.first_readable());
+        let mut start = log.first_local().max(log.first_readable());
+        if let Some(lost) = log.lost_start() {
+            // The lost segments are listed as one, whose check finds that its store is missing.
+            let Range { start: base_offset, end: next_offset } = lost;
+            segments.insert(0, SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 });
+            start = base_offset;
+        }
         // Each segment has to reach to the next one. It doesn't if a log was opened with a segment missing.
         for number in 1..segments.len() {
             let next_base = segments[number].base_offset;
@@ -37,6 +44,10 @@ impl Listing {
         }
         segments.retain(|segment| segment.base_offset >= start || segment.next_offset > start);
         let is_damaged = matches!(log.problem(), Some(ServiceError::Damaged(_)));
+        if is_damaged && let Some(last) = segments.last_mut() {
+            // The log may have lost its last segment.
+            last.next_offset = last.next_offset.max(log.offsets().end);
+        }
         Ok(Listing { segments, start, is_damaged })
     }
 

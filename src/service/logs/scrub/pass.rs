@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use super::check::{self, Halt, SEGMENT_COST_BYTES};
 use super::listing::{Listing, logs_of};
 use super::pacer::{LOOK_INTERVAL, MAX_RATE, MIN_RATE, Pacer};
-use crate::log::{LogEntry, Offset};
+use crate::log::{CatalogError, FileDamage, LogEntry, LogError, Offset};
 use crate::service::logs::backend::LogTable;
-use crate::service::vitals::{Position, ScrubState};
+use crate::service::vitals::{Finding, Position, ScrubState};
 use crate::text::time::now_us;
 
 /// A server that has just started has clients and peers to catch up with. A short interval shortens this delay.
@@ -113,7 +113,13 @@ impl Scrub<'_> {
 
     /// Checks a log up to the end that it has now, since it may grow faster than the scrub reads.
     fn check_log(&mut self, log: &LogEntry, mut offset: Offset) -> Result<(), Halt> {
-        let Some(last) = Listing::of(self.pacer.table, log)?.segments.pop() else { return Ok(()) };
+        let listed = Listing::of(self.pacer.table, log);
+        if let Err(missing @ LogError::Catalog(CatalogError::LogMissing { .. })) = &listed {
+            let damage =
+                FileDamage { segment: Some(Offset(0)), offsets: None, reason: missing.to_string() };
+            self.pacer.state.replace(&[], Some(Finding::new(log.id, log.name.to_string(), damage)));
+        }
+        let Some(last) = listed?.segments.pop() else { return Ok(()) };
         loop {
             let position = Position { log: log.name.to_string(), offset: offset.0 };
             self.pacer.state.update_progress(|progress| progress.position = Some(position));

@@ -1,0 +1,75 @@
+//! The offsets that a standalone log had when it was last closed. Its segments alone can't show that the first or the
+//! last of them is missing.
+//!
+//! Invariant: the file never claims a record that was removed on purpose, or that wasn't durable. So it is written
+//! after the log is closed, and removed when the log is opened, unless it proves a loss. It needs no sync, since a file
+//! that is missing or torn claims nothing.
+
+use std::ops::Range;
+
+use crate::log::format::item::{self, FileKind};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
+
+const KIND: FileKind = FileKind::Bounds;
+
+/// More than a valid file has.
+const MAX_FILE_BYTES: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) struct Bounds {
+    pub(in crate::log) first: Offset,
+    pub(in crate::log) end: Offset,
+}
+
+impl Bounds {
+    /// `None` if there is no valid file.
+    pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<Bounds>, LogError> {
+        let path = dir.bounds_path();
+        let file = match dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() => return Ok(None),
+            opened => opened?,
+        };
+        let mut bytes = [0; MAX_FILE_BYTES];
+        let read = fs::read_full(&*file, &mut bytes, 0);
+        let n_read = read.map_err(|error| LogError::io("read", &path, error))?;
+        let Some((message, [])) = item::split(&bytes[..n_read]) else { return Ok(None) };
+        let decoded = item::decode(KIND, message, |message| {
+            Ok(Bounds { first: Offset(message.number(3)?), end: Offset(message.number(4)?) })
+        });
+        Ok(decoded.ok())
+    }
+
+    pub(in crate::log) fn save(self, dir: &LogDir) -> Result<(), LogError> {
+        let bytes = item::encode(KIND, |message| {
+            message.number(3, self.first.0);
+            message.number(4, self.end.0);
+        })?;
+        let path = dir.bounds_path();
+        Bounds::remove(dir)?;
+        let file = dir.open_file(&path, Access::CreateNew)?;
+        fs::write_full(&*file, &bytes, 0).map_err(|error| LogError::io("write", &path, error))
+    }
+
+    /// The removal is durable after the next sync of the directory, which precedes the removal of any store.
+    pub(in crate::log) fn remove(dir: &LogDir) -> Result<(), LogError> {
+        dir.remove_if_there(&dir.bounds_path())
+    }
+
+    /// The offsets that are missing before a log whose oldest segment is now at `base`.
+    pub(in crate::log) fn missing_before(self, base: Offset) -> Option<Range<Offset>> {
+        (self.first < base).then_some(self.first..base)
+    }
+}
+
+/// Describes offsets that are missing before a log's oldest segment.
+pub(in crate::log) fn lost_start_damage(dir: &LogDir, lost: &Range<Offset>) -> Corruption {
+    Corruption {
+        segment: lost.start,
+        offset: lost.start,
+        position: Position(0),
+        reason: CorruptReason::Missing { next: lost.end },
+        path: dir.store_path(lost.start),
+    }
+}
