@@ -59,6 +59,8 @@ pub enum FindingKind {
     /// The log can't tell which of its transactions were aborted: the file `outcomes` is missing or damaged, or it
     /// doesn't fit the catalog or the records.
     UnknownOutcomes,
+    /// A segment is compacted less far than delete markers have been purged, so deleted keys may be back.
+    RevivedKeys,
 }
 
 impl FindingKind {
@@ -81,6 +83,7 @@ impl FindingKind {
             FindingKind::StrayFile => "stray_file",
             FindingKind::IncompleteCopy => "incomplete_copy",
             FindingKind::UnknownOutcomes => "unknown_outcomes",
+            FindingKind::RevivedKeys => "revived_keys",
         }
     }
 
@@ -98,6 +101,7 @@ impl FindingKind {
             | FindingKind::MemberFile
             | FindingKind::MissingEntry
             | FindingKind::UnknownOutcomes
+            | FindingKind::RevivedKeys
             | FindingKind::IncompleteCopy => true,
             FindingKind::TornTail
             | FindingKind::StaleIndex

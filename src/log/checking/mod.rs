@@ -17,6 +17,7 @@ mod repair_outcomes;
 pub(in crate::log) mod repair_plan;
 pub(in crate::log) mod replacement;
 pub(in crate::log) mod replica;
+mod revived_keys;
 pub(in crate::log) mod rewrite;
 #[cfg(feature = "program")]
 pub(in crate::log) mod scrub;

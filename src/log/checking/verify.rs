@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
-use super::{entries, losses, lost_start, outcomes_check, replacement, replica};
+use super::{entries, losses, lost_start, outcomes_check, replacement, replica, revived_keys};
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::opening::recover::{self, RecoveryPlan};
@@ -140,6 +140,7 @@ pub(in crate::log) fn verify_in(
     } else if let Some(lost) = lost_start::find(&dir, &mut watch)? {
         findings.push(damage(&lost_start_damage(&dir, &lost)));
     }
+    findings.extend(revived_keys::findings(&dir, &planned.kept, &mut watch, node.as_ref())?);
     let lowest_offset = planned.kept.first().map_or(Offset(0), |first| first.base());
     findings.extend(outcomes_check::finding(&dir, watch, highest, lowest_offset)?);
     findings.extend(strays.iter().map(|name| stray(&dir, name, lowest_offset)));
