@@ -16,9 +16,11 @@ use crate::cli::system::{log_dir, named_log};
 use crate::log::{
     self, CatalogReader, Consent, LogConfig, LogEntry, LogError, LogReader, Offset, RepairStep,
 };
+use crate::text::remedy::RESTORE_FIRST;
 
 const DETAILS: &str = "\
-Without --yes it prints a plan and changes nothing.
+Without --yes it prints a plan and changes nothing. If a backup or a bucket has the damaged records, discard
+nothing: run `proglog backup` or `proglog bucket flush` once more, and then `proglog restore`.
 
   --yes                 cut torn tails, rebuild indexes, remove empty leftovers: loses nothing
   --yes --accept-loss   also discard the damaged records that the plan names; first their bytes are
@@ -68,6 +70,9 @@ pub(crate) fn run(
         print_json(out, &Placed { document: outcome.document(), place })?;
     } else {
         outcome.print(place, out)?;
+        if outcome.left.iter().any(could_be_restored) {
+            context.note(RESTORE_FIRST);
+        }
         if let Some(advice) = outcome.advice(&args) {
             context.note(advice);
         }
@@ -80,6 +85,11 @@ pub(crate) fn run(
         note_damaged_logs(context)?;
     }
     Ok(outcome.exit())
+}
+
+/// Whether a step gives up what a backup may still have. An unfinished copy has to be finished instead.
+fn could_be_restored(step: &RepairStep) -> bool {
+    step.loses_data() && *step != RepairStep::AcceptIncompleteCopy
 }
 
 /// Names the logs that an accepted copy leaves damaged: compacted ones that end before their keys' newest values.

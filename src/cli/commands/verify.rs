@@ -17,6 +17,7 @@ use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::cli::reporting::progress;
 use crate::cli::system::{log_dir, named_log};
 use crate::log::{self, CatalogReader, Finding, FindingKind, LogName, Report, Verdict};
+use crate::text::remedy::RESTORE_FIRST;
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -241,8 +242,30 @@ fn advise(report: &Report, context: &Context) {
         Verdict::Damaged if is_of_cluster => {
             return context.note(&replace_node(node.unwrap_or(&context.dir)));
         }
-        Verdict::Damaged => "intact records stay readable; `proglog repair` shows what can be done",
+        Verdict::Damaged => return advise_on_damage(report, context),
     });
+}
+
+/// Names the remedies for damage in a standalone log, the exact one first.
+fn advise_on_damage(report: &Report, context: &Context) {
+    let damage = || report.findings.iter().filter(|finding| finding.kind.is_damage());
+    let is_revival = |finding: &Finding| finding.kind == FindingKind::RevivedKeys;
+    if !damage().all(is_revival) {
+        context.note(RESTORE_FIRST);
+        context.note("intact records stay readable; `proglog repair` shows what else can be done");
+    }
+    let oldest = report.lowest_offset;
+    if damage().any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest) {
+        context.note(&format!(
+            "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts that"
+        ));
+    }
+    if damage().any(is_revival) {
+        context.note(
+            "restore the whole log from a backup, or delete those keys again. The next compaction ends this finding, \
+             but keeps the keys",
+        );
+    }
 }
 
 /// The report as JSON.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::Finding;
 use crate::locks::{Condvar, Mutex};
 use crate::log::{LogError, ScrubbedDir};
+use crate::text::remedy::RESTORE_FIRST;
 
 #[derive(Debug)]
 pub(crate) struct ScrubState {
@@ -18,7 +19,7 @@ pub(crate) struct ScrubState {
     /// The time from the start of one pass to that of the next; `None` if there are no passes.
     pub(crate) interval: Option<Duration>,
     /// What an operator should do about damage.
-    advice: &'static str,
+    advice: String,
     shared: Mutex<Shared>,
     woken: Condvar,
     /// What the disk holds.
@@ -69,9 +70,9 @@ impl ScrubState {
             Stored::default()
         });
         let advice = if is_node {
-            "`proglog cluster status` says what to do"
+            "`proglog cluster status` says what to do".to_owned()
         } else {
-            "stop the server and run `proglog repair` for this log to see what can be done"
+            format!("{RESTORE_FIRST}. Otherwise stop the server, and run `proglog repair` for this log")
         };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
