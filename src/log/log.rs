@@ -9,6 +9,8 @@ mod packs;
 mod removal;
 mod replica_access;
 mod reset;
+#[cfg(feature = "program")]
+mod scrub;
 mod server_access;
 mod tailing_readers;
 

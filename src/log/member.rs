@@ -23,6 +23,8 @@ mod lag;
 mod open;
 mod page_cache;
 mod read;
+#[cfg(feature = "program")]
+mod scrub;
 mod summary;
 mod truncation;
 mod watermark;

@@ -12,6 +12,7 @@
 //! - `producers`: completing and saving the producer tables
 //! - `outcomes`: saving the aborts of transactions, and the file with them that comes with a snapshot
 //! - `lost_files`: files and directories that vanish while the node runs
+//! - `scrub`: damage in the WAL, and in the other files that the next start needs
 //! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
 //! - `snapshot`, `replacing`: copying records from a peer, and installing them
@@ -46,6 +47,8 @@ mod producers;
 mod replacing;
 mod rollback;
 mod round;
+#[cfg(feature = "program")]
+mod scrub;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -71,7 +74,7 @@ pub(crate) use crate::log::format::frame_source::FrameSource;
 use crate::log::member::MemberLog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::ProducerBudget;
-use crate::log::types::{EntryId, LogError, LogId, LogName, Recovery};
+use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
 use crate::log::writing::writer::WriteBuffer;
 
 /// The WAL and the logs of a running node.
@@ -95,6 +98,8 @@ pub(crate) struct Replica {
     open: OpenLogs<AppliedLog>,
     /// The failure that has stopped the applier and checkpoints, or `Closed` after [`Replica::close`].
     failure: OnceLock<LogError>,
+    /// The newest segment of the WAL in which the scrub has found damage: its base offset, and what is wrong.
+    wal_damage: Mutex<Option<(Offset, String)>>,
     /// The WAL's lock keeps other processes out of all logs, so it is dropped last.
     wal: Arc<MemberLog>,
 }

@@ -2,7 +2,9 @@
 //!
 //! - `waits`: how long clients' requests have been waiting
 //! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
+//! - `file_faults`: damage in other files than segments, such as the WAL
 
+mod file_faults;
 mod finding;
 mod scrub_state;
 mod waits;
@@ -14,7 +16,7 @@ pub(crate) use self::finding::Finding;
 pub(crate) use self::scrub_state::{Position, ScrubState};
 pub(crate) use self::waits::{RequestWait, Waits};
 use crate::locks::Mutex;
-use crate::log::{LogName, UnsafeRemoval};
+use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::v1::{DamagedFile, ServerHealth};
 
@@ -40,7 +42,11 @@ pub(crate) struct Vitals {
 }
 
 impl Vitals {
-    /// The problems other than damage, each with advice.
+    fn file_faults(&self) -> Vec<FileFault> {
+        self.scrub.as_ref().map(|scrub| scrub.file_faults.all()).unwrap_or_default()
+    }
+
+    /// The problems other than damage in logs, each with advice.
     pub(crate) fn problems(&self) -> Vec<String> {
         // A process may embed several servers, and the failure doesn't say whose it is.
         let removal = if self.scrub.is_some() { UnsafeRemoval::first_reported() } else { None };
@@ -48,7 +54,8 @@ impl Vitals {
             format!("{failure}: please report it with this node's log. A restart clears it")
         });
         let certificate = self.certificate_problem.lock().clone();
-        [self.waits.problem(), certificate, removal].into_iter().flatten().collect()
+        let faults = self.file_faults().into_iter().map(|fault| fault.message);
+        [self.waits.problem(), certificate, removal].into_iter().flatten().chain(faults).collect()
     }
 
     /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.
@@ -59,14 +66,14 @@ impl Vitals {
             node_id,
             scrub_interval_seconds: scrub.interval.map(|interval| interval.as_secs()),
             scrub_completed_us: scrub.progress().completed_us,
-            n_damaged_files: scrub.n_findings(),
+            n_damaged_files: scrub.n_findings() + self.file_faults().len() as u64,
             has_tls,
             has_logins,
             has_acl,
         })
     }
 
-    /// The first damaged files of the logs that `is_visible` accepts.
+    /// The first damaged files of the logs that `is_visible` accepts. Other files count as the default log's.
     pub(crate) fn damage(&self, is_visible: impl Fn(&LogName) -> bool) -> Vec<DamagedFile> {
         let findings = self.scrub.iter().flat_map(|scrub| scrub.findings());
         let visible = findings
@@ -77,7 +84,11 @@ impl Vitals {
             message: finding.to_string(),
             log: finding.log,
         };
-        visible.take(MAX_LISTED_FINDINGS).map(describe).collect()
+        let faults = if is_visible(&LogName::default()) { self.file_faults() } else { Vec::new() };
+        let faults = faults
+            .into_iter()
+            .map(|fault| DamagedFile { message: fault.message, ..DamagedFile::default() });
+        faults.chain(visible.map(describe)).take(MAX_LISTED_FINDINGS).collect()
     }
 
     pub(crate) fn export(self: Arc<Self>, metrics: &Metrics) {
@@ -91,6 +102,10 @@ impl Vitals {
             file: finding.segment.map_or("outcomes".to_owned(), |base| format!("{base}.store")),
             log: finding.log,
         };
+        let of_fault = |fault: FileFault| DamageStats {
+            file: fault.path.display().to_string(),
+            ..DamageStats::default()
+        };
         metrics.watch_health(move || HealthStats {
             longest_wait: self.waits.longest().map(|(waited, _)| waited).unwrap_or_default(),
             is_peer_certificate_rejected: self.certificate_problem.lock().is_some(),
@@ -98,8 +113,11 @@ impl Vitals {
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),
             n_scrubbed_bytes: scrub.n_read_bytes(),
-            n_damaged_files: scrub.n_findings(),
-            damage: scrub.findings().into_iter().take(MAX_LISTED_FINDINGS).map(damage).collect(),
+            n_damaged_files: scrub.n_findings() + self.file_faults().len() as u64,
+            damage: (self.file_faults().into_iter().map(of_fault))
+                .chain(scrub.findings().into_iter().map(damage))
+                .take(MAX_LISTED_FINDINGS)
+                .collect(),
         });
     }
 }

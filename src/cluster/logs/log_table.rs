@@ -2,7 +2,7 @@
 //! and replicates the new lowest offset.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
@@ -16,7 +16,7 @@ use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Change, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
 };
 use crate::service::{
@@ -101,6 +101,13 @@ impl LogTable for NodeLogs {
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
         Ok(Box::new(NodeLog { table: self, log: self.applied(&entry.name, entry.id)? }))
+    }
+
+    fn scrub_files(
+        &self,
+        on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Vec<FileFault>, LogError> {
+        self.replica().scrub(on_read)
     }
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {

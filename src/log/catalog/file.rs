@@ -4,6 +4,9 @@
 //! Invariant: lookups never wait for a sync. They show a change of this process only once it is durable, or if it has
 //! failed and stays in the file all the same, because the next start would find it there.
 
+#[cfg(feature = "program")]
+mod scrub;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -64,30 +64,7 @@ impl ScrubbedDir {
         depth: CheckDepth,
         on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<SegmentVerdict, LogError> {
-        let dir = self.folder.log_dir(&log.name, log.id);
-        let base = segment.base_offset;
-        let path = dir.store_path(base);
-        let extent =
-            SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
-        let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
-            let file = Arc::clone(&store);
-            let report = examine_known(&dir, base, extent, file, depth, &mut || {
-                let n_bytes = store.take_read_bytes();
-                if n_bytes > 0 && on_read(n_bytes).is_break() {
-                    store.cancel();
-                }
-            });
-            if store.is_cancelled() {
-                return Ok(SegmentVerdict::Cancelled);
-            }
-            Ok(judge(&report?, segment, &path))
-        });
-        match checked.map_err(|error| LogError::io("read", &path, error)) {
-            Err(error) if error.is_not_found() || is_disk_fault(&error) => {
-                Ok(damaged(base, base..segment.next_offset, error.to_string()))
-            }
-            checked => checked,
-        }
+        check_store(&self.folder.log_dir(&log.name, log.id), segment, depth, on_read)
     }
 
     /// Checks the file with the outcomes of a log's transactions, if there is one.
@@ -158,6 +135,38 @@ impl ScrubbedDir {
             self.folder.create(dir)?;
         }
         dir.replace_file(&self.state_path(), |file| fs::write_full(&**file, bytes, 0)).map(drop)
+    }
+}
+
+/// Like [`ScrubbedDir::check_segment`], for a segment in any directory.
+pub(in crate::log) fn check_store(
+    dir: &LogDir,
+    segment: &SegmentInfo,
+    depth: CheckDepth,
+    on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
+) -> Result<SegmentVerdict, LogError> {
+    let base = segment.base_offset;
+    let path = dir.store_path(base);
+    let extent =
+        SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
+    let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
+        let file = Arc::clone(&store);
+        let report = examine_known(dir, base, extent, file, depth, &mut || {
+            let n_bytes = store.take_read_bytes();
+            if n_bytes > 0 && on_read(n_bytes).is_break() {
+                store.cancel();
+            }
+        });
+        if store.is_cancelled() {
+            return Ok(SegmentVerdict::Cancelled);
+        }
+        Ok(judge(&report?, segment, &path))
+    });
+    match checked.map_err(|error| LogError::io("read", &path, error)) {
+        Err(error) if error.is_not_found() || is_disk_fault(&error) => {
+            Ok(damaged(base, base..segment.next_offset, error.to_string()))
+        }
+        checked => checked,
     }
 }
 

@@ -117,6 +117,11 @@ pub(in crate::log) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     Some((&covered[PREFIX_BYTES..][..message_bytes], rest))
 }
 
+/// Whether these bytes are exactly one item, whose checksum holds.
+pub(in crate::log) fn is_single(bytes: &[u8]) -> bool {
+    matches!(split(bytes), Some((_, [])))
+}
+
 /// Whether these bytes are an item of which only the length prefix is damaged.
 pub(in crate::log) fn is_intact_but_for_its_length(bytes: &[u8]) -> bool {
     let Some((covered, stored)) = bytes.split_last_chunk() else { return false };

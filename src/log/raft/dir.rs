@@ -65,7 +65,7 @@ impl RaftDir {
         self.log.sync()
     }
 
-    pub(super) fn path(&self, kind: FileKind) -> PathBuf {
+    pub(in crate::log) fn path(&self, kind: FileKind) -> PathBuf {
         self.dir.path.join(kind.name())
     }
 

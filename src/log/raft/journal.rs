@@ -8,6 +8,8 @@
 pub(super) mod control_item;
 pub(super) mod control_log;
 mod replay;
+#[cfg(feature = "program")]
+mod scrub;
 
 #[cfg(test)]
 mod tests;
@@ -116,6 +118,10 @@ impl Journal {
             Keep::EntriesAfter => self.state.after(snapshot).map_err(|rule| self.rejected(rule))?,
             Keep::Nothing => ControlLog::new(snapshot, true),
         };
+        self.replace_with(state)
+    }
+
+    fn replace_with(&mut self, state: ControlLog) -> Result<(), LogError> {
         let replaced = Journal::write_all(&self.dir, state);
         *self = replaced.map_err(|error| match error.is_full_disk() {
             // The old one is still there.

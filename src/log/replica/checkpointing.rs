@@ -49,6 +49,7 @@ impl Replica {
     /// - The last checkpoint came from a snapshot.
     /// - A log was created, deleted or trimmed. Its files are listed or removed only by a checkpoint.
     /// - A newer format was first used. Commands and the previous release learn of that from the checkpoint.
+    /// - The WAL has a damaged segment, which can be purged only behind a checkpoint.
     /// - The producer tables exceed their memory budget. They can be dropped only after a checkpoint has saved them.
     /// - The entries since the last checkpoint are so large or so old that a restart would have much to replay.
     ///   Their size is counted without compression.
@@ -69,6 +70,7 @@ impl Replica {
         durable.is_installed
             || reshaped_before > durable.next_index()
             || durable.logs.values().any(StoredLog::needs_sealing)
+            || next_index > durable.next_index() && self.damaged_wal_segment().is_some()
             || next_index > durable.next_index()
                 && (self.producer_budget.is_exceeded() || has_new_format() || is_behind())
     }
@@ -211,16 +213,23 @@ impl Replica {
         Ok((last < needed_from.min(self.state().next_index())).then_some(last))
     }
 
+    /// The base offset of the newest segment that the scrub has found damaged, while the WAL still has it.
+    pub(super) fn damaged_wal_segment(&self) -> Option<Offset> {
+        let base = self.wal_damage.lock().as_ref()?.0;
+        (self.wal.log().view().segments().first()?.base <= base).then_some(base)
+    }
+
     /// Returns the index of the last entry that may be purged from the WAL. Only whole segments that the checkpoint
-    /// covers are purged, and only while the WAL exceeds its size limit or they are older than `MAX_WAL_AGE`. This also
-    /// seals an active segment that has become old, so that it can be purged later.
+    /// covers are purged, and only while the WAL exceeds its size limit, or they are older than `MAX_WAL_AGE`, or one is
+    /// damaged. This also seals an active segment that has become old or damaged, so that it can be purged later.
     pub(crate) fn purge_limit(&self, now_us: u64) -> Result<Option<u64>, LogError> {
         let wal = self.wal.records();
         let durable = self.durable();
         let has_age =
             |offset, age| Ok::<_, LogError>(is_older(self.wal.time_of(offset)?, age, now_us));
+        let damaged = self.damaged_wal_segment();
         if let Some(active) = wal.segments().last()
-            && has_age(active.base_offset, MAX_WAL_AGE / 4)?
+            && (damaged == Some(active.base_offset) || has_age(active.base_offset, MAX_WAL_AGE / 4)?)
         {
             self.wal.seal()?;
         }
@@ -230,9 +239,9 @@ impl Replica {
         let mut last = None;
         for segment in &segments[..segments.len().saturating_sub(1)] {
             let newest = Offset(segment.next_offset.0.saturating_sub(1));
-            if segment.next_offset > end
-                || n_bytes <= self.config.wal_bytes && !has_age(newest, MAX_WAL_AGE)?
-            {
+            let must_go =
+                n_bytes > self.config.wal_bytes || damaged.is_some_and(|it| segment.base_offset <= it);
+            if segment.next_offset > end || !must_go && !has_age(newest, MAX_WAL_AGE)? {
                 break;
             }
             n_bytes = n_bytes.saturating_sub(segment.store_bytes + segment.index_bytes);

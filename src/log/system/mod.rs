@@ -5,6 +5,8 @@
 pub(in crate::log) mod dir;
 pub mod fs;
 pub(in crate::log) mod mmap;
+#[cfg(feature = "program")]
+pub(in crate::log) mod rewriting;
 pub(in crate::log) mod system_names;
 pub(in crate::log) mod threading;
 pub(in crate::log) mod writer_lock;

@@ -9,7 +9,7 @@ use super::served_catalog::ServedCatalog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
-    Catalog, CatalogError, Change, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet,
+    Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet,
     LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
@@ -65,6 +65,20 @@ impl Directory {
     /// The catalog with the cursors that other processes have set.
     pub(super) fn refresh(&self) -> Result<Arc<Catalog>, LogError> {
         self.served.latest()
+    }
+
+    /// Writes a damaged catalog anew, or else returns the fault. Blocks.
+    pub(super) fn scrub_catalog(&self) -> Result<Option<FileFault>, LogError> {
+        let file = &self.logs.catalog().file;
+        match file.scrub() {
+            Err(error @ LogError::Catalog(CatalogError::Damaged { .. })) => {
+                let message = format!(
+                    "{error}: put the file back, since a restart doesn't help; otherwise `proglog verify` says what to do"
+                );
+                Ok(Some(FileFault { path: file.path(), message }))
+            }
+            scrubbed => scrubbed,
+        }
     }
 
     /// Creates an empty log durably. Blocks.

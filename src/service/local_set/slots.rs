@@ -3,6 +3,7 @@
 //! Invariant: a deleted log has no slot, and is closed before its directory is removed.
 
 use std::collections::HashMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,7 +12,7 @@ use tokio::sync::watch;
 use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
-    Catalog, CatalogError, Change, LogEntry, LogError, LogId, LogName, LogSettings, Release,
+    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Release,
     TopicChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
@@ -235,6 +236,17 @@ impl LogTable for Slots {
 
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError> {
         Ok(Box::new(self.get(entry)?))
+    }
+
+    fn scrub_files(
+        &self,
+        _on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Vec<FileFault>, LogError> {
+        let mut faults = Vec::from_iter(self.directory.scrub_catalog()?);
+        for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
+            faults.extend(slot.if_open(Log::scrub_outcomes).transpose()?.flatten());
+        }
+        Ok(faults)
     }
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {

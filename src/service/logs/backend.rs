@@ -1,6 +1,6 @@
 //! What the `Logs` service needs of a standalone server or of a cluster node.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -11,7 +11,7 @@ use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::restore::RestoreStep;
 use crate::log::{
-    Catalog, Change, CursorStatus, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
+    Catalog, Change, CursorStatus, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
     PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
     StoredFeature, TopicChange, TransactionChange,
 };
@@ -155,6 +155,13 @@ pub(crate) trait LogTable: Send + Sync {
 
     /// Fails with `no_such_log` if the log has just been deleted.
     fn log(&self, entry: &LogEntry) -> Result<Box<dyn ServedLog + '_>, LogError>;
+
+    /// Checks the files that the next start needs, apart from the segments of the logs. Writes those anew whose content
+    /// is in memory, and returns the damage that remains. `on_read` may wait or cancel after each read of the WAL.
+    fn scrub_files(
+        &self,
+        on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Vec<FileFault>, LogError>;
 
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;

@@ -11,6 +11,7 @@ mod check;
 mod listing;
 mod pacer;
 mod pass;
+mod server_files;
 
 use std::io;
 use std::sync::Arc;

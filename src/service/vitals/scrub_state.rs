@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::file_faults::FileFaults;
 use super::finding::Finding;
 use crate::locks::{Condvar, Mutex};
 use crate::log::{LogError, ScrubbedDir};
@@ -18,6 +19,7 @@ pub(crate) struct ScrubState {
     pub(crate) dir: ScrubbedDir,
     /// The time from the start of one pass to that of the next; `None` if there are no passes.
     pub(crate) interval: Option<Duration>,
+    pub(crate) file_faults: FileFaults,
     /// What an operator should do about damage.
     advice: String,
     shared: Mutex<Shared>,
@@ -76,7 +78,8 @@ impl ScrubState {
         };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
-        ScrubState { dir, interval, advice, shared, woken: Condvar::default(), saved }
+        let file_faults = FileFaults::default();
+        ScrubState { dir, interval, file_faults, advice, shared, woken: Condvar::default(), saved }
     }
 
     /// Saves the state, if it has changed.

@@ -70,7 +70,7 @@ impl Collector for HealthCollector {
             ),
             (
                 "proglog_damaged_files",
-                "Files of logs in which the scrub or a read has found damage",
+                "Files in which the scrub or a read has found damage",
                 stats.n_damaged_files,
             ),
         ] {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::check::{self, Halt, SEGMENT_COST_BYTES};
 use super::listing::{Listing, logs_of};
 use super::pacer::{LOOK_INTERVAL, MAX_RATE, MIN_RATE, Pacer};
+use super::server_files::ServerFiles;
 use crate::log::{CatalogError, FileDamage, LogEntry, LogError, Offset};
 use crate::service::logs::backend::LogTable;
 use crate::service::vitals::{Finding, Position, ScrubState};
@@ -19,13 +20,15 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Runs until the server stops.
 pub(super) fn run(table: &dyn LogTable, state: &ScrubState) {
-    let mut scrub = Scrub { pacer: Pacer::new(table, state), recheck_at: Instant::now() };
+    let files = ServerFiles::due_after(state.interval.map(start_delay));
+    let mut scrub = Scrub { pacer: Pacer::new(table, state), files, recheck_at: Instant::now() };
     let _stopping = scrub.run();
     scrub.pacer.save();
 }
 
 struct Scrub<'a> {
     pacer: Pacer<'a>,
+    files: ServerFiles,
     recheck_at: Instant,
 }
 
@@ -36,7 +39,7 @@ impl Scrub<'_> {
         loop {
             self.recheck_if_due()?;
             if let Some(interval) = state.interval
-                && started.elapsed() >= START_DELAY.min(interval / 10)
+                && started.elapsed() >= start_delay(interval)
                 && is_due(state, interval)
                 // A damaged catalog has its own report.
                 && let Ok(logs) = self.pacer.table.catalog().map(|it| Vec::from_iter(it.logs().map(without_cursors)))
@@ -48,8 +51,9 @@ impl Scrub<'_> {
         }
     }
 
-    /// Checks the files of all findings again, and logs those that are still damaged.
+    /// Checks the server's own files, and those of all findings again. Logs the findings that remain.
     fn recheck_if_due(&mut self) -> ControlFlow<()> {
+        self.files.check_if_due(&mut self.pacer)?;
         if Instant::now() < self.recheck_at {
             return ControlFlow::Continue(());
         }
@@ -91,15 +95,17 @@ impl Scrub<'_> {
                 state.update_progress(|progress| progress.has_skipped = true);
             }
         }
+        let has_checked_files = self.files.check(&mut self.pacer)?;
         state.update_progress(|progress| {
             progress.position = None;
+            progress.has_skipped |= !has_checked_files;
             if !progress.has_skipped {
                 progress.completed_us = Some(now_us());
             }
         });
         self.pacer.save();
         if state.progress().has_skipped {
-            tracing::warn!("the scrub has ended a pass without checking all logs");
+            tracing::warn!("the scrub has ended a pass without checking all files");
         } else {
             tracing::info!("the scrub has finished a pass");
         }
@@ -132,6 +138,10 @@ impl Scrub<'_> {
             }
         }
     }
+}
+
+fn start_delay(interval: Duration) -> Duration {
+    START_DELAY.min(interval / 10)
 }
 
 /// A pass lasts for days, and shouldn't keep an old version of all cursors in memory.
