@@ -18,7 +18,7 @@ use std::sync::Arc;
 use self::disk_monitor::DiskMonitor;
 use self::pool::Job;
 use self::slot::Slot;
-use self::storage::{Storage, blocking};
+use self::storage::Storage;
 use super::logs::reads::{self, LocalCopy};
 use super::logs::stats::figures;
 use super::meter::Meter;
@@ -122,7 +122,7 @@ impl LocalLog {
         work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         let slot = Arc::clone(&self.slot);
-        blocking(move || slot.with_log(work)).await
+        self.storage.for_client(move || slot.with_log(work)).await
     }
 
     /// Waits until `check` finds something in why appends are rejected, or aren't.
@@ -172,6 +172,7 @@ impl LocalCopy for LocalLog {
         &self,
         work: impl FnOnce(&CommittedLog) -> Result<(), LogError>,
     ) -> Result<(), ServiceError> {
+        let _wait = self.storage.waits.begin();
         Ok(self.slot.with_log(|log| work(&log.appended()))?)
     }
 
@@ -232,7 +233,7 @@ impl CommitLog for LocalLog {
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         let slot = Arc::clone(&self.slot);
-        blocking(move || slot.truncate(offset)).await
+        self.storage.for_client(move || slot.truncate(offset)).await
     }
 
     async fn refused(&self) -> ServiceError {

@@ -69,7 +69,7 @@ impl LocalLogSet {
         let storage = Arc::new(Storage::start(&config.queue)?);
         let sync = log_config.sync;
         let LocalLogSetConfig { retention, packing, hold_bytes, .. } = config;
-        let directory = Arc::new(Directory::new(logs, log_config, config)?);
+        let directory = Arc::new(Directory::new(logs, log_config, config, storage.waits.clone())?);
         report(&directory);
         let owner = Some(Arc::clone(&directory) as _);
         let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
@@ -130,6 +130,7 @@ impl LocalLogSet {
 
     /// Lets a server serve these logs.
     pub(crate) fn offer(&self, registry: &LogRegistry) {
+        self.direct.storage.waits.connect(&registry.vitals.waits);
         registry.open_all(Arc::new(self.default_log()), self.service());
     }
 

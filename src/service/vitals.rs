@@ -14,7 +14,7 @@ use std::time::Duration;
 
 pub(crate) use self::finding::Finding;
 pub(crate) use self::scrub_state::{Position, ScrubState};
-pub(crate) use self::waits::{RequestWait, Waits};
+pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};

@@ -36,10 +36,9 @@ const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The backoff after `accept` fails for lack of file descriptors or memory.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(500);
 
-// Why connections wait, as the cluster's status says it.
+// Why connections wait, as the cluster's status says it. A client at the limit of its own address delays nobody else,
+// so its wait is no problem of the server.
 const AT_TOTAL_LIMIT: &str = "all connections are in use: raise --max-connections";
-const AT_ADDRESS_LIMIT: &str =
-    "all connections of their address are in use: raise --max-connections-per-address";
 const CANNOT_ACCEPT: &str = "it can't accept connections: see its log, and its limit of open files";
 
 /// Accepts the connections of one interface.
@@ -153,7 +152,6 @@ impl AcceptLoop {
             SlotClaim::Rejected => return None,
         };
         let mut shutdown = self.shutdown.clone();
-        let _wait = self.waits.begin(AT_ADDRESS_LIMIT);
         tokio::select! {
             slot = ticket.slot() => Some(slot).filter(|_| !has_hung_up(stream)),
             () = hang_up(stream) => None,

@@ -1,7 +1,5 @@
 //! The metrics of this server, for Prometheus.
 
-use std::sync::Arc;
-
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CONTENT_TYPE, VARY};
@@ -38,14 +36,9 @@ pub(super) async fn metrics(
     let accepted =
         request.headers().get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
     let format = ExpositionFormat::for_accept(&accepted.collect::<Vec<_>>().join(","));
-    let metrics = Arc::clone(&app.metrics);
     let names = names(request.uri().query().unwrap_or_default());
-    // Some metrics come from the file system, so this may block.
-    let rendered = tokio::task::spawn_blocking(move || {
-        if names.is_empty() { metrics.render(format) } else { metrics.render_named(format, &names) }
-    })
-    .await;
-    let text = rendered.map_err(|error| ServiceError::Internal { message: error.to_string() })?;
+    let failed = || ServiceError::Internal { message: "reading the metrics has failed".to_owned() };
+    let text = app.metrics.scrape(format, &names).await.ok_or_else(failed)?;
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "Accept")];
     Ok((headers, text).into_response())
 }

@@ -13,6 +13,7 @@ use crate::service::ServiceError;
 use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
 use crate::service::disk::{DiskLevel, TemporaryBytes};
 use crate::service::periodic::Background;
+use crate::service::vitals::DiskWaits;
 
 #[derive(Debug)]
 pub(in crate::service) struct Storage {
@@ -21,19 +22,35 @@ pub(in crate::service) struct Storage {
     pub(in crate::service) disk: watch::Sender<DiskLevel>,
     pub(in crate::service) temporary: TemporaryBytes,
     pub(in crate::service) background: Background,
+    pub(in crate::service) waits: DiskWaits,
 }
 
 impl Storage {
     pub(in crate::service) fn start(config: &LocalLogConfig) -> io::Result<Storage> {
         let writer = GroupWriter::start();
-        let write = move |slot: &_, group, buffer: &mut _| writer.write(slot, group, buffer);
+        let waits = DiskWaits::default();
+        let of_writes = waits.clone();
+        let write = move |slot: &_, group, buffer: &mut _| {
+            let _wait = of_writes.begin();
+            writer.write(slot, group, buffer)
+        };
         Ok(Storage {
             budget: QueueBudget::new(config),
             pool: Pool::start(config.max_group_bytes, Box::new(write))?,
             disk: watch::Sender::default(),
             temporary: TemporaryBytes::default(),
             background: Background::default(),
+            waits,
         })
+    }
+
+    /// Like [`blocking`], for work that a client waits for.
+    pub(in crate::service) async fn for_client<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        let wait = self.waits.begin();
+        blocking(move || (work(), wait).0).await
     }
 
     /// Rejects further appends, finishes those that wait, and then calls `close_logs` on a thread that may block. A

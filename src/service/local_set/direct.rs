@@ -15,6 +15,7 @@ use crate::log::{
 };
 use crate::service::local::slot::Slot;
 use crate::service::local::storage::{Storage, blocking};
+use crate::service::vitals::Wait;
 use crate::service::{
     Backend, BucketAction, BucketStatus, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply,
     Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
@@ -54,8 +55,17 @@ impl Direct {
         Box::pin(self.with_slots(load)).await
     }
 
-    /// Does blocking work, which is finished even if the caller goes away.
+    /// Like [`Direct::run`], for work that a client waits for.
     async fn with_slots<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        let wait = self.storage.waits.begin();
+        self.run(move |slots| (work(slots), wait).0).await
+    }
+
+    /// Does blocking work, which is finished even if the caller goes away.
+    async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
@@ -206,7 +216,7 @@ impl Backend for Direct {
             if offset <= slot.info().committed {
                 return Ok(());
             }
-            match blocking(move || slot.changing(Log::sync)).await {
+            match self.storage.for_client(move || slot.changing(Log::sync)).await {
                 // A damaged log has been read-only since it was opened, so this server has nothing to sync.
                 Ok(_) | Err(ServiceError::Damaged(_)) => Ok(()),
                 Err(error) => Err(error),
@@ -237,9 +247,13 @@ impl Backend for Direct {
     }
 
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {
-        Box::pin(self.with_slots(move |_| {
+        Box::pin(self.run(move |_| {
             work();
             Ok(())
         }))
+    }
+
+    fn begin_wait(&self) -> Option<Wait> {
+        self.storage.waits.begin()
     }
 }

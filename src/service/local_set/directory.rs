@@ -14,7 +14,7 @@ use crate::log::{
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
-use crate::service::vitals::ScrubState;
+use crate::service::vitals::{DiskWaits, ScrubState};
 use crate::service::{ServedBucket, ServedLog, kept_for_hold};
 
 /// The state of the directory that slots share. It doesn't own the slots.
@@ -36,8 +36,9 @@ impl Directory {
         logs: LogSet,
         log_config: LogConfig,
         config: LocalLogSetConfig,
+        waits: DiskWaits,
     ) -> io::Result<Directory> {
-        let served = ServedCatalog::start(Arc::clone(&logs.catalog().file))?;
+        let served = ServedCatalog::start(Arc::clone(&logs.catalog().file), waits)?;
         let open = OpenLogs::new(config.max_open_logs);
         let producer_budget = ProducerBudget::new(config.dedup_bytes, MAX_TABLES_BYTES);
         Ok(Directory {

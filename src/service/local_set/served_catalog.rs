@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 
 use super::catalog_ballast::CatalogBallast;
 use crate::log::{Catalog, CatalogFile, Change, Changed, LogError};
+use crate::service::vitals::DiskWaits;
 
 /// The catalog of a directory, for its server.
 #[derive(Debug)]
@@ -31,14 +32,14 @@ enum Request {
 
 impl ServedCatalog {
     /// Reads the catalog, and starts the thread. A damaged catalog is no error here.
-    pub(super) fn start(file: Arc<CatalogFile>) -> io::Result<ServedCatalog> {
+    pub(super) fn start(file: Arc<CatalogFile>, waits: DiskWaits) -> io::Result<ServedCatalog> {
         // A killed server may have left a change that isn't durable. Its retry would seem to change nothing.
         let is_durable = Arc::new(AtomicBool::new(fold(&file)));
         let noted = Arc::clone(&is_durable);
         let (requests, waiting) = mpsc::channel();
         let written = Arc::clone(&file);
         let thread = thread::Builder::new().name("proglog-catalog".to_owned());
-        thread.spawn(move || write_until_closed(&written, &noted, waiting))?;
+        thread.spawn(move || write_until_closed(&written, &noted, &waits, waiting))?;
         Ok(ServedCatalog { file, requests, is_durable })
     }
 
@@ -88,10 +89,12 @@ impl ServedCatalog {
 fn write_until_closed(
     file: &Arc<CatalogFile>,
     is_durable: &AtomicBool,
+    waits: &DiskWaits,
     waiting: mpsc::Receiver<Request>,
 ) {
     let mut ballast = CatalogBallast::of(Arc::clone(file));
     while let Ok(first) = waiting.recv() {
+        let _wait = waits.begin();
         let mut changes = Vec::new();
         let mut callers = Vec::new();
         let mut closers = Vec::new();

@@ -15,6 +15,7 @@ use crate::log::{
     PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
     StoredFeature, TopicChange, TransactionChange,
 };
+use crate::service::vitals::Wait;
 use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
@@ -108,6 +109,11 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Runs disk I/O on a thread that may block.
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()>;
+
+    /// Counts work on the disk as a client's wait, until the result is dropped.
+    fn begin_wait(&self) -> Option<Wait> {
+        None
+    }
 
     /// The term in which this server leads, as far as it knows. Never waits.
     fn leading_term(&self) -> Option<u64> {

@@ -30,7 +30,7 @@ impl Logs {
     ) -> Result<(Vec<GroupSummary>, Option<String>), ServiceError> {
         let limit = limit.unwrap_or(MAX_PAGE_GROUPS).min(MAX_PAGE_GROUPS) as usize;
         let catalog = self.backend.read_barrier().await?;
-        self.with_table(move |table| {
+        self.query_table(move |table| {
             let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
             let is_visible = |topic: &LogName| caller.may_consume(topic);
             let mut reader = GroupReader::new(&catalog, &offsets_of, &is_visible);
@@ -49,7 +49,7 @@ impl Logs {
         caller: impl GroupAccess,
     ) -> Result<GroupStatus, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        self.with_table(move |table| {
+        self.query_table(move |table| {
             let offsets_of = |entry: &LogEntry| table.log(entry).map(|log| log.offsets());
             let is_visible = |topic: &LogName| caller.may_consume(topic);
             Ok(GroupReader::new(&catalog, &offsets_of, &is_visible).status(&name)?)

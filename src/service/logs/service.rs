@@ -75,7 +75,7 @@ impl Logs {
         let catalog =
             if needs_catalog { self.backend.read_barrier().await? } else { Arc::default() };
         let name = name.clone();
-        self.with_table(move |table| {
+        self.query_table(move |table| {
             let entry = catalog.find(&name, id)?;
             let packs = pack_status(table, entry);
             let found = summary(table, &catalog, entry).map(|log| match &packs {
@@ -89,7 +89,7 @@ impl Logs {
 
     /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
     pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
-        let packs = self.with_table(|table| Ok(pack_status(table, &LogEntry::default()))).await?;
+        let packs = self.query_table(|table| Ok(pack_status(table, &LogEntry::default()))).await?;
         Ok(packs.map_or(0, |packs| packs.saved_bytes()))
     }
 
@@ -101,7 +101,7 @@ impl Logs {
         is_visible: impl Fn(&LogName) -> bool + Send + 'static,
     ) -> Result<Vec<LogSummary>, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        self.with_table(move |table| {
+        self.query_table(move |table| {
             let visible =
                 catalog.logs_after(after.as_ref()).filter(|entry| is_visible(&entry.name));
             Ok(visible.filter_map(|entry| summary(table, &catalog, entry)).take(limit).collect())
@@ -210,6 +210,15 @@ impl Logs {
             return Ok(());
         };
         Err(CatalogError::BadLogSettings(ConfigError::RecordLimit { bytes, max }).into())
+    }
+
+    /// Like [`Logs::with_table`], for work that a client waits for.
+    pub(super) async fn query_table<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&dyn LogTable) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        let wait = self.backend.begin_wait();
+        self.with_table(move |table| (work(table), wait).0).await
     }
 
     pub(super) async fn with_table<T: Send + 'static>(

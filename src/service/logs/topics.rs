@@ -26,7 +26,7 @@ impl Logs {
     ) -> Result<(Vec<TopicSummary>, Option<LogName>), ServiceError> {
         let limit = limit.unwrap_or(MAX_PAGE_TOPICS).min(MAX_PAGE_TOPICS) as usize;
         let catalog = self.backend.read_barrier().await?;
-        self.with_table(move |table| {
+        self.query_table(move |table| {
             let mut names = catalog.topic_names();
             names.extend(catalog.staged_logs().map(|log| log.name.topic_name()));
             let mut topics = Vec::<TopicSummary>::new();
@@ -54,7 +54,7 @@ impl Logs {
     pub(crate) async fn topic(&self, name: &LogName) -> Result<TopicSummary, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         let name = name.clone();
-        self.with_table(move |table| topic_summary(table, &catalog, name)).await
+        self.query_table(move |table| topic_summary(table, &catalog, name)).await
     }
 
     /// A catalog that has the current logs and settings of every topic. Its cursors may be stale.

@@ -4,7 +4,7 @@
 //! Raft has a thread of its own, so a node can keep leading while it serves no client. That thread reports these waits.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
@@ -38,6 +38,22 @@ pub(crate) struct Wait {
     number: u64,
 }
 
+/// Counts a standalone server's work on its disk as waits. Its logs are opened before they are served, and maybe never
+/// are, so this counts nothing until it is connected.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DiskWaits(Arc<OnceLock<Arc<Waits>>>);
+
+impl DiskWaits {
+    pub(crate) fn connect(&self, waits: &Arc<Waits>) {
+        let _ = self.0.set(Arc::clone(waits));
+    }
+
+    /// The thread that does the work has to keep the result, so that the wait goes on if the client gives up.
+    pub(crate) fn begin(&self) -> Option<Wait> {
+        Some(self.0.get()?.begin("a read or a write hangs: check its disk"))
+    }
+}
+
 impl Waits {
     pub(crate) fn begin(self: &Arc<Self>, cause: &'static str) -> Wait {
         let mut waits = self.open.lock();
@@ -52,10 +68,16 @@ impl Waits {
     }
 
     /// Runs forever on the runtime that serves clients. Like a request, it needs the runtime's driver, a worker and a
-    /// blocking thread, so it waits whatever has blocked those.
+    /// blocking thread, so it waits whatever has blocked those. It also logs when clients begin to wait for too long.
     pub(crate) async fn probe_runtime(self: Arc<Self>) {
         let mut _current = None;
+        let mut has_warned = false;
         loop {
+            let problem = self.problem();
+            if !has_warned && let Some(problem) = &problem {
+                tracing::warn!("this server has a problem: {problem}");
+            }
+            has_warned = problem.is_some();
             let _wait = self.begin("the threads that serve them are blocked: restart it");
             let shared = Arc::new(self.begin("a request hangs: see its log, and restart it"));
             *self.shared.lock() = Arc::downgrade(&shared);

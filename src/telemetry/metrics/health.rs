@@ -44,8 +44,8 @@ impl Collector for HealthCollector {
         for (name, help, value) in [
             (
                 "proglog_longest_wait_seconds",
-                "For how long clients have been waiting for a connection or a response. A standalone server counts \
-                 HTTP and gRPC only until a request is admitted",
+                "For how long clients have been waiting for a connection or a response, except at the limit of \
+                 connections for their own address",
                 stats.longest_wait.as_secs(),
             ),
             (

@@ -9,6 +9,7 @@ mod exposition;
 mod health;
 mod log;
 mod log_set;
+mod part;
 mod process;
 mod raft;
 mod registry;

@@ -1,13 +1,13 @@
 //! All metrics of one server: those that are counted as events happen, and those that are read at each scrape.
 
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::text;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use tokio::time::Instant;
 
 use super::bucket::{BucketCollector, BucketStats};
 use super::collectors::{CertificateCollector, DenialCollector, DroppedLinesCollector, LogFigures};
@@ -16,10 +16,14 @@ use super::exposition::{ExpositionFormat, families};
 use super::health::{HealthCollector, HealthStats};
 use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
+use super::part::Part;
 use super::process::ProcessCollector;
 use super::raft::{DivergenceCollector, RaftCollector, RaftFigures};
 use super::requests::RequestMetrics;
 use crate::locks::Mutex;
+
+/// How long a scrape waits for the metrics of the disk and the logs. Prometheus gives up after 10 s by default.
+const DISK_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The metrics of one server. Share it in an `Arc`.
 #[derive(Debug)]
@@ -30,10 +34,10 @@ pub struct Metrics {
     /// Connections and requests.
     #[doc(hidden)]
     pub requests: RequestMetrics,
-    /// The mutex is a plain one, since nothing awaits while it is locked.
-    registry: Mutex<Registry>,
+    in_memory: Arc<Part>,
+    disk: Arc<Part>,
     /// The series of each log and cursor. They are apart, since reading them takes long if there are many.
-    log_registry: Mutex<Registry>,
+    logs: Arc<Part>,
     probes: Arc<Mutex<LogProbes>>,
 }
 
@@ -51,30 +55,39 @@ impl Metrics {
         let log = LogMetrics::register(&mut registry);
         let probes = Arc::<Mutex<LogProbes>>::default();
         let collector = LogCollector { default: log.clone(), probes: Arc::clone(&probes) };
-        let mut log_registry = Registry::default();
-        log_registry.register_collector(Box::new(collector));
-        let log_registry = Mutex::new(log_registry);
+        let logs = Part::new(Registry::default());
+        logs.collect(collector);
         let requests = RequestMetrics::register(&mut registry);
         register_build(&mut registry);
         registry.register_collector(Box::new(ProcessCollector::default()));
-        Metrics { log, requests, registry: Mutex::new(registry), log_registry, probes }
+        let disk = Part::new(Registry::default());
+        Metrics { log, requests, in_memory: Part::new(registry), disk, logs, probes }
     }
 
     /// Writes all metrics as text. Reads those that aren't counted, which may block on the file system.
     #[must_use]
     pub fn render(&self, format: ExpositionFormat) -> String {
-        format.finish(encode(&self.registry) + encode(&self.log_registry).as_str())
+        format.finish([&self.in_memory, &self.disk, &self.logs].map(|part| part.encode()).concat())
     }
 
-    /// Writes the metrics with these names. Visits the logs only if a name isn't found among the other metrics.
-    pub(crate) fn render_named(&self, format: ExpositionFormat, names: &[String]) -> String {
-        let mut rendered = encode(&self.registry);
-        if !names.iter().all(|name| families(&rendered).any(|family| family.is_named(name))) {
-            rendered.push_str(&encode(&self.log_registry));
+    /// Writes the metrics with these names, or all if there is no name. Leaves out those that the disk holds up, and
+    /// visits the disk and the logs only if a name isn't found without them. `None` if no thread can be started.
+    pub(crate) async fn scrape(&self, format: ExpositionFormat, names: &[String]) -> Option<String> {
+        let deadline = Instant::now() + DISK_TIMEOUT;
+        let mut rendered = self.in_memory.read().await?;
+        for part in [&self.disk, &self.logs] {
+            let is_found = |name: &String| families(&rendered).any(|family| family.is_named(name));
+            if names.is_empty() || !names.iter().all(is_found) {
+                let text = part.read_until(deadline).await;
+                rendered.push_str(&text);
+            }
+        }
+        if names.is_empty() {
+            return Some(format.finish(rendered));
         }
         let named =
             families(&rendered).filter(|family| names.iter().any(|name| family.is_named(name)));
-        format.finish(named.map(|family| family.text).collect())
+        Some(format.finish(named.map(|family| family.text).collect()))
     }
 
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
@@ -94,7 +107,7 @@ impl Metrics {
     /// Exports a file system's statistics while there are any.
     #[doc(hidden)]
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
-        self.collect(DiskCollector(Box::new(stats)));
+        self.disk.collect(DiskCollector(Box::new(stats)));
     }
 
     /// Exports the statistics of a server's bucket.
@@ -164,16 +177,8 @@ impl Metrics {
     }
 
     fn collect(&self, collector: impl Collector) {
-        self.registry.lock().register_collector(Box::new(collector));
+        self.in_memory.collect(collector);
     }
-}
-
-/// Writes a registry as OpenMetrics, without the last line `# EOF`.
-fn encode(registry: &Mutex<Registry>) -> String {
-    let mut rendered = String::new();
-    // Only writing can fail, and writing to a string doesn't.
-    let _ = text::encode_registry(&mut rendered, &registry.lock());
-    rendered
 }
 
 /// Registers the version. The revision is shown if `PROGLOG_REVISION` was set during the build.

@@ -47,7 +47,7 @@ groups:
         expr: proglog_damage == 1
         labels: {severity: critical}
         annotations:
-          summary: "The log {{ $labels.log }} on {{ $labels.instance }} is damaged in {{ $labels.file }}{{ with $labels.offsets }}, at offsets {{ . }}{{ end }}"
+          summary: "{{ with $labels.log }}The log {{ . }} on {{ end }}{{ $labels.instance }} is damaged in {{ $labels.file }}{{ with $labels.offsets }}, at offsets {{ . }}{{ end }}"
           description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog repair` says what can be done."
       - alert: ProglogScrubOverdue
         # A new server has had no pass yet, so its time counts from its start.
@@ -70,7 +70,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has kept clients waiting for {{ $value | humanizeDuration }}"
-          description: "`proglog cluster status` says why. Check its limits of connections and of open files, and its disk."
+          description: "Its log or `proglog cluster status` says why. Check its limits of connections and of open files, and its disk."
       - alert: ProglogLogLinesDropped
         expr: increase(proglog_dropped_log_lines_total[10m]) > 0
         labels: {severity: warning}

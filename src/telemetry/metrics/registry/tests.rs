@@ -44,8 +44,8 @@ fn each_instance_has_its_own_numbers() {
     assert!(has(&other, "proglog_append_records_total 0"));
 }
 
-#[test]
-fn named_metrics_come_alone_and_visit_the_logs_only_if_needed() {
+#[tokio::test]
+async fn named_metrics_come_alone_and_visit_the_logs_only_if_needed() {
     let metrics = Metrics::new();
     let visits = Arc::new(Mutex::new(0));
     let counted = Arc::clone(&visits);
@@ -53,16 +53,18 @@ fn named_metrics_come_alone_and_visit_the_logs_only_if_needed() {
         *counted.lock() += 1;
         None
     });
-    let named = |name: &str| metrics.render_named(ExpositionFormat::OpenMetrics, &[name.into()]);
-    let histogram = named("proglog_batch_records");
+    let named = async |name: &str| {
+        metrics.scrape(ExpositionFormat::OpenMetrics, &[name.into()]).await.expect("a thread")
+    };
+    let histogram = named("proglog_batch_records").await;
     assert!(histogram.contains("proglog_batch_records_sum 0.0\n"), "{histogram}");
     let others = histogram.lines().filter(|line| !line.contains("proglog_batch_records"));
     assert_eq!(Vec::from_iter(others), ["# EOF"]);
     assert_eq!(*visits.lock(), 0);
-    let counter = named("proglog_append_records_total");
+    let counter = named("proglog_append_records_total").await;
     assert!(counter.ends_with("counter\nproglog_append_records_total 0\n# EOF\n"), "{counter}");
     assert_eq!(*visits.lock(), 1);
-    assert_eq!(named("proglog_batch"), "# EOF\n");
+    assert_eq!(named("proglog_batch").await, "# EOF\n");
 }
 
 #[test]
