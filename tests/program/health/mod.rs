@@ -1,15 +1,23 @@
 //! Faults that a server has to survive or to report, although it still responds to its peers.
 //!
 //! - `arenas`: the memory that the allocator keeps on a machine with many cores
+//! - `hanging_disk`: a standalone server whose reads never return
 //! - `links`: directories that share their files after `cp -al`
 //! - `logging`: a standard error that nobody reads
+//! - `lost_segments`: a standalone log without its first or last segment
+//! - `remedies`: what `verify` and `repair` say about copies of a damaged log
 //! - `scrub`: damage that no client reads, and what a restart remembers of it
+//! - `server_files`: damage in the WAL, the catalog and the other files that the next start needs
 //! - `status`: waiting clients, a bad peer certificate, and a node without the safeguards of the others
 
 #[cfg(target_env = "gnu")]
 mod arenas;
+mod hanging_disk;
 mod links;
 mod logging;
+mod lost_segments;
+mod remedies;
 pub(crate) mod scrub;
+mod server_files;
 mod status;
 mod support;

@@ -16,17 +16,17 @@ const OFTEN: &str = "--scrub-interval=1s";
 const NEVER: &str = "--scrub-interval=off";
 
 /// Flips one bit in place. A second call mends it.
-fn flip(store: &Path, position: usize) {
+pub(super) fn flip(store: &Path, position: usize) {
     let byte = fs::read(store).expect("a store")[position];
     let file = File::options().write(true).open(store).expect("a store");
     file.write_all_at(&[byte ^ 1], position as u64).expect("written");
 }
 
-fn position_of(store: &Path, bytes: &[u8]) -> Option<usize> {
+pub(super) fn position_of(store: &Path, bytes: &[u8]) -> Option<usize> {
     memchr::memmem::find(&fs::read(store).ok()?, bytes)
 }
 
-async fn wait_for_damaged_files(servers: &Servers, number: usize, count: u8) {
+pub(super) async fn wait_for_damaged_files(servers: &Servers, number: usize, count: u8) {
     let has_count = async || {
         metric(servers, number, "proglog_damaged_files").await.filter(|it| *it == f64::from(count))
     };

@@ -1,5 +1,7 @@
 //! What these tests ask a server.
 
+use std::path::{Path, PathBuf};
+
 use serde_json::Value;
 
 use crate::servers::{Servers, proglog};
@@ -29,4 +31,11 @@ pub(super) async fn single_node(flags: &[&str]) -> Servers {
     servers.flags[0]
         .extend(["--node-name=a".to_owned(), format!("--peer-addr={}", servers.peers[0])]);
     servers
+}
+
+/// The directory of a log, which may be the default one.
+pub(super) fn dir_of(root: &Path, log: &str) -> PathBuf {
+    let mut named = root.join("logs").read_dir().into_iter().flatten().flatten();
+    let found = named.find(|dir| dir.file_name().to_string_lossy().starts_with(&format!("{log}@")));
+    found.map_or_else(|| root.to_owned(), |dir| dir.path())
 }

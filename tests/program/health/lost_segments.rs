@@ -1,0 +1,145 @@
+//! A standalone log that has lost its first or last segment says so, and one that has lost nothing doesn't.
+
+use std::fs;
+use std::path::Path;
+
+use rustix::process::Signal;
+
+use super::support::dir_of;
+use crate::cli::support::{Place, RunOutput};
+use crate::serving::Serving;
+
+const BOUNDS_FILE: &str = "18446744073709551615.index.new";
+const LOGS: [&str; 2] = ["@default", "orders"];
+
+/// Appends records of which two fill a segment.
+fn append(place: &Place, flags: &str, n_records: usize) -> RunOutput {
+    let lines = format!("{:400}\n", "x").repeat(n_records);
+    place.run_with(&format!("append --batch-records 1 --print-offsets {flags}"), lines.as_bytes())
+}
+
+fn stop(server: Serving) -> String {
+    let (exit, said) = server.stop(Signal::TERM);
+    assert_eq!(exit, Some(0), "{said}");
+    said
+}
+
+/// A directory in which a server has given each of the logs the segments 0, 2 and 4.
+fn served() -> Place {
+    let place = Place::new();
+    let server = place.serve_with("--segment-bytes 1KiB");
+    place.run(&format!("logs create orders --server {}", server.grpc)).success();
+    for log in LOGS {
+        append(&place, &format!("--log {log} --server {}", server.grpc), 6).success();
+    }
+    stop(server);
+    place
+}
+
+fn lose(place: &Place, log: &str, base: u64) {
+    for kind in ["store", "index"] {
+        fs::remove_file(dir_of(&place.log(), log).join(format!("{base}.{kind}"))).expect("removed");
+    }
+}
+
+fn assert_missing(place: &Place, log: &str, offset: u64) -> RunOutput {
+    let said = place.run(&format!("verify --log {log}"));
+    assert_eq!(said.exit, Some(3), "UNNOTICED: {log}: {}", said.stdout);
+    assert!(said.stdout.contains(&format!("offset {offset}: missing_records")), "{}", said.stdout);
+    said
+}
+
+#[test]
+fn the_offsets_of_a_lost_last_segment_are_not_used_again() {
+    let place = served();
+    for log in LOGS {
+        lose(&place, log, 4);
+    }
+    let server = place.serve();
+    for log in LOGS {
+        let flags = format!("--log {log} --server {}", server.grpc);
+        assert_eq!(append(&place, &flags, 1).exit, Some(3));
+        assert_eq!(place.run(&format!("read {flags}")).exit, Some(3));
+        let info = place.run(&format!("info {flags}")).stdout;
+        assert!(info.contains(&format!("log {log} is damaged at offsets 4 to 5")), "{info}");
+    }
+    stop(server);
+    for log in LOGS {
+        assert_eq!(place.run(&format!("read --log {log}")).exit, Some(3));
+        assert_eq!(place.run(&format!("repair --yes --log {log}")).exit, Some(3));
+        assert_missing(&place, log, 4);
+        place.run(&format!("repair --yes --accept-loss --log {log}")).success();
+        assert_eq!(append(&place, &format!("--log {log}"), 1).success(), "6\n");
+    }
+    place.run("verify").success();
+}
+
+#[test]
+fn a_log_that_has_lost_all_segments_continues_at_its_end_after_a_repair() {
+    let place = served();
+    // The only segment of this log is empty.
+    place.run("truncate --log orders --before end").success();
+    lose(&place, "orders", 6);
+    for base in [0, 2, 4] {
+        lose(&place, "@default", base);
+    }
+    for log in LOGS {
+        assert_eq!(place.run(&format!("verify --log {log}")).exit, Some(3), "{log}");
+        assert_eq!(append(&place, &format!("--log {log}"), 1).exit, Some(3), "{log}");
+        place.run(&format!("repair --yes --accept-loss --log {log}")).success();
+        assert_eq!(append(&place, &format!("--log {log}"), 1).success(), "6\n");
+    }
+}
+
+#[test]
+fn a_lost_first_segment_stops_no_append_and_is_reported_until_it_is_accepted() {
+    let place = served();
+    for log in LOGS {
+        lose(&place, log, 0);
+        assert_eq!(append(&place, &format!("--log {log}"), 1).success(), "6\n");
+        assert!(assert_missing(&place, log, 0).stderr.contains("truncate --before 2"));
+    }
+    let server = place.serve();
+    for log in LOGS {
+        let flags = format!("--log {log} --server {}", server.grpc);
+        assert_eq!(append(&place, &flags, 1).success(), "7\n");
+        let info = place.run(&format!("info {flags}")).stdout;
+        assert!(info.contains(&format!("log {log} is damaged at offsets 0 to 1")), "{info}");
+    }
+    place.run(&format!("truncate --before 2 --server {}", server.grpc)).success();
+    server.stop(Signal::KILL);
+    place.run("repair --yes").success();
+    place.run("verify --log @default").success();
+    assert_missing(&place, "orders", 0);
+    place.run("repair --yes --accept-loss --log orders").success();
+    place.run("verify").success();
+}
+
+#[test]
+fn commands_and_kills_leave_no_outdated_bounds() {
+    let place = served();
+    for log in LOGS {
+        place.run(&format!("truncate --log {log} --before 2")).success();
+        append(&place, &format!("--log {log}"), 1).success();
+        let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/bounds-from-2-to-7");
+        let saved = fs::read(dir_of(&place.log(), log).join(BOUNDS_FILE)).expect("the bounds");
+        assert_eq!(saved, fs::read(golden).expect("the golden file"));
+    }
+    place.run("pack --compress").success();
+    place.run("verify").success();
+    let server = place.serve();
+    for log in LOGS {
+        place.run(&format!("truncate --log {log} --before end --server {}", server.grpc)).success();
+    }
+    server.stop(Signal::KILL);
+    let said = place.run("verify");
+    assert_ne!(said.exit, Some(3), "{}", said.stdout);
+}
+
+#[test]
+fn a_log_that_only_commands_write_has_only_stores_and_indexes() {
+    let place = Place::new();
+    append(&place, "--log @default", 1).success();
+    append(&place, "--log @default", 1).success();
+    assert_eq!(place.log().read_dir().expect("a directory").count(), 2);
+}

@@ -1,0 +1,58 @@
+//! What `verify` and `repair` say about a backup of a damaged log, and about segments that were copied back from one.
+
+use std::fs;
+
+use super::scrub::{flip, position_of};
+use super::support::dir_of;
+use crate::cli::support::Place;
+
+#[test]
+fn the_first_advice_brings_every_record_back() {
+    let place = Place::new();
+    place.run_with("append", b"one\ntwo\nthree\n").success();
+    place.run("backup nightly").success();
+    place.run_with("append", b"four\n").success();
+    let store = place.log().join("0.store");
+    flip(&store, position_of(&store, b"two").expect("a record"));
+    for command in ["verify", "repair"] {
+        let said = place.run(command).stderr;
+        let first = said.lines().next().expect("a note");
+        assert!(first.contains("proglog backup") && first.contains("proglog restore"), "{said}");
+    }
+    place.run("backup nightly").success();
+    place.run_bare("-d restored restore nightly").success();
+    assert_eq!(place.run_bare("-d restored read").success(), "one\ntwo\nthree\nfour\n");
+}
+
+#[test]
+fn verify_reports_an_older_segment_that_brings_a_deleted_key_back() {
+    let place = Place::new();
+    let append = |key: &str, rest: &str| {
+        let line = format!(r#"{{"key":"{key}",{rest}}}"#);
+        place.run_with("append --log users --format json", line.as_bytes()).success();
+    };
+    let filler = format!(r#""text":"{:900}""#, "x");
+    let value_of_ann = || place.run("read --log users --latest --key ann").stdout;
+    place.run("logs create users --compact --retain-deletes 1ms --segment-bytes 1KiB").success();
+    append("ann", r#""text":"her address""#);
+    append("bob", &filler);
+    place.run("backup weekly").success();
+    append("cy", &filler);
+    append("ann", r#""value":null"#);
+    append("dan", &filler);
+    let has_marker = || place.run("read --log users --format %k").success().contains("ann");
+    for _ in (0..20).take_while(|_| has_marker()) {
+        place.run("pack").success();
+        place.run("verify").success();
+    }
+    assert_eq!(value_of_ann(), "");
+
+    for name in ["0.store", "0.index"] {
+        let old = dir_of(&place.log().with_file_name("weekly"), "users").join(name);
+        fs::copy(old, dir_of(&place.log(), "users").join(name)).expect("copied");
+    }
+    assert_eq!(value_of_ann(), "her address\n");
+    let said = place.run("verify");
+    assert_eq!(said.exit, Some(3), "{}", said.stdout);
+    assert!(said.stdout.contains("offset 0: revived_keys"), "{}", said.stdout);
+}
