@@ -255,7 +255,9 @@ fn advise_on_damage(report: &Report, context: &Context) {
         context.note("intact records stay readable; `proglog repair` shows what else can be done");
     }
     let oldest = report.lowest_offset;
-    if damage().any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest) {
+    if damage()
+        .any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest)
+    {
         context.note(&format!(
             "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts that"
         ));

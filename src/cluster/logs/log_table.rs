@@ -16,8 +16,8 @@ use crate::locks::Mutex;
 use crate::log::open_logs::LogFiles;
 use crate::log::replica::{AppliedLog, Replica};
 use crate::log::{
-    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
+    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
+    Offset, PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,
 };
 use crate::service::{
     Backlogs, LogTable, Meter, RetainedLog, ServedBucket, ServedLog, ServiceError,

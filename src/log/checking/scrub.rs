@@ -87,7 +87,10 @@ impl ScrubbedDir {
                 return None;
             }
             LogError::Corrupt(Corruption {
-                reason: CorruptReason::Missing { next }, offset, path, ..
+                reason: CorruptReason::Missing { next },
+                offset,
+                path,
+                ..
             }) => (path, Some(*offset..*next)),
             LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
             LogError::Io { action: "read", path, .. } if is_disk_fault(error) => (path, None),

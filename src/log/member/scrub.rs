@@ -17,7 +17,9 @@ impl MemberLog {
         let dir = &files.dir;
         let id = rewrite_if_damaged(
             &dir.path(FileKind::Id),
-            |bytes| item::is_single(bytes) && Identity::load(dir).is_ok_and(|it| it == self.identity),
+            |bytes| {
+                item::is_single(bytes) && Identity::load(dir).is_ok_and(|it| it == self.identity)
+            },
             || Identity::save(&self.identity, dir),
         )?;
         let vote = rewrite_if_damaged(

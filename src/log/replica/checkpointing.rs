@@ -229,7 +229,8 @@ impl Replica {
             |offset, age| Ok::<_, LogError>(is_older(self.wal.time_of(offset)?, age, now_us));
         let damaged = self.damaged_wal_segment();
         if let Some(active) = wal.segments().last()
-            && (damaged == Some(active.base_offset) || has_age(active.base_offset, MAX_WAL_AGE / 4)?)
+            && (damaged == Some(active.base_offset)
+                || has_age(active.base_offset, MAX_WAL_AGE / 4)?)
         {
             self.wal.seal()?;
         }
@@ -239,8 +240,8 @@ impl Replica {
         let mut last = None;
         for segment in &segments[..segments.len().saturating_sub(1)] {
             let newest = Offset(segment.next_offset.0.saturating_sub(1));
-            let must_go =
-                n_bytes > self.config.wal_bytes || damaged.is_some_and(|it| segment.base_offset <= it);
+            let must_go = n_bytes > self.config.wal_bytes
+                || damaged.is_some_and(|it| segment.base_offset <= it);
             if segment.next_offset > end || !must_go && !has_age(newest, MAX_WAL_AGE)? {
                 break;
             }

@@ -49,7 +49,8 @@ impl Replica {
             identity.save_with_wal(&raft)
         })?;
         let durable = self.durable();
-        let is_right = |bytes: &[u8]| Checkpoint::decode(bytes).is_some_and(|it| it.last == durable.last);
+        let is_right =
+            |bytes: &[u8]| Checkpoint::decode(bytes).is_some_and(|it| it.last == durable.last);
         let checkpoint =
             rewrite_if_damaged(&raft.path(FileKind::Checkpoint), is_right, || durable.save(&raft))?;
         Ok(id.into_iter().chain(checkpoint).collect())

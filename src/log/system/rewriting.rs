@@ -36,7 +36,9 @@ pub(in crate::log) fn rewrite_if_damaged(
     }
     let name = path.display();
     let Err(error) = rewrite() else {
-        tracing::warn!("{name} is damaged on the disk, so it was written anew from memory: check the disk");
+        tracing::warn!(
+            "{name} is damaged on the disk, so it was written anew from memory: check the disk"
+        );
         return Ok(None);
     };
     let message = format!(

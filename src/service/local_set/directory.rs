@@ -9,8 +9,8 @@ use super::served_catalog::ServedCatalog;
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::{MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{
-    Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader, LogSet,
-    LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
+    Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader,
+    LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
-    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Release,
-    TopicChange,
+    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
+    Release, TopicChange,
 };
 use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};

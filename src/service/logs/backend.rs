@@ -11,8 +11,8 @@ use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::restore::RestoreStep;
 use crate::log::{
-    Catalog, Change, CursorStatus, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings, Offset,
-    PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
+    Catalog, Change, CursorStatus, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
+    Offset, PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
     StoredFeature, TopicChange, TransactionChange,
 };
 use crate::service::vitals::Wait;

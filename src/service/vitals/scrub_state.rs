@@ -74,7 +74,9 @@ impl ScrubState {
         let advice = if is_node {
             "`proglog cluster status` says what to do".to_owned()
         } else {
-            format!("{RESTORE_FIRST}. Otherwise stop the server, and run `proglog repair` for this log")
+            format!(
+                "{RESTORE_FIRST}. Otherwise stop the server, and run `proglog repair` for this log"
+            )
         };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });

@@ -72,7 +72,11 @@ impl Metrics {
 
     /// Writes the metrics with these names, or all if there is no name. Leaves out those that the disk holds up, and
     /// visits the disk and the logs only if a name isn't found without them. `None` if no thread can be started.
-    pub(crate) async fn scrape(&self, format: ExpositionFormat, names: &[String]) -> Option<String> {
+    pub(crate) async fn scrape(
+        &self,
+        format: ExpositionFormat,
+        names: &[String],
+    ) -> Option<String> {
         let deadline = Instant::now() + DISK_TIMEOUT;
         let mut rendered = self.in_memory.read().await?;
         for part in [&self.disk, &self.logs] {

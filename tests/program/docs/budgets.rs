@@ -39,7 +39,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,200 for the ways in which a copy fails, and the way back.
     // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
     ("moving.md", 2600),
-    ("operations.md", 1900),
+    // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
+    ("operations.md", 2150),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.

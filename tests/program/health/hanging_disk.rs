@@ -50,7 +50,9 @@ async fn a_request_that_hangs_shows_in_the_metrics_even_if_its_client_gives_up()
     let over_grpc = async {
         let servers = with_hanging_log().await;
         let mut command = Command::new(program());
-        command.args(["read", "--log", "orders", "--server", &servers.grpc[0]]).stderr(Stdio::null());
+        command
+            .args(["read", "--log", "orders", "--server", &servers.grpc[0]])
+            .stderr(Stdio::null());
         let _client = command.kill_on_drop(true).spawn().expect("proglog runs");
         wait_for_metric(&servers, "proglog_longest_wait_seconds", 3.0).await;
     };

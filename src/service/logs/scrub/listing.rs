@@ -33,7 +33,10 @@ impl Listing {
         if let Some(lost) = log.lost_start() {
             // The lost segments are listed as one, whose check finds that its store is missing.
             let Range { start: base_offset, end: next_offset } = lost;
-            segments.insert(0, SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 });
+            segments.insert(
+                0,
+                SegmentInfo { base_offset, next_offset, store_bytes: 0, index_bytes: 0 },
+            );
             start = base_offset;
         }
         // Each segment has to reach to the next one. It doesn't if a log was opened with a segment missing.

@@ -48,7 +48,8 @@ impl ServerFiles {
             Ok(faults) => state.file_faults.replace(faults),
             Err(error) => tracing::warn!(%error, "the scrub can't check the server's own files"),
         }
-        let pause = if state.file_faults.all().is_empty() { INTERVAL } else { INTERVAL_WITH_FAULTS };
+        let pause =
+            if state.file_faults.all().is_empty() { INTERVAL } else { INTERVAL_WITH_FAULTS };
         self.due_at = state.interval.map(|interval| Instant::now() + pause.min(interval));
         ControlFlow::Continue(has_result)
     }
