@@ -1,11 +1,24 @@
 """Stock clients while the leader is killed every 5 seconds, or hands over."""
 
+import contextlib
 import os
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 import confluent_kafka as ck
-from broker import NODE_FLAGS, ROOT, WAIT, WITH_NODE_MODULES, admin_client, consumer, kill_leader, result, settings
+import kafka
+from broker import (
+    NODE_FLAGS,
+    ROOT,
+    WAIT,
+    WITH_NODE_MODULES,
+    admin_client,
+    consumer,
+    kill_leader,
+    result,
+    settings,
+    transactional_producer,
+)
 from confluent_kafka.admin import NewTopic
 from nodes import Nodes, cluster, wait_until
 from programs import run
@@ -76,6 +89,40 @@ def check_failover() -> None:
             stored = run(f"proglog --log {log} read --server {nodes.all('grpc')}")
             assert list(map(int, stored.split())) == numbers, "NOT STORED ONCE"
     print(f"{N_KILLS} leaders killed, {sum(map(len, expected))} records: 0 lost, 0 wrong")
+
+
+def check_transactions_and_admin_clients_go_on_while_the_former_leader_is_down() -> None:
+    with cluster("proglog", "--kafka-addr={kafka}", "--election-timeout=2s") as nodes:
+        brokers = nodes.all("kafka")
+        producer = transactional_producer("copier", bootstrap_servers=brokers)
+        with consumer("copiers", bootstrap_servers=brokers) as member:
+            group = member.consumer_group_metadata()
+        committed = []
+
+        def commit() -> None:
+            producer.begin_transaction()
+            producer.produce("orders", b"result")
+            producer.flush(WAIT)
+            producer.send_offsets_to_transaction([ck.TopicPartition("orders", 0, 1)], group, WAIT)
+            producer.commit_transaction(WAIT)
+            committed.append(True)
+
+        commit()
+        nodes.stop(nodes.leader(), 9)
+        leader = nodes.address(nodes.leader(), "kafka")
+        watcher = admin_client(bootstrap_servers=leader)
+        wait_until("the node has failed", lambda: len(watcher.list_topics(timeout=WAIT).brokers) == 2)
+        # This makes the producer read the list of brokers now, and forget those that aren't listed.
+        producer.list_topics("orders", timeout=WAIT)
+        # The call that hangs would ignore its timeout.
+        threading.Thread(target=commit, daemon=True).start()
+        wait_until("the worker commits again", lambda: len(committed) == 2)
+
+        admin = admin_client(bootstrap_servers=leader)
+        listed = admin.list_consumer_groups(request_timeout=WAIT).result()
+        assert ([each.group_id for each in listed.valid], listed.errors) == (["copiers"], []), listed.errors
+        with contextlib.closing(kafka.KafkaAdminClient(bootstrap_servers=leader)) as other:
+            assert "copiers" in str(other.list_groups())
 
 
 def check_kafkajs_commits_after_a_handover() -> None:

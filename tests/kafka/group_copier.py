@@ -1,15 +1,10 @@
 """A member that copies each record in a transaction, until any error: group_copier.py BROKERS ID PROTOCOL"""
 
 import logging
-import signal
 import sys
 
 import confluent_kafka as ck
 from broker import QUICK, WAIT, consumer, transactional_producer
-
-# After a failover, librdkafka may never return from sending offsets, as docs/transactions.md explains. An
-# alarm then ends this process, and the test starts another.
-WATCHDOG_SECONDS = 20
 
 logging.disable()
 brokers, name, protocol = sys.argv[1:]
@@ -22,7 +17,5 @@ with consumer("copiers", **options, **timeouts, **QUICK) as member:
         producer.begin_transaction()
         producer.produce("output", f"{record.offset()} {name}", partition=record.partition())
         offsets = [ck.TopicPartition("input", record.partition(), record.offset() + 1)]
-        signal.alarm(WATCHDOG_SECONDS)
         producer.send_offsets_to_transaction(offsets, member.consumer_group_metadata(), WAIT)
-        signal.alarm(0)
         producer.commit_transaction(WAIT)

@@ -39,6 +39,16 @@ pub(crate) struct Software {
     pub(crate) version: String,
 }
 
+impl Software {
+    /// A binding may give itself another name. By convention, its version then includes that of librdkafka.
+    pub(crate) fn is_librdkafka(&self) -> bool {
+        let Software { name, version } = self;
+        name.contains("rdkafka")
+            || name.starts_with("confluent-kafka-")
+            || version.contains("rdkafka")
+    }
+}
+
 /// The requests that are served one at a time, after a login.
 #[derive(Debug)]
 pub(crate) enum Other {

@@ -56,6 +56,29 @@ fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
+fn only_producers_and_consumers_of_librdkafka_are_told_of_a_failed_node() {
+    let (mut servers, old) = start_cluster(&[]);
+    let n_brokers = |address: &str, software: &str, topics: &[&str]| {
+        let mut connection = Connection::to(address);
+        let software = Fields::default().i8(0).compact(software).compact("2.16.0").i8(0);
+        connection.call(api::API_VERSIONS, 3, &software);
+        let topics = Fields::default().array(topics, |fields, name| fields.string(name));
+        connection.call(api::METADATA, 1, &topics).i32()
+    };
+    for address in &servers.kafka {
+        until("all nodes are listed", || (n_brokers(address, "sarama", &[]) == 3).then_some(()));
+    }
+    servers.end(old, Signal::KILL);
+    find_coordinator(&servers, Some(old));
+    for address in [1, 2].map(|step| &servers.kafka[(old + step) % 3]) {
+        until("it has failed", || (n_brokers(address, "sarama", &[TOPIC]) == 2).then_some(()));
+        assert_eq!(n_brokers(address, "librdkafka", &[TOPIC]), 3, "a transaction would hang");
+        assert_eq!(n_brokers(address, "librdkafka", &[]), 2, "an admin client would wait");
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_leader_hands_over_and_names_its_successor_before_it_drains() {
     let (servers, old) = start_cluster(&["--grace=5m", "--body-timeout=5m"]);
     let mut upload = begin_upload(&servers.http[old]);

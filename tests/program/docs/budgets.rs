@@ -30,7 +30,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,200 for its lists, which have to be complete.
     ("kafka-differences.md", 2350),
     // Raised from 1,500 for the permissions and the topic settings.
-    ("kafka.md", 1750),
+    // Raised from 1,750 for the failed nodes that librdkafka is told of.
+    ("kafka.md", 1800),
     // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
     ("kubernetes.md", 3300),
     ("logs.md", 1500),

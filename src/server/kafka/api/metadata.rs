@@ -52,6 +52,7 @@ pub(super) async fn describe(
     out: &mut Writer,
 ) -> Option<()> {
     let catalog = call.catalog().await.ok()?;
+    let names_topics = wanted.as_ref().is_some_and(|topics| !topics.is_empty());
     let described = match wanted {
         Some(wanted) => describe_named(call, &catalog, wanted, may_create).await,
         None => {
@@ -59,7 +60,13 @@ pub(super) async fn describe(
             visible.filter_map(|name| Described::of(&catalog, name)).collect()
         }
     };
-    let nodes = Nodes::of(call);
+    let mut nodes = Nodes::of(call);
+    // librdkafka stops connecting to a node that isn't listed, but keeps it as a group's coordinator, and a transaction
+    // then waits for that node for good: https://github.com/confluentinc/librdkafka/issues/5511. Only producers and
+    // consumers, which name their topics, are told of failed nodes. An admin client would wait for each listed node.
+    if call.is_librdkafka && names_topics {
+        nodes.include_failed();
+    }
     let leader = nodes.leader.unwrap_or(-1);
     let partition_error =
         if nodes.leader.is_some() { code::NONE } else { code::LEADER_NOT_AVAILABLE };

@@ -1,6 +1,7 @@
 //! The servers as Kafka's clients see them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use crate::log::extend_checksum;
 use crate::server::kafka::call::Call;
@@ -13,6 +14,9 @@ const STANDALONE_ID: i32 = 1;
 /// The cluster id of a standalone server whose catalog has no id of its own.
 const SHARED_CLUSTER_ID: &str = "proglog";
 
+/// How long a node counts as recently failed. By default, librdkafka remembers a coordinator for 15 minutes.
+const RECENT_FAILURE: Duration = Duration::from_secs(20 * 60);
+
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) cluster_id: String,
@@ -21,6 +25,8 @@ pub(super) struct Nodes {
     pub(super) ids: BTreeSet<i32>,
     /// The addresses, as `HOST:PORT`, of the available nodes that this client can reach.
     pub(super) addresses: BTreeMap<i32, String>,
+    /// The addresses of the nodes that have recently failed or stopped.
+    failed: BTreeMap<i32, String>,
     /// The leader's id. `None` if there is no leader, or if it has no address for this client.
     pub(super) leader: Option<i32>,
     pub(super) voters: BTreeSet<i32>,
@@ -38,6 +44,7 @@ impl Nodes {
                 is_standalone: true,
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
+                failed: BTreeMap::new(),
                 leader: Some(STANDALONE_ID),
                 voters: [STANDALONE_ID].into(),
                 available_voters: [STANDALONE_ID].into(),
@@ -52,15 +59,24 @@ impl Nodes {
             } else {
                 broker.addresses.internal
             };
-            if let Some(address) = address.filter(|_| broker.is_available) {
-                nodes.addresses.insert(id, address);
-                nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
+            if let Some(address) = address {
+                if broker.is_available {
+                    nodes.addresses.insert(id, address);
+                    nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
+                } else if broker.silence.is_some_and(|silence| silence < RECENT_FAILURE) {
+                    nodes.failed.insert(id, address);
+                }
             }
             nodes.ids.insert(id);
             nodes.voters.extend(broker.is_voter.then_some(id));
             nodes.available_voters.extend((broker.is_voter && broker.is_available).then_some(id));
         }
         nodes
+    }
+
+    /// Lets [`Nodes::write_all`] list the nodes that have recently failed, too.
+    pub(super) fn include_failed(&mut self) {
+        self.addresses.append(&mut self.failed);
     }
 
     pub(super) fn quorum(&self) -> usize {

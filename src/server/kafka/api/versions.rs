@@ -22,16 +22,11 @@ pub(in crate::server::kafka) fn versions(
     // With `group.protocol=consumer`, librdkafka waits silently for a broker that lists this API, but fails when its
     // request is rejected. No other client may see the API before it works: franz-go can choose its protocol by it.
     let heartbeat = ApiKey::ConsumerGroupHeartbeat;
-    if heartbeat.versions_in(protocol).is_none() && is_librdkafka(software) {
+    if heartbeat.versions_in(protocol).is_none() && software.is_librdkafka() {
         offered.push((heartbeat.number(), heartbeat.versions()));
     }
     out.array(offered, |out, (key, versions)| {
         out.i16(key).i16(*versions.start()).i16(*versions.end())
     });
     out.throttle(1);
-}
-
-/// A binding may give itself another name. By convention, its version then includes that of librdkafka.
-fn is_librdkafka(Software { name, version }: &Software) -> bool {
-    name.contains("rdkafka") || name.starts_with("confluent-kafka-") || version.contains("rdkafka")
 }
