@@ -14,6 +14,7 @@ pub(crate) mod error_code;
 pub(crate) mod fetched;
 mod framing;
 pub(crate) mod oversized;
+pub(crate) mod pattern;
 pub(crate) mod queries;
 pub(crate) mod reader;
 pub(crate) mod request;

@@ -2,6 +2,7 @@
 //!
 //! - `coordinator`: joining, syncing, heartbeats, leaving, static members and timeouts
 //! - `consumer_protocol`: handovers, commits, permissions and views of groups with the protocol of KIP-848
+//! - `patterns`: what a pattern matches, and members that subscribe with one
 //! - `full_groups`: whom a group rejects at its size limit
 //! - `commits`: who may commit, and what a commit stores
 //! - `administration`: groups on the command line, their permission, metrics and expiry
@@ -55,6 +56,7 @@ mod layouts;
 mod leaders;
 mod logins;
 mod operations;
+mod patterns;
 mod producer_codecs;
 mod replicated_transactions;
 mod requests;

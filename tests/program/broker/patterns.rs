@@ -1,0 +1,130 @@
+//! Members that subscribe with a pattern. They send their heartbeats as Java's consumer does.
+
+use kafka_protocol::messages::consumer_group_heartbeat_response::TopicPartitions;
+use kafka_protocol::messages::{
+    ApiKey, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatResponse,
+};
+use kafka_protocol::protocol::Decodable;
+
+use crate::broker::support::{Broker, GROUP};
+use crate::broker::wire::{Wire, text};
+use crate::kafka::{Connection, Fields};
+
+const INVALID_REGULAR_EXPRESSION: i16 = 128;
+
+/// The length of a compact string or array that is null, and of one that is empty.
+const NULL: i8 = 0;
+const EMPTY: i8 = 1;
+
+/// A member that sends all fields only when it joins, and lists its partitions once for each new assignment.
+struct JavaMember {
+    connection: Connection,
+    id: &'static str,
+    epoch: i32,
+    assignment: Vec<TopicPartitions>,
+    has_to_list: bool,
+}
+
+impl JavaMember {
+    /// The error is the server's reason for rejecting the pattern.
+    fn join(broker: &Broker, id: &'static str, pattern: &str) -> Result<JavaMember, String> {
+        let connection = broker.connect();
+        let mut member =
+            JavaMember { connection, id, epoch: 0, assignment: Vec::new(), has_to_list: false };
+        let request = member.head().i32(600_000).i8(EMPTY).compact(pattern).i8(NULL).i8(EMPTY);
+        member.send(request).map(|()| member)
+    }
+
+    /// The fields up to the rack.
+    fn head(&self) -> Fields {
+        Fields::default().i8(0).compact(GROUP).compact(self.id).i32(self.epoch).i8(NULL).i8(NULL)
+    }
+
+    fn send(&mut self, request: Fields) -> Result<(), String> {
+        // The crate has only version 0, which lacks the pattern, but has the same response.
+        self.connection.send(ApiKey::ConsumerGroupHeartbeat as i16, 1, &request.i8(0));
+        let mut body = self.connection.try_receive_frame().expect("a response").slice(5..);
+        let response = ConsumerGroupHeartbeatResponse::decode(&mut body, 0).expect("a response");
+        if response.error_code != 0 {
+            assert_eq!(response.error_code, INVALID_REGULAR_EXPRESSION);
+            return Err(response.error_message.expect("a reason").to_string());
+        }
+        self.epoch = response.member_epoch;
+        if let Some(assignment) = response.assignment
+            && assignment.topic_partitions != self.assignment
+        {
+            self.assignment = assignment.topic_partitions;
+            self.has_to_list = true;
+        }
+        Ok(())
+    }
+}
+
+/// The names of the topics that a pattern finds.
+fn matched(broker: &Broker, pattern: &str) -> Result<Vec<String>, String> {
+    JavaMember::join(broker, "only", pattern)?;
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![text(GROUP)]);
+    let mut group = Wire::new(broker.connect(), 0).call(&request).groups.remove(0);
+    let topics = group.members.remove(0).assignment.topic_partitions;
+    Ok(topics.iter().map(|topic| topic.topic_name.to_string()).collect())
+}
+
+/// The expected names are those for which RE2's `fullmatch` succeeds.
+#[test]
+fn a_pattern_finds_the_topics_that_re2_matches() {
+    let broker = Broker::start();
+    for topic in ["K", "a-b", "a.b", "aa", "e", "orders-1", "orders-eu.west"] {
+        broker.connect().create_topic(topic, 1, &[]).expect("created");
+    }
+    let cases: &[(&str, &[&str])] = &[
+        (r"orders-[\w-.]+", &["orders-1", "orders-eu.west"]),
+        (r"(^orders-\d)|a", &["orders-1"]),
+        (r"[a-z&&[^e]]", &[]),
+        (r"[a-z&&e]", &["e", "t"]),
+        (r"[a-z~~e]", &["e", "t"]),
+        (r"a[+--]b", &["a-b"]),
+        (r"a[[.]b", &["a.b"]),
+        (r"[]e]", &["e"]),
+        (r"a[^[:^punct:].]b", &["a-b"]),
+        (r"\Qa.b\E", &["a.b"]),
+        (r"\Qa\E+|\Qa.b", &["a.b", "aa"]),
+        (r"a{,2}", &[]),
+        (r"a{2}|e{01}|t{", &["aa"]),
+        (r"a{1,}?", &["aa"]),
+        (r"\<e\>", &[]),
+        (r"\141\x61|\x{65}", &["aa", "e"]),
+        (r"(?i:A)a|E", &["aa"]),
+        (r"(T(?i)|E)|k", &["e"]),
+        (r"(?i)\x{212A}|(?-i:E)", &["K"]),
+        (r"(?i)[^a-s]", &["t"]),
+        (r"(?P<first>a)\B.|\Aa\b\W.\z", &["a-b", "a.b", "aa"]),
+        (r"é|[^é]", &["K", "e", "t"]),
+    ];
+    for (pattern, names) in cases {
+        assert_eq!(matched(&broker, pattern).expect(pattern), *names, "{pattern}");
+    }
+}
+
+#[test]
+fn a_pattern_that_re2_rejects_or_that_is_not_supported_gets_its_reason() {
+    let broker = Broker::start();
+    for (pattern, reason) in [
+        ("a)|(b", "at byte 2, `)` closes no group"),
+        ("(a", "lacks its `)`"),
+        ("a[b", "at byte 2, a class lacks its `]`"),
+        ("[b-a]", "ends before its start"),
+        ("[[:letter:]]", "unknown name"),
+        ("*a", "nothing to repeat"),
+        ("a++", "a repetition is repeated"),
+        ("a{1001}", "at most 1000"),
+        ("(?=a)", "no lookahead"),
+        ("(?x) t", "needs the flags"),
+        (r"(t)\1", "an escape"),
+        (r"\u0074", "an escape"),
+        (r"\pL", "Unicode classes"),
+        ("((a{100}){100}){100}", "too large"),
+    ] {
+        let said = matched(&broker, pattern).expect_err(pattern);
+        assert!(said.contains(reason), "{pattern}: {said}");
+    }
+}
