@@ -1,12 +1,15 @@
 //! Members that subscribe with a pattern. They send their heartbeats as Java's consumer does.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use kafka_protocol::messages::consumer_group_heartbeat_response::TopicPartitions;
 use kafka_protocol::messages::{
     ApiKey, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatResponse,
 };
 use kafka_protocol::protocol::Decodable;
 
-use crate::broker::support::{Broker, GROUP};
+use crate::broker::support::{Broker, GROUP, TOPIC, until};
 use crate::broker::wire::{Wire, text};
 use crate::kafka::{Connection, Fields};
 
@@ -33,6 +36,24 @@ impl JavaMember {
             JavaMember { connection, id, epoch: 0, assignment: Vec::new(), has_to_list: false };
         let request = member.head().i32(600_000).i8(EMPTY).compact(pattern).i8(NULL).i8(EMPTY);
         member.send(request).map(|()| member)
+    }
+
+    /// Sends a heartbeat. Its list has only the topics whose names the member can look up. Returns the partitions of
+    /// the assignment that the member has afterwards.
+    fn heartbeat(&mut self, knows: impl Fn(&TopicPartitions) -> bool) -> Vec<i32> {
+        let mut request = self.head().i32(-1).i8(NULL).i8(NULL).i8(NULL);
+        if std::mem::take(&mut self.has_to_list) {
+            let known = Vec::from_iter(self.assignment.iter().filter(|topic| knows(topic)));
+            request = request.i8(EMPTY + known.len() as i8);
+            for TopicPartitions { topic_id, partitions, .. } in known {
+                request = request.raw(topic_id.as_bytes()).i8(EMPTY + partitions.len() as i8);
+                request = partitions.iter().copied().fold(request, Fields::i32).i8(0);
+            }
+        } else {
+            request = request.i8(NULL);
+        }
+        self.send(request).expect("a member");
+        self.assignment.iter().flat_map(|topic| topic.partitions.clone()).collect()
     }
 
     /// The fields up to the rack.
@@ -127,4 +148,29 @@ fn a_pattern_that_re2_rejects_or_that_is_not_supported_gets_its_reason() {
         let said = matched(&broker, pattern).expect_err(pattern);
         assert!(said.contains(reason), "{pattern}: {said}");
     }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_member_that_misses_a_topic_that_was_created_again_blocks_no_newcomer() {
+    let broker = Broker::start();
+    let mut first = JavaMember::join(&broker, "first", "t.*").expect("joined");
+    let former_id = first.assignment[0].topic_id;
+    let knows = |topic: &TopicPartitions| topic.topic_id == former_id;
+    assert_eq!(first.heartbeat(knows), [0, 1, 2]);
+    broker.connect().delete_topic(TOPIC).expect("deleted");
+    broker.connect().create_topic(TOPIC, 2, &[]).expect("created");
+    until("it gets the new topic", || (first.heartbeat(knows) == [0, 1]).then_some(()));
+
+    let mut second = JavaMember::join(&broker, "second", "t.*").expect("joined");
+    until("the newcomer gets its share", || {
+        // Clients pause between their heartbeats, and the test would otherwise keep a core busy.
+        sleep(Duration::from_millis(100));
+        let granted = second.heartbeat(|_| true);
+        let mut kept = first.assignment.iter().flat_map(|topic| &topic.partitions);
+        assert!(kept.all(|it| !granted.contains(it)), "a partition has TWO READERS");
+        first.heartbeat(knows);
+        (granted.len() == 1).then_some(())
+    });
+    assert_eq!(first.heartbeat(knows).len(), 1);
 }

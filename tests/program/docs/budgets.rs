@@ -28,7 +28,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("grpc.md", 900),
     ("http.md", 1600),
     // Raised from 2,200 for its lists, which have to be complete.
-    ("kafka-differences.md", 2350),
+    // Raised from 2,350 for the faults of Java's consumer.
+    ("kafka-differences.md", 2450),
     // Raised from 1,500 for the permissions and the topic settings.
     // Raised from 1,750 for the failed nodes that librdkafka is told of.
     ("kafka.md", 1800),

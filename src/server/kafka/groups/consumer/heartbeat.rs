@@ -18,6 +18,9 @@ use crate::wire::kafka::request::{ConsumerHeartbeat, MemberId};
 /// How often a pattern is matched again, to find new topics and changed permissions.
 const MATCH_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How long a member may take to look up the name of a new topic. Java's consumer needs one Metadata request for that.
+const LOOKUP_PATIENCE: Duration = Duration::from_secs(3);
+
 /// A ConsumerGroupHeartbeat request. Each `None` means "as before".
 #[derive(Clone, Debug, Default)]
 pub(in crate::server::kafka) struct Heartbeat {
@@ -143,7 +146,10 @@ impl<T> ConsumerGroup<T> {
             has_changed |= assignor != member.assignor;
             member.assignor = assignor;
         }
-        let differs = heartbeat.listed.as_ref().is_some_and(|listed| !member.note_list(listed));
+        // A full heartbeat lists the partitions even if the client hasn't seen its assignment.
+        let answered_at = (!heartbeat.is_full).then_some(now);
+        let differs =
+            heartbeat.listed.as_ref().is_some_and(|listed| !member.note_list(listed, answered_at));
         if has_changed {
             self.note_change();
         }
@@ -175,9 +181,9 @@ impl<T> ConsumerGroup<T> {
     ) -> Option<Reply> {
         let member = self.members.get_mut(id).filter(|member| !member.has_left)?;
         let mut has_assignment = needs_assignment;
-        if let Some(listed) = member.take_acknowledgement(&self.topics) {
-            has_assignment |= listed != member.assignment;
-            if !member.release(&mut self.holders, |it| !listed.contains(it)).is_empty() {
+        if let Some(kept) = member.take_acknowledgement(&self.topics, now) {
+            has_assignment |= kept != member.assignment;
+            if !member.release(&mut self.holders, |it| !kept.contains(it)).is_empty() {
                 member.epoch = raise(&mut self.epoch);
             }
             member.has_acknowledged = true;
@@ -201,29 +207,53 @@ impl<T> ConsumerGroup<T> {
 
 impl Consumer {
     /// Notes which partitions the member reads, and returns whether those are its assignment.
-    fn note_list(&mut self, listed: &BTreeSet<(LogId, i32)>) -> bool {
+    fn note_list(&mut self, listed: &BTreeSet<(LogId, i32)>, answered_at: Option<Instant>) -> bool {
         let known = self.assignment.iter().filter(|it| listed.contains(&(it.topic.id, it.number)));
         let known = Partitions::from_iter(known.cloned());
         let is_subset = known.len() == listed.len();
         let is_assignment = is_subset && listed.len() == self.assignment.len();
         // A client may give up a topic by itself. It wouldn't send the same list again after a revocation.
         let is_news = !self.has_acknowledged || !is_assignment;
-        self.listed = (is_subset && is_news).then_some(known);
+        let listed = (is_subset && is_news).then_some(known);
+        if listed != self.listed || self.answered_at.is_none() {
+            self.answered_at = answered_at;
+        }
+        self.listed = listed;
         is_assignment
     }
 
-    /// Takes the member's last list, if that acknowledges its assignment.
+    /// Takes the member's last list, if that acknowledges its assignment. Returns the partitions that the member keeps.
     ///
     /// A client can't look up the id of a topic that is deleted, or to which it no longer subscribes, so the list may
     /// omit those. Clients send a list only when it changes. An earlier list therefore counts once it lacks only such
     /// topics, or the member would wait for its rebalance timeout.
-    fn take_acknowledgement(&mut self, topics: &KnownTopics) -> Option<Partitions> {
+    fn take_acknowledgement(&mut self, topics: &KnownTopics, now: Instant) -> Option<Partitions> {
         let may_omit = |Partition { topic, .. }: &Partition| {
             let known = topics.get(&*topic.name);
             let is_deleted = known.is_some_and(|it| it.is_none_or(|(id, _)| id != topic.id));
             is_deleted || !self.subscribes_to(&topic.name)
         };
-        let is_complete = self.assignment.difference(self.listed.as_ref()?).all(may_omit);
-        if is_complete { self.listed.take() } else { None }
+        let omitted = self.assignment.difference(self.listed.as_ref()?);
+        let missing = Vec::from_iter(omitted.filter(|partition| !may_omit(partition)).cloned());
+        if !missing.is_empty() && !self.has_failed_to_look_up(&missing, now) {
+            return None;
+        }
+        // The client may still find those topics, and begin to read them without a further response.
+        let mut kept = self.listed.take()?;
+        kept.extend(missing);
+        Some(kept)
+    }
+
+    /// Whether the member has answered its assignment without some whole topics of its pattern, a while ago.
+    /// Java's consumer never finds the name of such a topic if that was created again, and would block all changes.
+    fn has_failed_to_look_up(&self, missing: &[Partition], now: Instant) -> bool {
+        let is_overdue = self.answered_at.is_some_and(|at| at + LOOKUP_PATIENCE <= now);
+        if self.has_acknowledged || !is_overdue {
+            return false;
+        }
+        let listed = BTreeSet::from_iter(self.listed.iter().flatten().map(|it| it.topic.id));
+        missing.iter().all(|Partition { topic, .. }| {
+            !listed.contains(&topic.id) && !self.subscription.named.contains(&*topic.name)
+        })
     }
 }

@@ -90,6 +90,8 @@ pub(super) struct Consumer {
     pub(super) has_acknowledged: bool,
     /// The partitions that the member has last listed, while that list may still become an acknowledgement.
     pub(super) listed: Option<Partitions>,
+    /// When the member has sent that list as its answer to the assignment. `None` if it may not have seen that yet.
+    pub(super) answered_at: Option<Instant>,
     /// True for a static member that has stopped, and whose partitions wait for its successor.
     pub(super) has_left: bool,
     /// The number of the newest connection that the member has used.
@@ -117,6 +119,7 @@ impl Consumer {
             target: Arc::default(),
             has_acknowledged: true,
             listed: None,
+            answered_at: None,
             has_left: false,
             connection: 0,
             renewed_at: now,
@@ -204,6 +207,7 @@ impl Consumer {
         }
         self.has_acknowledged = false;
         self.listed = Some(previous).filter(|previous| previous.is_subset(&self.assignment));
+        self.answered_at = None;
         true
     }
 
