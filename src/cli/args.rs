@@ -26,7 +26,7 @@ use super::parsing::log_target::LogTarget;
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
-use super::reporting::logging::LogFormat;
+use super::reporting::logging::{LogFormat, RECOVERY, ROLLBACK};
 use super::reporting::output::OutputFormat;
 use super::reporting::topic_notes::LOGIN_FLAGS;
 use super::server_commands::{ServerCommand, WatchCommand};
@@ -223,9 +223,15 @@ impl Command {
         }
     }
 
-    /// Whether the command prints notes about recovery itself, so that the log's warnings would repeat them.
-    pub(crate) const fn notes_recovery(&self) -> bool {
-        matches!(self, Command::Append(_) | Command::Truncate(_))
+    /// The target of the warnings that would tell this command's user nothing.
+    pub(crate) const fn muted_warnings(&self) -> Option<&'static str> {
+        match self {
+            // These commands print notes about recovery themselves.
+            Command::Append(_) | Command::Truncate(_) => Some(RECOVERY),
+            // Nobody rolls a throwaway server back to an earlier release.
+            Command::Server(command) if command.is_dev() => Some(ROLLBACK),
+            _ => None,
+        }
     }
 }
 

@@ -23,6 +23,10 @@ impl ServerCommand {
         match *self {}
     }
 
+    pub(crate) const fn is_dev(&self) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn note_settings(
         &mut self,
         _: fn() -> Command,

@@ -58,6 +58,10 @@ impl WatchCommand {
 }
 
 impl ServerCommand {
+    pub(crate) const fn is_dev(&self) -> bool {
+        matches!(self, ServerCommand::Dev(_))
+    }
+
     /// Records where the values of flags come from, if the command prints that or depends on it.
     pub(crate) fn note_settings(
         &mut self,

@@ -27,7 +27,10 @@ pub(crate) enum LogFormat {
 }
 
 /// The target of the log's messages about recovery.
-const RECOVERY: &str = "proglog::log::opening";
+pub(crate) const RECOVERY: &str = "proglog::log::opening";
+
+/// The target of a server's warnings that a rollback is no longer possible.
+pub(crate) const ROLLBACK: &str = "proglog::service::logs::rollback";
 
 /// The targets of libraries whose messages are about their own parts. What users have to know, proglog says.
 const LIBRARIES: [&str; 2] = ["openraft", "h2"];
@@ -65,11 +68,10 @@ impl Drop for ScreenGuard {
 /// Starts to print diagnostics, and to export traces if the environment asks for them. A second call, as in tests,
 /// changes nothing.
 ///
-/// With `notes_recovery`, warnings about recovery are printed only with `-v`, because the command prints notes about
-/// it.
-pub(crate) fn start(level: LevelFilter, format: LogFormat, notes_recovery: bool) -> Option<Traces> {
+/// The warnings of the target `muted` are printed only with `-v`.
+pub(crate) fn start(level: LevelFilter, format: LogFormat, muted: Option<&str>) -> Option<Traces> {
     let TracesSetup { traces, warnings } = traces::start();
-    let _ = subscriber(printed(level, notes_recovery), format, traces.as_ref()).try_init();
+    let _ = subscriber(printed(level, muted), format, traces.as_ref()).try_init();
     for reason in warnings {
         tracing::warn!("{reason}");
     }
@@ -77,7 +79,7 @@ pub(crate) fn start(level: LevelFilter, format: LogFormat, notes_recovery: bool)
 }
 
 /// The messages that are printed.
-fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
+fn printed(level: LevelFilter, muted: Option<&str>) -> Targets {
     let mut filter = Targets::new().with_default(level).with_target(SPANS, LevelFilter::OFF);
     // The crate for S3 logs the bodies of errors, which may repeat keys.
     filter = filter.with_target("object_store", LevelFilter::OFF);
@@ -92,8 +94,10 @@ fn printed(level: LevelFilter, notes_recovery: bool) -> Targets {
     if level == LevelFilter::WARN {
         filter = filter.with_target(crate::service::audit::AUDIT, LevelFilter::INFO);
     }
-    if notes_recovery && level <= LevelFilter::WARN {
-        filter = filter.with_target(RECOVERY, LevelFilter::ERROR);
+    if let Some(target) = muted
+        && level <= LevelFilter::WARN
+    {
+        filter = filter.with_target(target, LevelFilter::ERROR);
     }
     filter
 }
@@ -186,7 +190,7 @@ mod tests {
     #[test]
     fn spans_and_messages_that_nobody_takes_are_not_created() {
         for format in [LogFormat::Text, LogFormat::Json] {
-            let subscriber = subscriber(printed(LevelFilter::WARN, false), format, None);
+            let subscriber = subscriber(printed(LevelFilter::WARN, None), format, None);
             let span = || tracing::info_span!(target: SPANS, "request");
             tracing::subscriber::with_default(subscriber, || {
                 assert!(span().is_disabled());

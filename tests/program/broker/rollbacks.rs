@@ -1,12 +1,14 @@
 //! `--compatible-with`, and what operators are told about a rollback. `tests/harness/rollback` rolls back to the previous
 //! release itself.
 
+use std::process::Command;
+
 use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::broker::support::{Broker, TOPIC, block_on, until};
 use crate::kafka::{Batch, Connection, Record};
-use crate::servers::{Servers, proglog};
+use crate::servers::{Servers, proglog, program};
 
 const FLAG: &str = "--compatible-with=0.1.3";
 
@@ -56,11 +58,17 @@ fn the_features_of_the_previous_release_stay_on_under_its_flag() {
 }
 
 #[test]
-fn a_flag_that_comes_too_late_is_announced() {
+fn a_flag_that_comes_too_late_is_announced_by_serve_but_not_by_dev() {
     let mut broker = Broker::start_with(&[]);
     assert_eq!(broker.connect().produce(TOPIC, &ten_records()), Ok(0));
     assert_eq!(broker.connect().delete_records(TOPIC, 5), Ok(5));
     assert!(broker.0.end(0, Signal::TERM));
+
+    let mut dev = Command::new(program());
+    dev.arg("--dir").arg(broker.0.log_dir(0)).args(["dev", FLAG, "--", "true"]);
+    let ended = dev.output().expect("it runs");
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.success() && !said.contains("a rollback"), "{said}");
 
     broker.0.flags[0].push(FLAG.to_owned());
     broker.0.start_one(0);
