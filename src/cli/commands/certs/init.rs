@@ -43,6 +43,9 @@ pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
         Some("certs") => String::new(),
         _ => format!(" --out {}", word(dir)),
     };
+    // Only the directory's name tells that a CA is for a cluster's nodes. The manual calls it `peers`.
+    let is_for_peers = dir.file_name().is_some_and(|name| name.to_string_lossy().contains("peer"));
+    let peer = if is_for_peers { " --peer" } else { "" };
     Ok(CertificateReport::new(
         &pair,
         CertificateFacts {
@@ -51,7 +54,7 @@ pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
             names: &[],
             not_after: period.end(),
             about_key: "its key; anyone who has it can make trusted certificates",
-            next: format!("proglog certs server{out} --name localhost --name 127.0.0.1"),
+            next: format!("proglog certs server{out}{peer} --name localhost --name 127.0.0.1"),
         },
     ))
 }
