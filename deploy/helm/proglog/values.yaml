@@ -26,11 +26,13 @@ image:
 # `helm rollback` stays possible. Newer features are off until this is empty again: docs/upgrading.md.
 compatibleWith: ""
 
-# Further flags of `proglog serve`, by their long names:
+# Further flags of `proglog serve`, by their long names. A switch takes true, and a repeatable flag takes a list.
+# The chart rejects the flags that it sets itself. It passes on all others, and a misspelled one stops the pod.
 #
 #   settings:
 #     retain-age: 30d
-#     retain-bytes: 8GiB
+#     no-kafka-auto-create: true
+#     http-name: [a.example, b.example]
 settings: {}
 
 storage:

@@ -34,7 +34,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,750 for the failed nodes that librdkafka is told of.
     ("kafka.md", 1800),
     // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
-    ("kubernetes.md", 3300),
+    // Raised from 3,300 for the flags that the chart passes on.
+    ("kubernetes.md", 3350),
     ("logs.md", 1500),
     // Raised from 500 for the health checks and the log messages.
     ("monitoring.md", 750),

@@ -1,8 +1,26 @@
+{{/* The flags that follow from other values, and so can't be among `settings`. */}}
+{{- define "proglog.ownFlags" -}}
+dir http-addr grpc-addr health-addr advertise-http advertise-grpc external-grpc-addr advertise-external-grpc
+node-name initial-nodes join vote peer-addr advertise-peer peer-tls-cert peer-tls-key peer-tls-ca
+kafka-addr advertise-kafka kafka-security external-kafka-addr advertise-external-kafka external-kafka-security
+tls-cert tls-key tls-client-ca users-file token-key acl-policy-file acl-model-file insecure
+bucket bucket-interval bucket-keep bucket-cache local-age compatible-with
+{{- end }}
+
 {{/* Rejects values that pass the schema but contradict each other. */}}
 {{- define "proglog.checkValues" -}}
 {{- $replicas := int .Values.replicas -}}
 {{- if eq $replicas 2 -}}
 {{- fail "replicas: two nodes lose their quorum as soon as one stops: use 3, or 1 for a log that isn't replicated" -}}
+{{- end -}}
+{{- $ownFlags := list -}}
+{{- range regexFindAll "\\S+" (include "proglog.ownFlags" .) -1 -}}
+{{- if hasKey $.Values.settings . -}}
+{{- $ownFlags = append $ownFlags . -}}
+{{- end -}}
+{{- end -}}
+{{- with $ownFlags -}}
+{{- fail (printf "settings: the chart sets these flags itself, from its other values: %s" (join ", " .)) -}}
 {{- end -}}
 {{- $diskHigh := index .Values.settings "disk-high" | default 95 | toString | trimSuffix "%" | int -}}
 {{- $diskLow := index .Values.settings "disk-low" | default 90 | toString | trimSuffix "%" | int -}}

@@ -167,7 +167,11 @@ spec:
             {{- /* Flags, not a ConfigMap: an upgrade would change that even if the API then rejects the StatefulSet. */}}
             {{- range $flag, $setting := .Values.settings }}
             {{- range kindIs "slice" $setting | ternary $setting (list $setting) }}
+            {{- if not (kindIs "bool" .) }}
             - {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
+            {{- else if . }}
+            - --{{ $flag }}
+            {{- end }}
             {{- end }}
             {{- end }}
           env:
