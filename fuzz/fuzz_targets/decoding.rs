@@ -4,6 +4,7 @@
 #[allow(dead_code, unused_imports, reason = "some of it is for files and registries")]
 #[path = "../../src/decoding/mod.rs"]
 mod decoding;
+#[allow(dead_code, reason = "it has the property of another target, too")]
 #[path = "../properties/decoding.rs"]
 mod property;
 

@@ -44,6 +44,50 @@ pub(crate) fn decoding(bytes: &[u8]) {
     }
 }
 
+/// Splits `bytes` at each 0xFF into a record and the files `a.proto` to `d.proto`, which may import each other. Links
+/// them as a user's files, and as a registry's schemas. Returns whether the record was decoded.
+///
+/// # Panics
+/// The check failed.
+pub(crate) fn linking(bytes: &[u8]) -> bool {
+    let mut parts = bytes.split(|byte| *byte == 0xFF);
+    let payload = parts.next().unwrap_or_default();
+    let mut files = Vec::new();
+    for (name, text) in ["a.proto", "b.proto", "c.proto", "d.proto"].into_iter().zip(parts) {
+        let text = String::from_utf8_lossy(text).into_owned();
+        let is_named = files.is_empty() || text.len() % 2 == 0;
+        files.push(SchemaText { path: name.to_owned(), text, is_named });
+    }
+    let style = Style { prints_defaults: true, has_debezium_types: false, is_searched: true };
+    let import = |_: &str, name: &str| {
+        Ok(files.iter().find(|file| file.path == name).map(|file| file.text.clone()))
+    };
+    let mut is_decoded = false;
+    for name in [None, Some("A")] {
+        if let Ok(schema) = FileSchema::proto(&files, &import, name) {
+            let value = Part::with_file(payload, &schema, Part::Plain, style);
+            is_decoded |= value.json().is_some();
+            check(value);
+        }
+    }
+    let mut index = SchemaIndex::default();
+    for (number, file) in files.iter().enumerate() {
+        let used = files.iter().filter(|other| file.text.contains(&other.path));
+        let references = Vec::from_iter(
+            used.map(|it| json!({"name": it.path, "subject": it.path, "version": 1})),
+        );
+        let key = json!({"keytype": "SCHEMA", "subject": file.path, "version": 1});
+        let value = json!({"id": number + 1, "schemaType": "PROTOBUF", "schema": file.text, "references": references});
+        index.apply(0, key.to_string().as_bytes(), value.to_string().as_bytes());
+    }
+    let record = [&[0, 0, 0, 0, 1, 0], payload].concat();
+    if let Ok(Some(framed)) = Framed::of(&record, Side::Value, [("", payload)]) {
+        let found = index.find(&framed, &Subjects::of_topic("t", false));
+        check(Part::with_id(&framed, found, "is unknown", style));
+    }
+    is_decoded
+}
+
 fn check(value: Part) {
     assert!(!matches!(value, Part::Plain), "a record with an id is plain");
     assert!(

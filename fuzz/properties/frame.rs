@@ -32,7 +32,7 @@ fn with_prefix(payload: &[u8]) -> Vec<u8> {
 }
 
 /// Makes a frame of ours with these fields and its checksum, which the fuzzer would hardly guess.
-fn sealed(fields: &[u8]) -> Vec<u8> {
+pub(super) fn sealed(fields: &[u8]) -> Vec<u8> {
     let mut frame = with_prefix(&[fields, &[0x7D, 0, 0, 0, 0]].concat());
     let covered = frame.len() - 4;
     let checksum = crate::log::format::checksum::of(&frame[..covered]);

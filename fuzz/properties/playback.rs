@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 /// Runs `target` on each file of `fuzz/{seeds,cases}/NAME`, and names those that fail.
-fn play_back(name: &str, target: impl Fn(&[u8])) {
+pub(super) fn play_back(name: &str, target: impl Fn(&[u8])) {
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
     let mut n_played = 0;
     let mut failed = Vec::new();

@@ -43,3 +43,6 @@ pub(crate) use connection::extra_listeners::ExtraListeners;
 pub use listen::{Listeners, Server, run, run_metered};
 pub(crate) use shutdown::watch_signals;
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown, trigger_on_signals};
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) use self::{grpc::fuzzing as fuzzing_grpc, http::fuzzing as fuzzing_http};

@@ -39,6 +39,10 @@ mod status;
 mod target;
 mod transactions;
 
+#[cfg(any(test, feature = "fuzzing"))]
+#[path = "../../../fuzz/properties/grpc.rs"]
+pub(crate) mod fuzzing;
+
 pub(super) use self::call::{Calls, Client};
 pub(super) use self::long_calls::{LongCalls, N_SHORT_CALLS};
 pub(super) use self::services::calls;

@@ -34,5 +34,9 @@ mod schemas;
 mod v1;
 mod welcome;
 
+#[cfg(any(test, feature = "fuzzing"))]
+#[path = "../../../fuzz/properties/http_headers.rs"]
+pub(crate) mod fuzzing;
+
 pub(super) use self::router::{Client, Router};
 pub(super) use self::routes::{Parts, probe_router, router};

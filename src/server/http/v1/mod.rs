@@ -52,6 +52,10 @@ mod topic_range;
 mod topics;
 mod truncate;
 
+#[cfg(any(test, feature = "fuzzing"))]
+#[path = "../../../../fuzz/properties/split.rs"]
+pub(super) mod fuzzing;
+
 pub(super) use self::about::{About, Refusal};
 pub(super) use self::append::Appended;
 pub(super) use self::cursors::{Cursors, SetCursor};

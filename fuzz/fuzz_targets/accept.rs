@@ -1,0 +1,6 @@
+//! The header `Accept`.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    proglog::fuzzing::accept(bytes);
+});

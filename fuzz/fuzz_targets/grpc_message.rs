@@ -1,0 +1,6 @@
+//! The limits that a gRPC message has to pass before it is decoded.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    proglog::fuzzing::grpc_message(bytes);
+});

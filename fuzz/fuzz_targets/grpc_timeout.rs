@@ -1,0 +1,6 @@
+//! The header `grpc-timeout`.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    proglog::fuzzing::grpc_timeout(bytes);
+});

@@ -1,0 +1,6 @@
+//! The patterns with which Kafka's consumers subscribe.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    proglog::fuzzing::pattern(bytes);
+});

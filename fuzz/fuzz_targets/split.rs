@@ -1,0 +1,6 @@
+//! Bodies that `?split=` divides into records.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    proglog::fuzzing::split(bytes);
+});
