@@ -26,7 +26,7 @@ pub fn stored_batch(bytes: &[u8]) {
 
 fn check(stored: &StoredFrame<'_>) {
     let batch = stored.batch;
-    assert_eq!(batch.encode(stored.compressed), stored.bytes);
+    assert_eq!(batch.encode(stored.compressed, stored.sections).concat(), stored.bytes);
     assert!(frame::decode(stored.bytes).is_err(), "a batch passes for a record");
     let Ok(expansion) = stored.expand() else { return };
     let mut rest = &expansion.frames[..];
@@ -49,7 +49,7 @@ pub(crate) fn with_frame<T>(
     records: &CompressedRecords,
     work: impl FnOnce(&StoredFrame<'_>) -> T,
 ) -> T {
-    let bytes = records.at(Offset(0), 0, None, 0).encode(records.bytes());
+    let bytes = records.at(Offset(0), 0, None, 0).encode(records.bytes(), records.sections()).concat();
     let stored = StoredFrame::decode(&bytes).expect("what may be stored can be read");
     assert!(stored.expand().is_ok(), "what may be stored expands");
     check(&stored);

@@ -66,7 +66,7 @@ pub(crate) struct TopicRules {
 }
 
 impl TopicRules {
-    /// Whether the topic stores these records as their producer has compressed them.
+    /// Whether the topic stores these records as their producer has sent them.
     pub(crate) fn may_store(self, records: &CompressedRecords, now_us: u64) -> bool {
         self.stores_batches
             && (records.has_all_keys() || !self.requires_keys)

@@ -98,6 +98,19 @@ fn scan_files(
             }
             Some(Err(error)) => return Err(error),
         }
+        let mut is_full = false;
+        scan.take_run(end, |record| {
+            if request.filter.is_none_or(|filter| filter.matches(record)) {
+                is_full = !take(record);
+                if !is_full {
+                    scanned.next = record.offset.next();
+                }
+            }
+            !is_full
+        });
+        if is_full {
+            return Ok(scan.position());
+        }
     }
     Ok(end)
 }

@@ -222,7 +222,8 @@ impl LocalCopy for ClusterLog {
             return peer_copy::scan_from_peer(member, self.log.id, rest, own, limits).await;
         }
         // A damaged stored batch has thousands of records, which would take a call each.
-        if member.consensus.replica().catalog().has_stored_batches
+        let catalog = member.consensus.replica().catalog();
+        if (catalog.has_stored_batches || catalog.has_plain_batches)
             && let Some((packs, outcomes)) = &own
             && let Some(chunk) =
                 peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)

@@ -46,7 +46,7 @@ pub(super) struct Decider {
     round: Round<'static>,
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
-    /// The bytes of the stored batches in the round.
+    /// The bytes of the compressed stored batches in the round.
     stored_batch_bytes: usize,
     /// For each protocol, the names of the members that were last found to lack it.
     awaited: BTreeMap<u32, Vec<String>>,
@@ -101,7 +101,7 @@ impl Decider {
         self.round.id
     }
 
-    /// The bytes of the stored batches in the round that is being decided.
+    /// The bytes of the compressed stored batches in the round that is being decided.
     pub(super) const fn stored_batch_bytes(&self) -> usize {
         self.stored_batch_bytes
     }
@@ -168,7 +168,10 @@ impl Decider {
             let rules = TopicRules {
                 requires_keys: entry.settings.compact,
                 times: self.catalog.time_rules(name),
-                stores_batches: self.catalog.has_stored_batches,
+                stores_batches: matches!(
+                    &append.records,
+                    Records::Compressed(it) if self.catalog.is_marked_for(it.summary().codec)
+                ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
             match append.decide(&tail.producers, &entry.numbers, tail.extent.next, rules, now_us)? {
@@ -195,7 +198,9 @@ impl Decider {
             Records::Compressed(records) => {
                 records.check_append(next, limit)?;
                 extent.append_compressed(self.frames(*id), records, origin);
-                self.stored_batch_bytes += records.bytes().len();
+                if records.summary().codec.is_some() {
+                    self.stored_batch_bytes += records.bytes().len();
+                }
             }
         }
         debug_assert_eq!(

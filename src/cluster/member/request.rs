@@ -256,6 +256,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
         | Change::MarkStoredBatches
+        | Change::MarkPlainBatches
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,
     })

@@ -70,8 +70,10 @@ pub(crate) enum Change {
     SetEviction(LogName, LogId, Eviction),
     /// Deletes the records of a log below an offset. They have to be durable.
     DeleteRecords(LogName, LogId, Offset),
-    /// Notes that logs may have stored batches from now on, so that an older version doesn't open them.
+    /// Notes that logs may have compressed stored batches from now on, so that an older version doesn't open them.
     MarkStoredBatches,
+    /// The same for stored batches without compression, which need a newer version.
+    MarkPlainBatches,
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
     SetBaselines(Baselines),
 }
@@ -132,6 +134,7 @@ pub(crate) enum Edit {
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
     MarkStoredBatches,
+    MarkPlainBatches,
     SetBaselines(Baselines),
 }
 
@@ -154,6 +157,7 @@ impl Edit {
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
             | Edit::MarkStoredBatches
+            | Edit::MarkPlainBatches
             | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
         }
@@ -208,6 +212,7 @@ impl Change {
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
             | Change::MarkStoredBatches
+            | Change::MarkPlainBatches
             | Change::SetBaselines(_)
             | Change::DeleteRecords(..)
             | Change::SetEviction(..) => Ok(()),

@@ -110,6 +110,7 @@ impl Checkpoint {
             message.number(15, self.catalog.has_stored_batches.into());
             codec::write_baselines(message, 16, &self.catalog);
             codec::write_staged(message, 17, &self.catalog);
+            message.number(18, self.catalog.has_plain_batches.into());
         })
     }
 
@@ -169,7 +170,9 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
             catalog.has_stored_batches = message.flag(15)?;
             catalog.baselines = message.message(16, Baselines::read)?;
-            Arc::new(codec::read_staged(message, 17, catalog)?)
+            let mut catalog = codec::read_staged(message, 17, catalog)?;
+            catalog.has_plain_batches = message.flag(18)?;
+            Arc::new(catalog)
         },
     };
     let mut ids = Vec::from_iter(checkpoint.catalog.stored_logs().map(|log| log.id));

@@ -50,7 +50,7 @@ const HAS_DELETED_FIELD: u8 = 10;
 /// The field that says whether any cursor has ever been foreign.
 const HAD_FOREIGN_FIELD: u8 = 11;
 
-/// The field that says whether any log may have stored batches.
+/// The field that says whether any log may have compressed stored batches.
 const HAS_BATCHES_FIELD: u8 = 12;
 
 /// The field with the baselines, which also says that packs may have counts.
@@ -58,6 +58,9 @@ const BASELINES_FIELD: u8 = 13;
 
 /// The field with the staged logs, which also says that there have been some.
 const STAGED_FIELD: u8 = 14;
+
+/// The field that says whether any log may have stored batches without compression.
+const HAS_PLAIN_BATCHES_FIELD: u8 = 15;
 
 /// The field with the catalog's transactional ids.
 const TRANSACTIONS_FIELD: u8 = 8;
@@ -102,6 +105,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.number(HAS_BATCHES_FIELD, catalog.has_stored_batches.into());
         write_baselines(message, BASELINES_FIELD, catalog);
         write_staged(message, STAGED_FIELD, catalog);
+        message.number(HAS_PLAIN_BATCHES_FIELD, catalog.has_plain_batches.into());
     })
 }
 
@@ -299,7 +303,9 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
         catalog.has_stored_batches = message.flag(HAS_BATCHES_FIELD)?;
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
-        read_staged(message, STAGED_FIELD, catalog)
+        let mut catalog = read_staged(message, STAGED_FIELD, catalog)?;
+        catalog.has_plain_batches = message.flag(HAS_PLAIN_BATCHES_FIELD)?;
+        Ok(catalog)
     })
 }
 

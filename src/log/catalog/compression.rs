@@ -96,6 +96,11 @@ impl Catalog {
         self.get(&log.topic_name()).ok()?.compression().codec
     }
 
+    /// Whether the catalog has the mark that a stored batch needs, with this codec or without one.
+    pub(crate) const fn is_marked_for(&self, codec: Option<BatchCodec>) -> bool {
+        if codec.is_some() { self.has_stored_batches } else { self.has_plain_batches }
+    }
+
     /// Whether a log is stored compressed. Its own setting decides. Without one, the log is compressed if its topic's
     /// producers compress, or `by_default`. Only partition 0 has to be in this catalog, unless it is `log` itself.
     pub(crate) fn is_compressed(&self, log: &LogEntry, by_default: bool) -> bool {

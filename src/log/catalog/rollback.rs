@@ -68,6 +68,11 @@ impl StoredFeature {
         is_used: |catalog| catalog.has_stored_batches,
         obstacle: "compressed batches are stored as their producers have sent them",
     };
+    pub(crate) const PLAIN_BATCHES: StoredFeature = StoredFeature {
+        since: Release::V0_1_6,
+        is_used: |catalog| catalog.has_plain_batches,
+        obstacle: "large uncompressed batches are stored as their producers have sent them",
+    };
     pub(crate) const COUNTS: StoredFeature = StoredFeature {
         since: Release::V0_1_5,
         is_used: |catalog| catalog.baselines.is_some(),
@@ -89,6 +94,7 @@ impl StoredFeature {
         StoredFeature::EXACT_LOG_START,
         StoredFeature::FOREIGN_CURSORS,
         StoredFeature::STORED_BATCHES,
+        StoredFeature::PLAIN_BATCHES,
         StoredFeature::COUNTS,
         StoredFeature::CONSUMER_PROTOCOL,
         StoredFeature::STAGED_LOGS,

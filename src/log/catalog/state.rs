@@ -55,8 +55,10 @@ pub struct Catalog {
     pub(super) has_deleted_records: bool,
     /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
     pub(crate) had_foreign_cursors: bool,
-    /// Whether any log may have stored batches. It is durable before the first one is written.
+    /// Whether any log may have compressed stored batches. It is durable before the first one is written.
     pub(crate) has_stored_batches: bool,
+    /// The same for stored batches without compression.
+    pub(crate) has_plain_batches: bool,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
     /// Whether any log has ever been staged. A WAL may still have it after it is gone from here.
@@ -97,6 +99,7 @@ impl Catalog {
             has_deleted_records: false,
             had_foreign_cursors: false,
             has_stored_batches: false,
+            has_plain_batches: false,
             baselines: None,
             had_staged_logs: false,
             staged: RedBlackTreeMapSync::new_sync(),
@@ -330,6 +333,7 @@ impl Catalog {
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
             Edit::MarkStoredBatches => self.has_stored_batches = true,
+            Edit::MarkPlainBatches => self.has_plain_batches = true,
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),
             Edit::SetEviction(log, eviction) => self.put_eviction(&log, eviction),

@@ -59,6 +59,7 @@ impl<'a> NewRecord<'a> {
     /// Bytes of value, key and encoded headers together. The limit on records applies to this
     /// number.
     #[must_use]
+    #[inline]
     pub fn content_bytes(&self) -> u64 {
         let headers = self.headers.iter();
         let headers: usize =

@@ -1,7 +1,10 @@
-//! A stored batch: one frame with the records of a Kafka producer, compressed as they came.
+//! A stored batch: one frame with the records of a Kafka producer, as they came.
 //! `docs/internals/format-batches.md` specifies it.
 //!
 //! The frame *expands* to exactly the frames that its records would have had one by one. Readers and copies get those.
+//!
+//! A *plain batch* is a stored batch without a codec, so its "compressed" records are the plain ones. Its frame lists
+//! `sections`, with which a reader needs only a part of it.
 //!
 //! Invariants
 //! - Nothing is decompressed before the checksum of the frame was verified.
@@ -11,11 +14,17 @@
 mod compressed_records;
 mod expansion;
 mod kafka_records;
+pub(in crate::log) mod outline;
+pub(in crate::log) mod plain_records;
+pub(in crate::log) mod sections;
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 pub(crate) use self::compressed_records::CompressedRecords;
-pub(in crate::log) use self::expansion::Expansion;
+pub(in crate::log) use self::expansion::{Expansion, MISMATCH};
+pub(in crate::log) use self::kafka_records::Place;
+use self::sections::Sections;
 use super::batch_codec::BatchCodec;
 use super::checksum::{self, splicing};
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
@@ -33,11 +42,17 @@ const MARK: [u8; 10] = [0x49, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, TA
 /// The bytes of the checksum with its tag.
 pub(in crate::log) const CHECKSUM_FIELD_BYTES: usize = 5;
 
-/// More than a frame takes in addition to the compressed records.
+/// More than a frame takes in addition to the compressed records and the table of sections.
 const MAX_OVERHEAD_BYTES: usize = 192;
 
 /// A smaller batch gains nothing, and a larger one would make a single read slow and a flipped bit expensive.
 const PLAIN_BYTES: Range<usize> = 512..(1 << 20) + 1;
+
+/// The fewest bytes of the records in a plain batch. Smaller batches were no faster than single records.
+pub(crate) const MIN_PLAIN_BATCH_BYTES: usize = 64 << 10;
+
+/// About how much longer a record's frame is than its encoding in Kafka's batch.
+pub(in crate::log) const EXPECTED_GROWTH_BYTES: usize = 40;
 
 /// The greatest ratio of compression. It bounds how much a segment grows in a copy.
 const MAX_RATIO: usize = 32;
@@ -58,7 +73,8 @@ pub(in crate::log) const MAX_EXPANDED_BYTES: u64 = 4 << 20;
 /// What a producer's compressed records hold. It is known without decompressing them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchSummary {
-    pub(crate) codec: BatchCodec,
+    /// `None` for a plain batch.
+    pub(crate) codec: Option<BatchCodec>,
     pub(crate) n_records: u64,
     /// The Unix time in milliseconds to which those of the records are relative.
     pub(crate) base_timestamp_ms: u64,
@@ -74,7 +90,10 @@ impl BatchSummary {
     /// Whether these records may be a stored batch.
     fn is_within_limits(&self) -> bool {
         let compressed_bytes = self.compressed_bytes;
-        PLAIN_BYTES.start <= self.plain_bytes
+        let suits_codec = self.codec.is_some()
+            || (compressed_bytes == self.plain_bytes && compressed_bytes >= MIN_PLAIN_BATCH_BYTES);
+        suits_codec
+            && PLAIN_BYTES.start <= self.plain_bytes
             && self.plain_bytes < PLAIN_BYTES.end
             && self.plain_bytes.div_ceil(MAX_RATIO) <= compressed_bytes
             && compressed_bytes <= self.plain_bytes + MAX_GROWTH_BYTES
@@ -112,22 +131,46 @@ impl StoredBatch {
         self.timestamp_us.max(self.summary.max_timestamp_ms * 1000)
     }
 
-    pub(in crate::log) fn encode(&self, compressed: &[u8]) -> Vec<u8> {
+    /// Returns the frame in three parts, so that the records in the middle aren't copied.
+    pub(in crate::log) fn encode<'a>(
+        &self,
+        compressed: &'a [u8],
+        sections: Sections<'_>,
+    ) -> [Cow<'a, [u8]>; 3] {
+        let mut head = frame::begin_message(frame::VALUE_HEAD_BYTES);
+        head.begin(1, compressed.len());
+        let mut head = head.into_bytes();
+        let mut tail = self.fields_after_records(sections);
+        tail.push(TAG_CRC);
+        let n_bytes = head.len() + compressed.len() + tail.len() + size_of::<u32>();
+        let prefix = (n_bytes as u64 - PREFIX_BYTES).to_be_bytes();
+        head[..prefix.len()].copy_from_slice(&prefix);
+        let up_to_tail = sections
+            .checksum_after(&head)
+            .unwrap_or_else(|| checksum::extend(checksum::of(&head), compressed));
+        let checksum = checksum::extend(up_to_tail, &tail);
+        tail.extend_from_slice(&checksum.to_le_bytes());
+        [Cow::Owned(head), Cow::Borrowed(compressed), Cow::Owned(tail)]
+    }
+
+    fn fields_after_records(&self, sections: Sections<'_>) -> Vec<u8> {
         let summary = &self.summary;
-        let mut message = frame::begin_message(compressed.len() + MAX_OVERHEAD_BYTES);
-        message.bytes(1, compressed);
+        let mut message = MessageWriter::with_capacity(sections.table.len() + MAX_OVERHEAD_BYTES);
         message.number(2, self.offset.0);
         message.number(3, self.term);
         message.number(4, TYPE_BATCH);
         message.fixed_64(5, self.timestamp_us);
         message.number(6, self.unsynced.into());
+        if !sections.table.is_empty() {
+            message.bytes(7, sections.table);
+        }
         message.number(10, self.raft_index);
         if let Some(producer) = self.producer {
             message.bytes(11, &producer.to_field());
             message.number(12, producer.sequence.into());
         }
         message.message(13, |message: &mut MessageWriter| {
-            message.number(1, summary.codec as u64);
+            message.number(1, summary.codec.map_or(0, |codec| codec as u64));
             message.number(2, summary.n_records);
             message.fixed_64(3, summary.base_timestamp_ms);
             message.fixed_64(4, summary.max_timestamp_ms);
@@ -137,7 +180,7 @@ impl StoredBatch {
             message.number(8, self.transaction);
             message.fixed_64(9, u64::MAX);
         });
-        frame::end_message(message)
+        message.into_bytes()
     }
 }
 
@@ -147,6 +190,7 @@ pub(crate) struct StoredFrame<'a> {
     pub(crate) batch: StoredBatch,
     /// The producer's records, without Kafka's header.
     pub(crate) compressed: &'a [u8],
+    pub(in crate::log) sections: Sections<'a>,
     /// The whole frame.
     pub(in crate::log) bytes: &'a [u8],
 }
@@ -201,17 +245,19 @@ pub(in crate::log) fn has_mark(frame: &[u8]) -> bool {
 #[inline(never)]
 fn parse(frame: &[u8]) -> Result<StoredFrame<'_>, DecodeError> {
     let fields = frame.get(PREFIX_BYTES as usize..frame.len() - CHECKSUM_FIELD_BYTES);
-    let (batch, compressed) = MessageReader::new(fields.ok_or(MALFORMED)?).read_all(read_fields)?;
-    let is_valid = frame::has_length(frame, frame.len() as u64)
-        && batch.summary.is_within_limits()
-        && batch.offset.0.checked_add(batch.summary.n_records).is_some();
-    if is_valid { Ok(StoredFrame { batch, compressed, bytes: frame }) } else { Err(MALFORMED) }
+    let stored = MessageReader::new(fields.ok_or(MALFORMED)?).read_all(|message| {
+        let compressed = message.bytes(1)?.ok_or(MALFORMED)?;
+        let (batch, sections) = read_fields(message, compressed.len())?;
+        Ok(StoredFrame { batch, compressed, sections, bytes: frame })
+    })?;
+    if frame::has_length(frame, frame.len() as u64) { Ok(stored) } else { Err(MALFORMED) }
 }
 
+/// Reads and checks the fields that follow the records, which take `compressed_bytes`.
 fn read_fields<'a>(
     message: &mut MessageReader<'a>,
-) -> Result<(StoredBatch, &'a [u8]), DecodeError> {
-    let compressed = message.bytes(1)?.ok_or(MALFORMED)?;
+    compressed_bytes: usize,
+) -> Result<(StoredBatch, Sections<'a>), DecodeError> {
     let offset = Offset(message.number(2)?);
     let term = message.number(3)?;
     if message.number(4)? != TYPE_BATCH {
@@ -219,19 +265,24 @@ fn read_fields<'a>(
     }
     let timestamp_us = message.fixed_64(5)?;
     let unsynced = narrow(message.number(6)?)?;
+    let table = message.bytes(7)?;
     let raft_index = message.number(10)?;
     let producer = match message.bytes(11)? {
         Some(id) => Some(ProducerStamp::from_fields(id, message.number(12)?).ok_or(MALFORMED)?),
         None => None,
     };
     let batch = message.message(13, |message| {
+        let codec = match message.number(1)? {
+            0 => None,
+            number => Some(BatchCodec::with_number(number).ok_or(MALFORMED)?),
+        };
         let summary = BatchSummary {
-            codec: BatchCodec::with_number(message.number(1)?).ok_or(MALFORMED)?,
+            codec,
             n_records: message.number(2)?,
             base_timestamp_ms: message.fixed_64(3)?,
             max_timestamp_ms: message.fixed_64(4)?,
             plain_bytes: narrow(message.number(5)?)?,
-            compressed_bytes: compressed.len(),
+            compressed_bytes,
             content_bytes: message.number(6)?,
         };
         let producer_checksum = narrow(message.number(7)?)?;
@@ -249,7 +300,17 @@ fn read_fields<'a>(
             summary,
         })
     })?;
-    Ok((batch.ok_or(MALFORMED)?, compressed))
+    let batch = batch.ok_or(MALFORMED)?;
+    let summary = &batch.summary;
+    let sections = Sections { table: table.unwrap_or_default() };
+    let has_right_table = match summary.codec {
+        Some(_) => table.is_none(),
+        None => sections.cover(summary.plain_bytes, summary.n_records),
+    };
+    let is_valid = has_right_table
+        && summary.is_within_limits()
+        && batch.offset.0.checked_add(summary.n_records).is_some();
+    if is_valid { Ok((batch, sections)) } else { Err(MALFORMED) }
 }
 
 fn narrow<T: TryFrom<u64>>(number: u64) -> Result<T, DecodeError> {

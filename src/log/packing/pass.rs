@@ -440,7 +440,7 @@ impl<'a> PackPass<'a> {
 /// Whether a stored batch takes no more space than its records would in compressed blocks. Snappy and lz4 compress less
 /// than zstd does, and a small batch has too little to work with.
 const fn is_compact(batch: &StoredBatch) -> bool {
-    matches!(batch.summary.codec, BatchCodec::Zstd | BatchCodec::Gzip)
+    matches!(batch.summary.codec, Some(BatchCodec::Zstd | BatchCodec::Gzip))
         && batch.summary.plain_bytes >= 8 << 10
 }
 

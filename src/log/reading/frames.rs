@@ -8,6 +8,7 @@ use super::scan::Scan;
 use super::view::View;
 use crate::log::format::frame::BatchFields;
 use crate::log::format::record::TYPE_LOST;
+use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::types::{LogError, Offset};
 
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
@@ -39,7 +40,8 @@ pub struct Frames {
     pub(crate) highest_transaction: u64,
     /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
     pub(crate) is_compressed: bool,
-    /// Whether they come from a plain segment, and some of them from stored batches. A copy compresses those, too.
+    /// Whether they come from a plain segment in which stored batches make them much smaller. A copy compresses those,
+    /// too, so that it takes about the space of its source.
     pub(crate) has_batches: bool,
     /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
     /// into a pack, which inherits this. Otherwise they count their size.
@@ -91,7 +93,9 @@ impl Frames {
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
         let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end), collector);
-        frames.has_batches = !pinned.is_pack && frames.count.is_some();
+        let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
+        let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
+        frames.has_batches = !pinned.is_pack && frames.count.is_some_and(has_grown);
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);

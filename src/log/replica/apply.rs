@@ -196,6 +196,7 @@ impl Replica {
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
             | Command::MarkStoredBatches
+            | Command::MarkPlainBatches
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}
         }

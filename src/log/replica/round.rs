@@ -33,7 +33,7 @@ pub(crate) struct Round<'a> {
 /// A change of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command<'a> {
-    /// The frames of one or more batches. After `MarkStoredBatches`, some may be stored batches.
+    /// The frames of one or more batches. After a command that marks stored batches, some may be such.
     Append(Cow<'a, [u8]>),
     /// The new lowest offset.
     Trim(Offset),
@@ -56,8 +56,10 @@ pub(crate) enum Command<'a> {
     SetEviction(Eviction),
     /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
     DeleteRecords(Offset),
-    /// Notes that appends may have stored batches from now on. It carries the default log's id.
+    /// Notes that appends may have compressed stored batches from now on. It carries the default log's id.
     MarkStoredBatches,
+    /// The same for stored batches without compression.
+    MarkPlainBatches,
     /// Replaces the baselines of all logs. It carries the default log's id.
     SetBaselines(Baselines),
     /// Creates a staged log.
@@ -99,6 +101,7 @@ impl<'a> Round<'a> {
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
             Edit::MarkStoredBatches => Command::MarkStoredBatches,
+            Edit::MarkPlainBatches => Command::MarkPlainBatches,
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
             Edit::DeleteRecords(_, before) => Command::DeleteRecords(before),
@@ -163,6 +166,7 @@ impl<'a> Command<'a> {
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Command::MarkStoredBatches => Edit::MarkStoredBatches,
+            Command::MarkPlainBatches => Edit::MarkPlainBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
             Command::Publish(log) => Edit::Publish(log.clone()),
@@ -218,6 +222,7 @@ impl<'a> Command<'a> {
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
             Command::MarkStoredBatches => message.number(16, 1),
+            Command::MarkPlainBatches => message.number(21, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
             Command::Publish(log) => message.message(19, |message| codec::write_log(message, log)),
@@ -265,6 +270,7 @@ impl<'a> Command<'a> {
             message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
             message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),
             message.message(20, pack)?,
+            message.flag(21)?.then_some(Command::MarkPlainBatches),
         ];
         let mut commands = fields.into_iter().flatten();
         match (commands.next(), commands.next()) {
@@ -312,7 +318,7 @@ impl Extent {
         }
     }
 
-    /// Like [`Extent::append`], for a batch that is stored in its compressed form.
+    /// Like [`Extent::append`], for a batch that is stored as it came.
     pub(crate) fn append_compressed(
         &mut self,
         frames: &mut Vec<u8>,
@@ -322,7 +328,10 @@ impl Extent {
         let batch =
             records.at(self.next, self.last_timestamp_us, origin.producer, origin.transaction);
         // See `append` for `unsynced`.
-        frames.extend(StoredBatch { unsynced: u32::MAX, ..batch }.encode(records.bytes()));
+        let stamped = StoredBatch { unsynced: u32::MAX, ..batch };
+        let frame = stamped.encode(records.bytes(), records.sections());
+        frames.reserve(frame.iter().map(|part| part.len()).sum());
+        frame.iter().for_each(|part| frames.extend_from_slice(part));
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }

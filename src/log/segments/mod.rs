@@ -15,6 +15,7 @@ pub(in crate::log) mod index;
 mod long_frame;
 pub(in crate::log) mod open_files;
 pub(in crate::log) mod pack;
+mod plain_batch;
 pub(in crate::log) mod processor_slot;
 pub(in crate::log) mod read_ahead;
 pub(in crate::log) mod record_summary;

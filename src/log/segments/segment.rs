@@ -32,6 +32,7 @@ use super::pack::Pack;
 use crate::log::format::frame;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::MIN_PLAIN_BATCH_BYTES;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{Access, StorageFile, read_full};
 use crate::log::system::threading::AtomicU64;
@@ -310,7 +311,11 @@ impl Segment {
     ) -> Result<Option<T>, LogError> {
         let Some(Range { start, end }) = self.frame_range(files, offset) else { return Ok(None) };
         let n_bytes = end - start;
-        if n_bytes > MAX_DIRECT_BYTES {
+        // For the last record of a stored batch, the index gives the range of the whole batch.
+        let ends_large_batch = n_bytes > MIN_PLAIN_BATCH_BYTES as u64
+            && offset > self.base
+            && files.index.exact(offset.since(self.base) - 1) == Some(Position(start));
+        if n_bytes > MAX_DIRECT_BYTES || ends_large_batch {
             return Ok(None);
         }
         SCRATCH.with_borrow_mut(|buffer| {

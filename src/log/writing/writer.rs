@@ -32,6 +32,7 @@ use super::batch::{BatchSize, Origin};
 use super::received::{Received, ReceivedBatch};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::sections::Sections;
 use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
 use crate::log::reading::view::View;
 use crate::log::segments::index::{Index, MappedIndex};
@@ -259,13 +260,14 @@ impl Writer {
         }
         let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
-        self.add_stored(batch, records.bytes());
+        self.add_stored(batch, records.bytes(), records.sections());
         Ok(self.end_batch(batch.offset, origin.transaction))
     }
 
     /// Encodes a stored batch that begins at the next offset.
-    fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8]) {
-        let frame = StoredBatch { unsynced: self.n_unsynced(), ..batch }.encode(compressed);
+    fn add_stored(&mut self, batch: StoredBatch, compressed: &[u8], sections: Sections<'_>) {
+        let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
+        let frame = stamped.encode(compressed, sections);
         self.buffer.add_stored(self.active.base, self.position, batch.offset..batch.end(), &frame);
         self.next = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
@@ -305,6 +307,7 @@ impl Writer {
                     self.add_stored(
                         StoredBatch { term, raft_index, ..stored.batch },
                         stored.compressed,
+                        stored.sections,
                     );
                     continue;
                 }

@@ -1,4 +1,4 @@
-//! Reads one partition for a fetch. Stored batches are sent as their producers have compressed them, if the consumer
+//! Reads one partition for a fetch. Stored batches are sent as their producers have sent them, if the consumer
 //! can take them. All other records go into new batches.
 //!
 //! As in Kafka, a stored batch counts towards the limits with its length on the wire. New batches count with their
@@ -24,7 +24,8 @@ pub(super) struct PartitionRead {
 /// Which stored batches a consumer can take as they are.
 #[derive(Clone, Copy)]
 pub(super) struct StoredBatchRule {
-    pub(super) codec: BatchCodec,
+    /// `None` for plain batches.
+    pub(super) codec: Option<BatchCodec>,
     /// The most bytes of a batch before compression.
     pub(super) max_bytes: usize,
 }

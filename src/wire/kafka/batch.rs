@@ -36,7 +36,7 @@ pub(crate) struct RecordBatch {
     base_timestamp: i64,
     n_records: usize,
     records: Bytes,
-    /// Set by [`RecordBatch::prepare`] if the records are valid, and a log could store them as they are.
+    /// Set if the batch was prepared, its records are valid, and a log could store them as they are.
     pub(crate) storable: Option<Box<CompressedRecords>>,
 }
 
@@ -152,6 +152,17 @@ impl RecordBatch {
             }
             RecordBatch { records: Bytes::copy_from_slice(plain), codec: 0, ..self }
         })
+    }
+
+    /// Gives an uncompressed batch [`RecordBatch::storable`], if it could be a stored batch.
+    pub(crate) fn prepare_plain(&mut self) {
+        if !self.is_compressed()
+            && let Ok(base_ms) = u64::try_from(self.base_timestamp)
+            && let Some(records) = CompressedRecords::check_plain(self.records.clone(), base_ms)
+            && records.summary().n_records == self.n_records as u64
+        {
+            self.storable = Some(Box::new(records));
+        }
     }
 
     /// An upper bound on the memory that it takes to decompress the batch to at most `max_bytes` and to decode it.

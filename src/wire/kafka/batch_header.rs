@@ -60,11 +60,12 @@ impl BatchHeader {
     pub(super) fn of_stored(stored: &StoredFrame<'_>) -> [u8; HEADER_BYTES] {
         let summary = &stored.batch.summary;
         let base_timestamp = summary.base_timestamp_ms.cast_signed();
+        let attributes = summary.codec.map_or(0, |codec| codec as i16);
         let header = BatchHeader {
             last_delta: summary.n_records as i32 - 1,
             max_timestamp: summary.max_timestamp_ms.cast_signed(),
             count: summary.n_records as i32,
-            ..BatchHeader::new(stored.batch.offset.0, base_timestamp, summary.codec as i16)
+            ..BatchHeader::new(stored.batch.offset.0, base_timestamp, attributes)
         };
         let mut bytes = [0; HEADER_BYTES];
         header.write_fields(&mut bytes);

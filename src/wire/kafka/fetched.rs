@@ -139,7 +139,7 @@ pub(crate) struct Batches {
     pub(crate) pieces: Vec<Range<usize>>,
     /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
     pub(crate) n_bytes: usize,
-    /// The part of that length which belongs to stored batches. Those are compressed already.
+    /// The part of that length which belongs to stored batches. Those are sent as they are.
     pub(crate) stored_bytes: usize,
     pub(crate) n_records: u64,
     /// How many of the records are in stored batches.

@@ -31,6 +31,7 @@
 //! - `fetch_sessions`: incremental fetches beside full ones; lost sessions, their memory, turns and the ACL
 //! - `compressed_fetches`: who gets which codec, and which of the producers' batches are sent again
 //! - `stored_batches`, `stored_fetches`: a batch that is stored as it came gives every reader the same records
+//! - `plain_batches`: the same for large batches without compression; their damage, and the size of their copies
 //! - `sizes`: requests above the limit of the server, and records above that of their topic
 //! - `batches`: record batches with each codec, and damaged ones
 //!
@@ -57,6 +58,7 @@ mod leaders;
 mod logins;
 mod operations;
 mod patterns;
+mod plain_batches;
 mod producer_codecs;
 mod replicated_transactions;
 mod requests;

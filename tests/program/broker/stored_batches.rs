@@ -30,7 +30,7 @@ pub(super) fn files_in(dir: &Path) -> Vec<PathBuf> {
 }
 
 /// Looks for the record type of their frames.
-fn has_stored_batches(dir: &Path) -> bool {
+pub(super) fn has_stored_batches(dir: &Path) -> bool {
     let has_type =
         |bytes: Vec<u8>| bytes.windows(6).any(|bytes| bytes == b"\x20\xC8\x86\xD1\x92\x04");
     let mut stores =
@@ -39,7 +39,7 @@ fn has_stored_batches(dir: &Path) -> bool {
 }
 
 /// Batches with nulls, headers, and timestamps that go back.
-fn batches(seed: u64) -> Vec<Vec<Record>> {
+pub(super) fn batches(seed: u64, n_records: usize) -> Vec<Vec<Record>> {
     let mut random = fastrand::Rng::with_seed(seed);
     let mut vary = |record: Record| Record {
         timestamp: 1_700_000_000_000 + random.i64(0..1000),
@@ -49,7 +49,7 @@ fn batches(seed: u64) -> Vec<Vec<Record>> {
             .map(|n| ("h".repeat(n), random.bool().then(|| vec![b'v'; n])))
             .collect(),
     };
-    (0..4).map(|_| compressible(20).into_iter().map(&mut vary).collect()).collect()
+    (0..4).map(|_| compressible(n_records).into_iter().map(&mut vary).collect()).collect()
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches(
         let stores_batches = release == "0.1.4";
         let mut producer = broker.connect();
         producer.create_topic(TOPIC, 1, &[]).expect("created");
-        for records in batches(1) {
+        for records in batches(1, 20) {
             producer.produce(TOPIC, &batch_of(&records, ZSTD).encode()).expect("stored");
         }
         let dir = broker.0.log_dir(0);
@@ -151,7 +151,7 @@ fn a_retry_after_a_kill_is_not_stored_again() {
 }
 
 /// Makes a node the leader, and connects to it.
-fn lead(servers: &Servers, number: usize) -> Connection {
+pub(super) fn lead(servers: &Servers, number: usize) -> Connection {
     until("the leader responds", || {
         block_on(servers.run(number, &format!("cluster lead {}", ["a", "b", "c"][number]))).ok()?;
         Connection::to(&servers.kafka[number]).offset_at(TOPIC, LATEST).ok()

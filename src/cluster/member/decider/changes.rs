@@ -54,6 +54,9 @@ impl Decider {
             Change::MarkStoredBatches if !self.may_store_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
+            Change::MarkPlainBatches if !self.may_store_plain_batches() => {
+                return Err(LogError::UpgradeNeeded);
+            }
             Change::SetBaselines(_)
                 if self.catalog.baselines.is_none() && !self.may_store_counts() =>
             {

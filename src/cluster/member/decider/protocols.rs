@@ -62,6 +62,14 @@ impl Decider {
         )
     }
 
+    /// Whether logs may get stored batches without compression, at which a node of protocol 9 would stop.
+    pub(super) fn may_store_plain_batches(&mut self) -> bool {
+        self.do_all_speak(
+            protocol_of(StoredFeature::PLAIN_BATCHES.since),
+            "large uncompressed batches are stored record by record",
+        )
+    }
+
     /// Whether the catalog may get baselines, at which a node of protocol 8 would stop.
     pub(super) fn may_store_counts(&mut self) -> bool {
         self.do_all_speak(

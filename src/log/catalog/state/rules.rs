@@ -76,6 +76,7 @@ impl Catalog {
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
             Change::MarkStoredBatches => Edit::MarkStoredBatches,
+            Change::MarkPlainBatches => Edit::MarkPlainBatches,
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Change::SetEviction(name, id, eviction) => {

@@ -1,11 +1,15 @@
-//! A producer's compressed records on their way into a log.
+//! A producer's records on their way into a stored batch, compressed or plain.
 //!
 //! One pass checks every record and notes all that an append has to know, without building the records. They are
 //! decompressed again only if the batch can't be stored as it is after all.
 
+use std::fmt;
+use std::sync::Arc;
+
 use super::expansion::decompress;
 use super::kafka_records::KafkaRecords;
-use super::{BatchSummary, MAX_EXPANDED_BYTES, StoredBatch};
+use super::sections::{SectionWriter, Sections};
+use super::{BatchSummary, MAX_EXPANDED_BYTES, MIN_PLAIN_BATCH_BYTES, PLAIN_BYTES, StoredBatch};
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::content::Content;
 use crate::log::format::frame::MAX_OVERHEAD_BYTES;
@@ -15,7 +19,7 @@ use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::types::{LogError, Offset};
 
 /// Checked records that are within the limits of a stored batch.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) struct CompressedRecords {
     summary: BatchSummary,
     first_timestamp_us: u64,
@@ -23,7 +27,15 @@ pub(crate) struct CompressedRecords {
     /// The size of the largest record, as a log limits it.
     max_record_bytes: u64,
     has_all_keys: bool,
-    bytes: Vec<u8>,
+    bytes: Arc<dyn AsRef<[u8]> + Send + Sync>,
+    /// The table of sections, if the records are plain.
+    table: Vec<u8>,
+}
+
+impl fmt::Debug for CompressedRecords {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("CompressedRecords").field(&self.summary).finish()
+    }
 }
 
 impl CompressedRecords {
@@ -35,7 +47,31 @@ impl CompressedRecords {
         plain: &[u8],
         base_timestamp_ms: u64,
     ) -> Option<CompressedRecords> {
+        let bytes = Arc::new(compressed.to_vec());
+        CompressedRecords::check_shared(Some(codec), bytes, plain, base_timestamp_ms)
+    }
+
+    /// Like [`CompressedRecords::check`] for records that aren't compressed. They stay in their buffer.
+    pub(crate) fn check_plain(
+        plain: impl AsRef<[u8]> + Send + Sync + 'static,
+        base_timestamp_ms: u64,
+    ) -> Option<CompressedRecords> {
+        if !(MIN_PLAIN_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain.as_ref().len()) {
+            return None;
+        }
+        let plain: Arc<dyn AsRef<[u8]> + Send + Sync> = Arc::new(plain);
+        let bytes = Arc::clone(&plain);
+        CompressedRecords::check_shared(None, bytes, (*plain).as_ref(), base_timestamp_ms)
+    }
+
+    fn check_shared(
+        codec: Option<BatchCodec>,
+        bytes: Arc<dyn AsRef<[u8]> + Send + Sync>,
+        plain: &[u8],
+        base_timestamp_ms: u64,
+    ) -> Option<CompressedRecords> {
         let mut records = KafkaRecords::new(plain, base_timestamp_ms);
+        let mut sections = SectionWriter::default();
         let mut first_timestamp_us = None;
         let mut content = Content::default();
         let mut max_record_bytes = 0;
@@ -49,6 +85,9 @@ impl CompressedRecords {
             max_record_bytes = max_record_bytes.max(n_bytes);
             max_expanded_bytes += n_bytes + MAX_CREATED_BYTES + MAX_OVERHEAD_BYTES;
             has_all_keys &= record.key.is_some();
+            if codec.is_none() {
+                sections.note(plain, records.place());
+            }
         }
         let summary = BatchSummary {
             codec,
@@ -56,7 +95,7 @@ impl CompressedRecords {
             base_timestamp_ms,
             max_timestamp_ms: records.max_timestamp_ms,
             plain_bytes: plain.len(),
-            compressed_bytes: compressed.len(),
+            compressed_bytes: (*bytes).as_ref().len(),
             content_bytes: records.content_bytes,
         };
         if !summary.is_within_limits()
@@ -71,7 +110,8 @@ impl CompressedRecords {
             content,
             max_record_bytes,
             has_all_keys,
-            bytes: compressed.to_vec(),
+            bytes,
+            table: sections.table,
         })
     }
 
@@ -80,7 +120,11 @@ impl CompressedRecords {
     }
 
     pub(crate) fn bytes(&self) -> &[u8] {
-        &self.bytes
+        (*self.bytes).as_ref()
+    }
+
+    pub(in crate::log) fn sections(&self) -> Sections<'_> {
+        Sections { table: &self.table }
     }
 
     pub(crate) const fn first_timestamp_us(&self) -> u64 {
@@ -120,7 +164,7 @@ impl CompressedRecords {
     /// Decompresses the records again, and converts each.
     pub(crate) fn map_records<T>(&self, convert: impl Fn(&NewRecord<'_>) -> T) -> Vec<T> {
         let plain =
-            decompress(&self.summary, &self.bytes).expect("the records were decompressed before");
+            decompress(&self.summary, self.bytes()).expect("the records were decompressed before");
         let mut records = KafkaRecords::new(&plain, self.summary.base_timestamp_ms);
         let mut next = || convert(&records.next_record().expect("the records were checked"));
         (0..self.summary.n_records).map(|_| next()).collect()

@@ -7,8 +7,11 @@
 //!
 //! Invariant: these rules never change, because the tags that clients keep depend on them.
 
+use std::borrow::Cow;
+
 use super::kafka_records::KafkaRecords;
-use super::{BatchSummary, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
+use super::sections::SectionWriter;
+use super::{BatchSummary, EXPECTED_GROWTH_BYTES, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::kafka_fields::{MALFORMED, Parsed};
@@ -16,11 +19,8 @@ use crate::log::format::{batch_decoders, compression};
 use crate::log::types::CorruptReason;
 
 const UNDECODABLE: CorruptReason = CorruptReason::Malformed("a batch that can't be decompressed");
-const MISMATCH: CorruptReason =
+pub(in crate::log) const MISMATCH: CorruptReason =
     CorruptReason::Malformed("a batch whose records aren't those that its frame describes");
-
-/// About how much longer a record's frame is than its encoding in Kafka's batch.
-const EXPECTED_GROWTH_BYTES: usize = 40;
 
 /// The frames of the records of a stored batch.
 #[derive(Debug)]
@@ -32,55 +32,73 @@ pub(in crate::log) struct Expansion {
 impl Expansion {
     pub(super) fn of(stored: &StoredFrame<'_>) -> Result<Expansion, CorruptReason> {
         let plain = decompress(&stored.batch.summary, stored.compressed)?;
-        Expansion::of_plain(&stored.batch, &plain).map_err(|_| MISMATCH)
+        Expansion::of_plain(stored, &plain).map_err(|_| MISMATCH)
     }
 
-    fn of_plain(batch: &StoredBatch, plain: &[u8]) -> Parsed<Expansion> {
-        let summary = &batch.summary;
+    fn of_plain(stored: &StoredFrame<'_>, plain: &[u8]) -> Parsed<Expansion> {
+        let summary = &stored.batch.summary;
         let n_records = summary.n_records as usize;
         let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);
         let mut records = KafkaRecords::new(plain, summary.base_timestamp_ms);
-        let mut timestamp_us = batch.timestamp_us;
-        for number in 0..summary.n_records {
-            let record = records.next_record()?;
-            let own_us = record.timestamp_us.unwrap_or(0);
-            if number == 0 && own_us > timestamp_us {
-                return Err(MALFORMED);
-            }
-            timestamp_us = timestamp_us.max(own_us);
-            let has_more = number + 1 < summary.n_records;
-            let stamp = Stamp {
-                offset: batch.offset.plus(number),
-                term: batch.term,
-                timestamp_us: Some(timestamp_us),
-                unsynced: batch.unsynced.saturating_add(number as u32),
-                batch: BatchFields { has_more, raft_index: batch.raft_index },
-                producer: if number == 0 { batch.producer } else { None },
-                transaction: batch.transaction,
-                created_ms: record.displaced_ms(timestamp_us),
-            };
-            frame::encode(&mut frames, &record, &stamp);
+        let mut sections = SectionWriter::default();
+        for _ in 0..summary.n_records {
+            expand_next(&stored.batch, &mut records, &mut frames)?;
             if frames.len() as u64 > MAX_EXPANDED_BYTES {
                 return Err(MALFORMED);
+            }
+            if summary.codec.is_none() {
+                sections.note(plain, records.place());
             }
         }
         let is_as_described = records.is_at_end()
             && records.content_bytes == summary.content_bytes
-            && records.max_timestamp_ms == summary.max_timestamp_ms;
+            && records.max_timestamp_ms == summary.max_timestamp_ms
+            && sections.table == stored.sections.table;
         if is_as_described { Ok(Expansion { frames }) } else { Err(MALFORMED) }
     }
 }
 
-pub(super) fn decompress(
+/// Reads the next record of a batch, and appends its frame.
+#[inline]
+pub(super) fn expand_next(
+    batch: &StoredBatch,
+    records: &mut KafkaRecords<'_>,
+    frames: &mut Vec<u8>,
+) -> Parsed<()> {
+    let number = records.n_records;
+    let before_us = batch.timestamp_us.max(records.max_timestamp_ms.saturating_mul(1000));
+    let record = records.next_record()?;
+    let own_us = record.timestamp_us.unwrap_or(0);
+    if number == 0 && own_us > before_us {
+        return Err(MALFORMED);
+    }
+    let timestamp_us = before_us.max(own_us);
+    let has_more = number + 1 < batch.summary.n_records;
+    let stamp = Stamp {
+        offset: batch.offset.plus(number),
+        term: batch.term,
+        timestamp_us: Some(timestamp_us),
+        unsynced: batch.unsynced.saturating_add(number as u32),
+        batch: BatchFields { has_more, raft_index: batch.raft_index },
+        producer: if number == 0 { batch.producer } else { None },
+        transaction: batch.transaction,
+        created_ms: record.displaced_ms(timestamp_us),
+    };
+    frame::encode(frames, &record, &stamp);
+    Ok(())
+}
+
+pub(super) fn decompress<'a>(
     summary: &BatchSummary,
-    compressed: &[u8],
-) -> Result<Vec<u8>, CorruptReason> {
+    compressed: &'a [u8],
+) -> Result<Cow<'a, [u8]>, CorruptReason> {
+    let Some(codec) = summary.codec else { return Ok(Cow::Borrowed(compressed)) };
     let mut plain = Vec::new();
-    match batch_decoders::decompress(summary.codec, compressed, summary.plain_bytes, &mut plain) {
-        Ok(()) if plain.len() == summary.plain_bytes => Ok(plain),
+    match batch_decoders::decompress(codec, compressed, summary.plain_bytes, &mut plain) {
+        Ok(()) if plain.len() == summary.plain_bytes => Ok(Cow::Owned(plain)),
         // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch must
         // not look like damage, which a repair would discard.
-        _ if summary.codec == BatchCodec::Zstd && !compression::CAN_COMPRESS => {
+        _ if codec == BatchCodec::Zstd && !compression::CAN_COMPRESS => {
             Err(CorruptReason::Newer)
         }
         _ => Err(UNDECODABLE),

@@ -81,6 +81,20 @@ impl Sample {
         Sample { records, compressed, producer }
     }
 
+    /// Makes a sample that is a plain batch.
+    fn plain(produced: &[Produced], producer: Option<ProducerStamp>) -> Sample {
+        let base_ms = produced[0].timestamp_ms;
+        let compressed = CompressedRecords::check_plain(producer::encode(produced), base_ms);
+        assert!(compressed.is_some(), "the records are too few for a plain batch");
+        Sample { compressed, ..Sample::of(produced, None, producer) }
+    }
+
+    fn random_plain(random: &mut Random, number: u64) -> Sample {
+        let records = Vec::from_iter((0..200).map(|_| record(random, number, 1)));
+        let stamp = ProducerStamp { id: [number as u8; 16], epoch: 1, sequence: number as u32 };
+        Sample::plain(&records, Some(stamp))
+    }
+
     fn append_to(&self, log: &Log) -> Result<Appended, LogError> {
         self.append_as(log, self.compressed.as_ref())
     }

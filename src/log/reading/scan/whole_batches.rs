@@ -1,4 +1,4 @@
-//! Lets a scan return a stored batch as it is, for a reader that can use its compressed records.
+//! Lets a scan return a stored batch as it is, for a reader that can use its records in Kafka's encoding.
 
 use std::ops::Range;
 
@@ -44,8 +44,10 @@ impl Scan {
         };
         // All records of a batch belong to one transaction, so the rule has now decided about all of them.
         if held.is_none()
-            && let Some(batch) = self.current.as_mut()?.whole_batch(self.at)
+            && let Some(current) = &mut self.current
+            && let Some(batch) = current.whole_batch(self.at)
             && takes_whole(&batch)
+            && current.cursor.load_whole_batch(current.end)
         {
             return self.lend_batch(&batch);
         }

@@ -3,12 +3,13 @@
 //! A run's records are checked as strictly as those of [`FrameCursor::next`]. It takes about half the time for a short
 //! record, because its loop keeps the cursor's state in registers, and leaves every unusual frame to that method.
 
-use std::iter;
 use std::ops::Range;
 
 use super::{FrameCursor, first_frame};
 use crate::log::format::frame;
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::plain_records::PlainRecords;
+use crate::log::format::stored_batch::{Place, StoredBatch};
 use crate::log::types::{Offset, Position};
 
 /// The records of a run, which have been verified.
@@ -18,27 +19,49 @@ pub(crate) struct Run<'a> {
     last_frame: &'a [u8],
     segment: Offset,
     position: Position,
+    /// Set if `frames` are records of a plain batch instead, which begin at this place.
+    in_batch: Option<(&'a StoredBatch, Place)>,
 }
 
 impl<'a> Run<'a> {
-    /// The frames of the records, back to back. They contain each value unchanged.
+    /// `bytes` are the records of a plain batch from `start` on, and `position` is that of its frame.
+    pub(super) const fn in_batch(
+        batch: &'a StoredBatch,
+        bytes: &'a [u8],
+        start: Place,
+        segment: Offset,
+        position: Position,
+    ) -> Run<'a> {
+        Run { frames: bytes, last_frame: &[], segment, position, in_batch: Some((batch, start)) }
+    }
+
+    /// The records as they are stored, back to back. They contain each value unchanged.
     pub(crate) const fn frames(&self) -> &'a [u8] {
         self.frames
     }
 
-    /// Decodes the records again, without computing their checksums.
-    pub(crate) fn records(self) -> impl Iterator<Item = RecordRef<'a>> {
+    /// Decodes the records again, without computing their checksums, for as long as `visit` returns `true`.
+    pub(crate) fn visit(self, mut visit: impl FnMut(&RecordRef<'_>) -> bool) {
+        let Run { segment, position, .. } = self;
+        if let Some((batch, start)) = self.in_batch {
+            let mut records = PlainRecords::new(batch, self.frames, start);
+            while let Ok(record) = records.next_in_place()
+                && visit(&RecordRef { segment, position, ..record })
+            {}
+            return;
+        }
         let mut n_decoded = 0;
-        iter::from_fn(move || {
-            let record = self.decode(first_frame(&self.frames[n_decoded..])?, n_decoded)?;
-            n_decoded += record.frame_bytes as usize;
-            Some(record)
-        })
+        while let Some(frame) = first_frame(&self.frames[n_decoded..])
+            && let Some(record) = self.decode(frame, n_decoded)
+            && visit(&record)
+        {
+            n_decoded += frame.len();
+        }
     }
 
-    /// `None` if the run is empty.
+    /// `None` if the run has no frames.
     pub(in crate::log) fn last(&self) -> Option<RecordRef<'a>> {
-        if self.frames.is_empty() {
+        if self.last_frame.is_empty() {
             return None;
         }
         self.decode(self.last_frame, self.frames.len() - self.last_frame.len())
@@ -97,7 +120,7 @@ impl FrameCursor {
         }
         checked.start = checked_from;
         let frames = &held[..held.len() - rest.len()];
-        let run = Run { frames, last_frame, segment, position: Position(start) };
+        let run = Run { frames, last_frame, segment, position: Position(start), in_batch: None };
         self.position = position;
         self.expected = expected;
         self.timestamp_us = run.last().and_then(|it| it.timestamp_us).unwrap_or(self.timestamp_us);

@@ -55,6 +55,7 @@ impl Segment {
             if let Some(batch) = cursor.stored_batch(end).map_err(explain)?
                 && batch.offset == offset
                 && takes_whole(&batch)
+                && cursor.load_whole_batch(end)
             {
                 on_item(Item::Batch(&cursor.stored_frame().map_err(explain)?))?;
                 cursor.advance_in_batch(batch.end());

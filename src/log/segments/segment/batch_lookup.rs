@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::Segment;
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::format::stored_batch::{EXPECTED_GROWTH_BYTES, StoredBatch};
 use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::pack::Span;
 use crate::log::types::{LogError, Offset};
@@ -48,6 +48,9 @@ impl Segment {
         let Some(StoredBatch { summary, .. }) = self.stored_batch_at(sample)? else {
             return Ok(n_bytes);
         };
+        if summary.codec.is_none() {
+            return Ok(n_bytes + range.end.since(range.start) * EXPECTED_GROWTH_BYTES as u64);
+        }
         Ok(n_bytes.max(n_bytes / summary.compressed_bytes as u64 * summary.plain_bytes as u64))
     }
 }

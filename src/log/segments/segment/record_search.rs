@@ -8,6 +8,7 @@ use crate::log::segments::frame_error::FrameError;
 use crate::log::segments::frame_reader::FrameReader;
 use crate::log::segments::index::Index;
 use crate::log::segments::open_files::OpenFiles;
+use crate::log::segments::plain_batch::PlainBatch;
 use crate::log::types::{LogError, Offset, Position};
 
 /// The result of a search for a record.
@@ -73,6 +74,14 @@ impl Segment {
         let mut n_back = 0;
         while n_back <= relative {
             for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
+                if let Some(mut plain) = PlainBatch::read(&mut reader, at.position.0, extent.end)
+                    && (plain.batch().offset..plain.batch().end()).contains(&at.offset)
+                {
+                    // A cursor would read a whole block, where a single read needs only this section. If the section is
+                    // damaged, the cursor reports that.
+                    let _ = plain.load(&mut reader, at.offset);
+                    return Ok(FrameCursor::at_plain_batch(reader, self.base, plain));
+                }
                 match reader.frame_holding(at.position.0, extent.end, at.offset) {
                     Ok(frame) => {
                         let start = RecordPosition { offset: frame.offsets.start, ..at };

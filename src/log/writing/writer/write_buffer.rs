@@ -1,5 +1,6 @@
 //! The write buffer: staged batches as encoded frames, with their index entries.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use crate::log::segments::index::{Entry, EntryBytes};
@@ -57,21 +58,23 @@ impl WriteBuffer {
         self.n_bytes += encode(&mut self.frames[self.n_bytes..]);
     }
 
-    /// Like [`WriteBuffer::add`] for the frame of a stored batch, to which the entries of all these `offsets` lead.
+    /// Like [`WriteBuffer::add`] for the parts of a stored batch's frame, to which the entries of all these `offsets` lead.
     pub(super) fn add_stored(
         &mut self,
         base: Offset,
         position: u64,
         offsets: Range<Offset>,
-        frame: &[u8],
+        frame: &[Cow<'_, [u8]>],
     ) {
         let position = Position(position + self.n_bytes as u64);
         let entry =
             |relative| Entry { relative: RelativeOffset(relative as u32), position }.to_bytes();
         self.entries.extend((offsets.start.since(base)..offsets.end.since(base)).map(entry));
-        self.reserve(frame.len() as u64);
-        self.frames[self.n_bytes..][..frame.len()].copy_from_slice(frame);
-        self.n_bytes += frame.len();
+        self.reserve(frame.iter().map(|part| part.len() as u64).sum());
+        for part in frame {
+            self.frames[self.n_bytes..][..part.len()].copy_from_slice(part);
+            self.n_bytes += part.len();
+        }
     }
 
     /// Counts a batch, after all its records were added.

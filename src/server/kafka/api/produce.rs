@@ -269,6 +269,9 @@ async fn submit_batch(
             ..Append::new(records, producer)
         })
     };
+    if !requires_keys && stored_batches::wants_plain(call, name, bytes) {
+        batch.prepare_plain();
+    }
     let pending = if let Some(records) = batch.storable.take()
         && stored_batches::may_store(call, log, &records, max_record_bytes, requires_keys).await
     {

@@ -1,15 +1,22 @@
-//! Decides whether a produced batch is stored as its producer has compressed it. Any other is stored record by record,
-//! and readers can't tell the difference.
+//! Decides whether a produced batch is stored as its producer has sent it. Any other is stored record by record, and
+//! readers can't tell the difference.
 //!
-//! A batch is stored that way if its topic has its codec or follows its producers, the topic doesn't have
-//! `LogAppendTime`, fetches may be compressed, and all nodes can read stored batches. The batch has to stay within the
-//! limits of the format, and each record needs a timestamp that is at most an hour ahead, and no reserved header.
+//! A compressed batch is stored that way if its topic has its codec or follows its producers, and fetches may be
+//! compressed. An uncompressed one is stored that way if it is large, and its topic has no codec and isn't compacted.
+//!
+//! In both cases, the topic must not have `LogAppendTime`, and all nodes must be able to read the batch. It has to stay
+//! within the limits of the format, and each record needs a timestamp that is at most an hour ahead, and no reserved
+//! header.
 
-use crate::log::{Change, CompressedRecords, LogName, MAX_CREATED_BYTES, StoredFeature, TimeRules};
+use crate::log::{
+    BatchCodec, Change, CompressedRecords, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES,
+    StoredFeature, TimeRules,
+};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::decompressor::StoredCodecs;
 use crate::service::{LogHandle, TopicRules};
 use crate::text::time::now_us;
+use crate::wire::kafka::batch::RecordBatch;
 
 /// The codecs that fetches of a topic have, or are about to get. Any other batch would be expanded for each fetch.
 pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
@@ -30,6 +37,22 @@ pub(super) fn stored_codecs(call: &Call<'_>, topic: &LogName) -> StoredCodecs {
     if may_store { codecs } else { StoredCodecs::None }
 }
 
+/// Whether a batch is large and uncompressed, and its partition stores such batches as they came. The default log
+/// doesn't, because programs that know no catalog read it, too.
+pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &[u8]) -> bool {
+    if batch.len() < MIN_PLAIN_BATCH_BYTES
+        || RecordBatch::is_compressed_in(batch)
+        || partition.is_default()
+    {
+        return false;
+    }
+    let backend = &call.set.backend;
+    let is_topic_plain = backend.cached_catalog().is_some_and(|catalog| {
+        catalog.codec(partition).is_none() && !catalog.time_rules(partition).is_append_time
+    });
+    is_topic_plain && backend.may_store(StoredFeature::PLAIN_BATCHES)
+}
+
 /// Whether the log would take all these records unchanged. If not, they go the usual way, which names the record that
 /// is rejected.
 pub(super) async fn may_store(
@@ -48,18 +71,19 @@ pub(super) async fn may_store(
         && TopicRules { requires_keys, times, stores_batches: true }.may_store(records, now_us())
         // An append that is about to be rejected must not end the rollback.
         && log.info().refusal.is_none()
-        && mark_catalog(call).await
+        && mark_catalog(call, records.summary().codec).await
 }
 
-/// Makes the catalog say durably that logs have stored batches. Returns `false` if it can't say so yet.
-async fn mark_catalog(call: &Call<'_>) -> bool {
+/// Makes the catalog say durably that logs have stored batches of this kind. Returns `false` if it can't say so yet.
+async fn mark_catalog(call: &Call<'_>, codec: Option<BatchCodec>) -> bool {
     let backend = &call.set.backend;
-    if backend.cached_catalog().is_some_and(|catalog| catalog.has_stored_batches)
+    if backend.cached_catalog().is_some_and(|catalog| catalog.is_marked_for(codec))
         && backend.is_catalog_durable()
     {
         return true;
     }
     let Some(term) = backend.leading_term() else { return false };
+    let mark = if codec.is_some() { Change::MarkStoredBatches } else { Change::MarkPlainBatches };
     // The cause of a failure, such as a full disk or a lost quorum, is left for the append to report.
-    backend.commit_as_leader(term, Change::MarkStoredBatches).await.is_ok()
+    backend.commit_as_leader(term, mark).await.is_ok()
 }

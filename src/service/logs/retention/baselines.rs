@@ -48,7 +48,9 @@ impl BaselineKeeper {
             }
         };
         let needs_counts = || {
-            !baselines.is_empty()
+            // The copies of plain batches are packs, which are larger than their source.
+            catalog.has_plain_batches
+                || !baselines.is_empty()
                 || catalog.logs().any(|log| self.needs_counts(table, catalog, log))
         };
         if table.may_write_formats_of(StoredFeature::COUNTS.since) && needs_counts() {

@@ -32,7 +32,10 @@ pub(super) fn offsets_in_runs(scan: &mut Scan) -> Vec<u64> {
     let mut offsets = Vec::new();
     while let Some(record) = scan.next_record() {
         offsets.push(record.unwrap().offset.0);
-        offsets.extend(scan.take_run(Offset(u64::MAX), |_| true).records().map(|it| it.offset.0));
+        scan.take_run(Offset(u64::MAX), |record| {
+            offsets.push(record.offset.0);
+            true
+        });
     }
     offsets
 }

@@ -54,8 +54,8 @@ fn stored_batches_expand_and_are_written_as_ever() {
     for codec in BatchCodec::ALL {
         let (frame, after) = split_frame(rest).unwrap();
         let stored = StoredFrame::decode(frame).unwrap();
-        assert_eq!(stored.batch.summary.codec, codec);
-        assert_eq!(stored.batch.encode(stored.compressed), frame);
+        assert_eq!(stored.batch.summary.codec, Some(codec));
+        assert_eq!(stored.batch.encode(stored.compressed, stored.sections).concat(), frame);
         rest = after;
     }
 }
@@ -63,6 +63,24 @@ fn stored_batches_expand_and_are_written_as_ever() {
 #[test]
 fn the_mark_is_written_and_read_as_ever() {
     compare_everywhere("batch-mark", Edit::MarkStoredBatches, Command::MarkStoredBatches);
+}
+
+#[test]
+fn a_plain_batch_and_its_mark_are_written_and_read_as_ever() {
+    compare_everywhere("plain-batch-mark", Edit::MarkPlainBatches, Command::MarkPlainBatches);
+    let record = |number: u8| Produced {
+        key: Some(vec![number]),
+        value: Some(vec![b'a' + number; 3000]),
+        headers: Vec::new(),
+        timestamp_ms: FIRST_TIME_MS + u64::from(number * 7 % 23),
+    };
+    let sample = Sample::plain(&Vec::from_iter((0..23).map(record)), None);
+    let dir = tempfile::tempdir().unwrap();
+    let log = Log::open(dir.path(), LogConfig::default()).unwrap();
+    sample.append_to(&log).unwrap();
+    assert!(all_records(&log).iter().map(|it| &it.value).eq(sample.records.iter().map(|it| &it.value)));
+    log.close().unwrap();
+    compare("plain-batch", &fs::read(dir.path().join("0.store")).unwrap());
 }
 
 #[test]

@@ -117,7 +117,12 @@ fn compare_scans(dir: &TempDir, random: &mut Random) -> usize {
             seen.extend(is_taken.then(|| describe(record)));
             is_taken
         });
-        assert_eq!(Vec::from_iter(run.records().map(|it| describe(&it))), seen[n_before..]);
+        let mut again = Vec::new();
+        run.visit(|record| {
+            again.push(describe(record));
+            true
+        });
+        assert_eq!(again, seen[n_before..]);
         n_in_runs += seen.len() - n_before;
     });
     let one_by_one = trace(reader.scan(from).unwrap(), |_, _| {});
@@ -172,7 +177,10 @@ fn a_run_has_no_records_from_before_a_tail_truncation() {
     scan.next_record().unwrap().unwrap();
     log.truncate_after(Offset(1)).unwrap();
     log.append(&Append::new(&[NewRecord::new(b"new"); 9])).unwrap();
-    assert!(scan.take_run(Offset(9), |_| true).records().all(|record| record.value == b"new"));
+    scan.take_run(Offset(9), |record| {
+        assert_eq!(record.value, b"new");
+        true
+    });
 }
 
 /// Copies a log in steps that end at these offsets, each into packs of its own, which are merged at the end.

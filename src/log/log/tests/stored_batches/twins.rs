@@ -80,6 +80,39 @@ fn every_reader_gets_the_same_records_and_every_copy_the_same_frames() {
 }
 
 #[test]
+fn plain_batches_give_the_same_records_and_frames_too() {
+    let random = &mut Random::new(1);
+    // The third batch is older than the others, so its records get headers with their times.
+    let samples = [
+        Sample::random_plain(random, 5),
+        Sample::random(random, 6, 2, None),
+        Sample::random_plain(random, 1),
+        Sample::random_plain(random, 9),
+    ];
+    let twins = Twins::of(&samples, &LogConfig::default());
+    twins.compare(random, "after the appends");
+    let mut scan = twins.mixed.scan(Offset(3)).unwrap();
+    let mut records = Vec::new();
+    let mut n_in_runs = 0;
+    while let Some(record) = scan.next_record() {
+        records.push(record.unwrap().to_record());
+        let n_before = records.len();
+        let run = scan.take_run(Offset(500), |_| !random.happens(2));
+        run.visit(|record| {
+            records.push(record.to_record());
+            true
+        });
+        n_in_runs += records.len() - n_before;
+    }
+    assert!(n_in_runs > 400 && records == all_records(&twins.plain)[3..], "OTHER RECORDS in runs");
+    let twins = twins.reopen();
+    twins.compare(random, "after a restart");
+    assert_eq!(verdict(&twins.disks[0]), Verdict::Sound);
+    twins.pack(&PackOptions { compress: true, ..PackOptions::default() });
+    twins.compare(random, "in a pack");
+}
+
+#[test]
 fn a_pack_keeps_only_large_batches_of_zstd_and_gzip_whole_and_none_with_trimmed_records() {
     use BatchCodec::{Gzip, Lz4, Snappy, Zstd};
     let random = &mut Random::new(1);
@@ -143,10 +176,8 @@ fn a_batch_beyond_a_limit_is_not_read() {
         (BatchSummary { n_records: 0, ..usual }, "empty"),
     ] {
         let batch = crate::log::StoredBatch { summary, ..compressed.at(Offset(0), 0, None, 0) };
-        assert!(
-            StoredFrame::decode(&batch.encode(compressed.bytes())).is_none(),
-            "a {what} batch is read"
-        );
+        let frame = batch.encode(compressed.bytes(), compressed.sections()).concat();
+        assert!(StoredFrame::decode(&frame).is_none(), "a {what} batch is read");
     }
 }
 

@@ -45,12 +45,14 @@ pub(super) struct Attempt {
     partitions: Arc<[Partition]>,
     /// For each topic of the request: the codec of its batches, or why it can't be read.
     topics: Vec<Result<Option<BatchCodec>, Failure>>,
+    /// Whether any log may have plain batches. If none has, looking for them would only cost reads.
+    has_plain_batches: bool,
     min_bytes: usize,
     /// The consumer's limit on the response.
     requested_bytes: usize,
     /// The limit on `n_bytes`.
     max_bytes: usize,
-    /// The length of the batches, of which only the stored ones are compressed so far. All limits and `min_bytes` are
+    /// The length of the batches, of which at most the stored ones are compressed so far. All limits and `min_bytes` are
     /// compared with this number.
     pub(super) n_bytes: usize,
     /// The bytes of the aborted records that were skipped. They count towards `max_bytes`, but not `min_bytes`.
@@ -85,9 +87,11 @@ impl Attempt {
         let broker = call.broker;
         let requested_bytes = fetch.max_bytes.max(0) as usize;
         let is_final = topics.is_empty();
+        let catalog = call.set.backend.cached_catalog();
         Attempt {
             partitions: Arc::clone(partitions),
             topics,
+            has_plain_batches: catalog.is_some_and(|catalog| catalog.has_plain_batches),
             min_bytes: fetch.min_bytes.max(0) as usize,
             requested_bytes,
             max_bytes: requested_bytes.min(MAX_BYTES).min(broker.response_budget.room()),
@@ -242,14 +246,15 @@ impl Attempt {
             needs_record: self.n_bytes == 0,
             is_append_time: log.time_rules().is_append_time,
         };
-        // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until it is
-        // large enough, and give up beyond a limit that may be as low as that of the whole fetch.
-        let max_bytes = own_limit.min(self.requested_bytes / 4);
-        // `LogAppendTime` replaces the timestamps that the producers have compressed.
-        let stored = match codec {
-            Some(codec) if !options.is_append_time => Some(StoredBatchRule { codec, max_bytes }),
-            _ => None,
+        let max_bytes = match codec {
+            // A producer's zstd needn't declare its size. Older versions of librdkafka then triple their buffer until
+            // it is large enough, and give up beyond a limit that may be as low as that of the whole fetch.
+            Some(_) => own_limit.min(self.requested_bytes / 4),
+            None => own_limit.min(self.requested_bytes),
         };
+        // `LogAppendTime` replaces the timestamps in the producers' batches.
+        let takes_stored = !options.is_append_time && (codec.is_some() || self.has_plain_batches);
+        let stored = takes_stored.then_some(StoredBatchRule { codec, max_bytes });
         PartitionRead { log: log.clone(), from, stable, options, stored }
     }
 

@@ -1,0 +1,98 @@
+//! Lets a reader's cursor take the records of a plain batch where they are, without reading or expanding all of it.
+//!
+//! Recovery, `verify` and `repair` don't read in this way. They accept or reject a frame as a whole.
+
+use super::run::Run;
+use super::{FrameCursor, RecordPosition};
+use crate::log::format::record::RecordRef;
+use crate::log::segments::frame_reader::FrameReader;
+use crate::log::segments::plain_batch::PlainBatch;
+use crate::log::types::{Offset, Position};
+
+impl FrameCursor {
+    /// A cursor at the start of a plain batch, which takes over the reader of its outline.
+    pub(in crate::log::segments) fn at_plain_batch(
+        reader: FrameReader,
+        base: Offset,
+        plain: PlainBatch,
+    ) -> FrameCursor {
+        let position = Position(plain.position);
+        let start = RecordPosition { offset: plain.batch().offset, position };
+        let mut cursor = FrameCursor::with_reader(reader, base, start);
+        cursor.enter_in_place(plain);
+        cursor
+    }
+
+    /// Enters the next frame if this is a reader's cursor, and that frame is the expected plain batch.
+    #[inline]
+    pub(super) fn enter_plain_batch(&mut self, end: u64) -> bool {
+        self.cached_as.is_some()
+            && PlainBatch::read(&mut self.reader, self.position, end)
+                .is_some_and(|plain| self.enter_in_place(plain))
+    }
+
+    fn enter_in_place(&mut self, plain: PlainBatch) -> bool {
+        let is_entered = self.enter(*plain.batch(), plain.n_bytes).is_ok();
+        if is_entered && let Some(entered) = &mut self.batch {
+            entered.plain = Some(plain);
+        }
+        is_entered
+    }
+
+    /// Reads the next frame, or in a plain batch the section with the next record. An error is returned again when the
+    /// record is requested.
+    #[inline(never)]
+    pub(super) fn read_next_bytes(&mut self, end: u64) {
+        if self.current_batch().is_none() && !self.enter_plain_batch(end) {
+            self.reader.holds_or_reads(self.position, end);
+        } else if let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) {
+            let _ = plain.load(&mut self.reader, self.expected);
+        }
+    }
+
+    /// Makes sure that [`FrameCursor::stored_frame`] can return the current batch. Returns `false` if some of it is
+    /// damaged or can't be read.
+    pub(in crate::log) fn load_whole_batch(&mut self, end: u64) -> bool {
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return true };
+        plain.forget_buffer();
+        let read = self.reader.read_frame(plain.position, end, plain.batch().offset);
+        let stored = read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
+        stored.is_some_and(|stored| stored.batch == *plain.batch())
+    }
+
+    /// If the cursor reads a plain batch in place: the number of its transaction, or 0.
+    #[inline(always)]
+    pub(in crate::log) fn transaction_in_place(&self) -> Option<u64> {
+        Some(self.current_batch()?.plain.as_ref()?.batch().transaction)
+    }
+
+    /// [`FrameCursor::take_run`] within the current plain batch. Also returns the offset after the run.
+    #[inline(never)]
+    pub(in crate::log) fn take_run_in_place(
+        &mut self,
+        until: Offset,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> (Run<'_>, Offset) {
+        let segment = self.base;
+        let position = Position(self.position);
+        let from = self.expected;
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else {
+            return (Run::default(), from);
+        };
+        let Some(start) = plain.start_of_run(from) else { return (Run::default(), from) };
+        let end = plain.take_run(
+            &self.reader,
+            until,
+            #[inline(always)]
+            |record| take(&RecordRef { segment, position, ..record }),
+        );
+        let next = from.plus(end.n_records - start.n_records);
+        self.advance_in_batch(next);
+        let run = self.batch.as_ref().and_then(|entered| {
+            let held = entered.plain.as_ref()?.held_from(&self.reader, start);
+            let bytes = held.get(..end.position - start.position)?;
+            Some(Run::in_batch(&entered.batch, bytes, start, segment, position))
+        });
+        (run.unwrap_or_default(), next)
+    }
+}

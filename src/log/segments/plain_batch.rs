@@ -1,0 +1,177 @@
+//! Reads a plain batch section by section, through the buffer of a frame reader.
+//!
+//! Invariant: the records from `next` up to `verified` have been verified in that buffer. Whoever else moves the buffer
+//! has to call [`PlainBatch::forget_buffer`].
+
+use super::frame_error::FrameError;
+use super::frame_reader::FrameReader;
+use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::outline::{HEAD_BYTES, Outline};
+use crate::log::format::stored_batch::plain_records::PlainRecords;
+use crate::log::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
+use crate::log::types::Offset;
+
+/// A plain batch whose outline is intact, and a reader's place in it.
+#[derive(Debug)]
+pub(super) struct PlainBatch {
+    outline: Outline,
+    /// The position and the length of its frame, and the end of the store's content.
+    pub(super) position: u64,
+    pub(super) n_bytes: u64,
+    end: u64,
+    next: Place,
+    verified: Place,
+    /// The offset of the record that was expanded last, and the bytes that it takes in the batch.
+    expanded: Option<(Offset, usize)>,
+    /// The frame of that record.
+    frame: Vec<u8>,
+}
+
+impl PlainBatch {
+    /// Reads the outline of the frame at `position`. Returns `None` for any other frame, and also after damage or a
+    /// failed read, which the caller then meets when it reads the whole frame.
+    #[inline]
+    pub(super) fn read(reader: &mut FrameReader, position: u64, end: u64) -> Option<PlainBatch> {
+        let available = end.saturating_sub(position);
+        if available < MIN_PLAIN_BATCH_BYTES as u64 {
+            return None;
+        }
+        let head: [u8; HEAD_BYTES] = *reader.view(position, HEAD_BYTES, end).ok()?.first_chunk()?;
+        let tail = Outline::tail_of(&head).filter(|tail| tail.end <= available)?;
+        let bytes = reader.read_apart(position + tail.start, (tail.end - tail.start) as usize)?;
+        Some(PlainBatch {
+            outline: Outline::decode(&head, &bytes)?,
+            position,
+            n_bytes: tail.end,
+            end,
+            next: Place::default(),
+            verified: Place::default(),
+            expanded: None,
+            frame: Vec::new(),
+        })
+    }
+
+    pub(super) const fn batch(&self) -> &StoredBatch {
+        &self.outline.batch
+    }
+
+    pub(super) const fn forget_buffer(&mut self) {
+        self.verified = self.next;
+    }
+
+    /// The offset and the frame of the record that was expanded last.
+    pub(super) fn expanded_frame(&self) -> Option<(Offset, &[u8])> {
+        self.expanded.map(|(offset, _)| (offset, &self.frame[..]))
+    }
+
+    /// The size of that record in the batch, for each byte of its frame.
+    pub(super) fn expanded_ratio(&self) -> Option<f64> {
+        self.expanded.map(|(_, n_bytes)| n_bytes as f64 / self.frame.len() as f64)
+    }
+
+    /// The bytes from `place` on that are in the buffer.
+    pub(super) fn held_from<'a>(&self, reader: &'a FrameReader, place: Place) -> &'a [u8] {
+        reader.held(self.position_of(place))
+    }
+
+    const fn position_of(&self, place: Place) -> u64 {
+        self.position + (HEAD_BYTES + place.position) as u64
+    }
+
+    fn verified_bytes<'a>(&self, reader: &'a FrameReader) -> &'a [u8] {
+        let n_bytes = self.verified.position - self.next.position;
+        self.held_from(reader, self.next).get(..n_bytes).unwrap_or_default()
+    }
+
+    /// Reads and verifies the section with the record at `offset`, unless that record is among the verified ones.
+    pub(super) fn load(
+        &mut self,
+        reader: &mut FrameReader,
+        offset: Offset,
+    ) -> Result<(), FrameError> {
+        let number = offset.since(self.batch().offset);
+        if (self.next.n_records..self.verified.n_records).contains(&number) {
+            return Ok(());
+        }
+        self.forget_buffer();
+        let section = self.outline.section_holding(number).ok_or(MISMATCH)?;
+        let bytes = reader.view(self.position_of(section.start), section.n_bytes(), self.end)?;
+        section.verify(bytes)?;
+        self.next = section.start;
+        self.verified = section.end;
+        Ok(())
+    }
+
+    /// Builds the frame of the record at `offset`.
+    pub(super) fn expand(
+        &mut self,
+        reader: &mut FrameReader,
+        offset: Offset,
+    ) -> Result<(), FrameError> {
+        if self.expanded.is_some_and(|(expanded, _)| expanded == offset) {
+            return Ok(());
+        }
+        self.load(reader, offset)?;
+        let batch = &self.outline.batch;
+        let mut records = PlainRecords::new(batch, self.verified_bytes(reader), self.next);
+        for _ in self.next.n_records..offset.since(batch.offset) {
+            records.skip().map_err(|_| MISMATCH)?;
+        }
+        let start = records.place();
+        self.expanded = None;
+        self.frame.clear();
+        records.expand_next(&mut self.frame).map_err(|_| MISMATCH)?;
+        self.next = records.place();
+        self.expanded = Some((offset, self.next.position - start.position));
+        Ok(())
+    }
+
+    /// Where a run can begin that has `offset` first. A record of the batch must have been expanded before, since only
+    /// such a record has the checksum by which a scan later recognizes its log.
+    pub(super) fn start_of_run(&self, offset: Offset) -> Option<Place> {
+        let is_next = self.batch().offset.plus(self.next.n_records) == offset;
+        (is_next && self.expanded.is_some()).then_some(self.next)
+    }
+
+    /// Offers `take` the next records before `until`, as far as their sections are in the buffer and intact. Moves past
+    /// those for which it returns `true`, and returns the place after them.
+    #[inline(always)]
+    pub(super) fn take_run(
+        &mut self,
+        reader: &FrameReader,
+        until: Offset,
+        mut take: impl FnMut(RecordRef<'_>) -> bool,
+    ) -> Place {
+        let n_wanted = until.since(self.batch().offset);
+        loop {
+            let bytes = self.verified_bytes(reader);
+            let mut records = PlainRecords::new(&self.outline.batch, bytes, self.next);
+            let mut next = self.next;
+            let n_available = n_wanted.min(self.verified.n_records);
+            while next.n_records < n_available {
+                let Ok(record) = records.next_in_place() else { break };
+                if !take(record) {
+                    break;
+                }
+                next = records.place();
+            }
+            self.next = next;
+            let wants_more = next.n_records == self.verified.n_records && next.n_records < n_wanted;
+            if !wants_more || !self.verify_held_section(reader) {
+                return next;
+            }
+        }
+    }
+
+    /// Verifies the section that begins at the next record. Returns `false` unless it is in the buffer and intact.
+    fn verify_held_section(&mut self, reader: &FrameReader) -> bool {
+        let Some(section) = self.outline.section_holding(self.next.n_records) else { return false };
+        let bytes = self.held_from(reader, section.start).get(..section.n_bytes());
+        let is_intact = section.start.position == self.next.position
+            && bytes.is_some_and(|bytes| section.verify(bytes).is_ok());
+        if is_intact {
+            self.verified = section.end;
+        }
+        is_intact
+    }
+}

@@ -1,0 +1,268 @@
+//! Large batches without compression are stored as they came: every interface, damage, transactions, copies and nodes.
+
+use std::fs::{self, OpenOptions};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use rustix::process::Signal;
+
+use super::fetcher::{Fetcher, TOPIC, compressible, create_topic, n_stored_records, set};
+use super::stored_batches::{batches, files_in, has_stored_batches, lead, run_in};
+use super::support::{Broker, block_on, until};
+use crate::kafka::{Batch, Connection, Record, Transactional};
+use crate::servers::{Servers, proglog};
+
+/// So many records of [`compressible`] take a little more than 64 KiB.
+const N_RECORDS: usize = 650;
+
+fn large_batch() -> Batch {
+    Batch::of(&compressible(N_RECORDS))
+}
+
+/// A server whose topic has one single record.
+fn start(flags: &[&str]) -> Broker {
+    let broker = Broker::start_with(flags);
+    create_topic(&mut broker.connect(), 0);
+    broker
+}
+
+fn send(broker: &Broker, batch: &Batch) -> i64 {
+    broker.connect().produce(TOPIC, &batch.encode()).expect("stored")
+}
+
+fn http(broker: &Broker, path: &str) -> (u16, String) {
+    block_on(broker.0.get(0, &format!("/v1/logs/{TOPIC}/{path}"))).expect("a response")
+}
+
+fn first_store(dir: &Path) -> PathBuf {
+    files_in(dir).into_iter().find(|path| path.ends_with("0.store")).expect("a store")
+}
+
+/// Flips a bit of a file. A second call restores it.
+fn flip(path: &Path, position: usize) {
+    let file = OpenOptions::new().read(true).write(true).open(path).expect("a file");
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, position as u64).expect("read");
+    file.write_all_at(&[byte[0] ^ 4], position as u64).expect("written");
+}
+
+/// The position of the first stored batch's records in a store.
+fn position_of(batch: &Batch, store: &Path) -> usize {
+    let bytes = fs::read(store).expect("a store");
+    bytes.windows(100).position(|it| it == &batch.records[..100]).expect("the records as they came")
+}
+
+#[test]
+fn every_reader_gets_the_same_records_as_without_plain_batches() {
+    let views = [&[][..], &["--compatible-with=0.1.5"][..]].map(|flags| {
+        let broker = Broker::start_with(flags);
+        broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
+        let sent = batches(1, N_RECORDS);
+        for records in [&sent[0][..], &sent[1][..], &sent[2][..3], &sent[3][..]] {
+            send(&broker, &Batch::of(records));
+        }
+        let dir = broker.0.log_dir(0);
+        assert_eq!(has_stored_batches(&dir), flags.is_empty());
+        let whole = Fetcher::new(broker.address(), "").read_from(0).expect("records");
+        let n_whole = if flags.is_empty() { 3 * N_RECORDS as u64 } else { 0 };
+        assert_eq!((whole.len(), n_stored_records(&broker.0)), (3 * N_RECORDS + 3, n_whole));
+        let mut modest = Fetcher::new(broker.address(), "kgo");
+        modest.max_bytes = 30_000;
+        assert!(modest.read_from(7).expect("records") == whole[7..], "OTHER RECORDS");
+
+        let scratch = tempfile::tempdir().expect("a directory");
+        let copy = scratch.path().join("copy");
+        run_in(&dir, &format!("backup {}", copy.display()));
+        assert!(!has_stored_batches(&copy), "a COPY has stored batches");
+        let read = format!("read --log {TOPIC} --offset 300:1400 --output json");
+        let mut view = vec![
+            format!("{whole:?}"),
+            run_in(&dir, &read),
+            run_in(&copy, &read),
+            block_on(broker.0.run(0, &read)).expect("records"),
+            run_in(&dir, &format!("read --log {TOPIC}")),
+            run_in(&dir, &format!("read --log {TOPIC} --grep 1234 --output json")),
+            run_in(&dir, &format!("read --topic {TOPIC} --grep 777")),
+            format!("{:?}", broker.connect().offset_at(TOPIC, 1_700_000_000_990)),
+        ];
+        for offset in [0, 333, N_RECORDS - 1, N_RECORDS, 3 * N_RECORDS + 2] {
+            let (status, record) = http(&broker, &format!("records/{offset}"));
+            assert_eq!(status, 200);
+            view.push(record);
+        }
+        assert!(view[1].lines().count() == 1100 && !view[6].is_empty());
+        view
+    });
+    for (number, (stored, single)) in views[0].iter().zip(&views[1]).enumerate() {
+        assert!(stored == single, "OTHER RECORDS for reader {number}");
+    }
+}
+
+#[test]
+fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
+    let mut broker = start(&[]);
+    let batch = large_batch();
+    send(&broker, &batch);
+    let after = send(&broker, &batch);
+    let dir = broker.0.log_dir(0).display().to_string();
+    let read = || block_on(proglog(&["-d", &dir, "read", "--log", TOPIC, "--offset", "1:"]));
+    let values = read().expect("records");
+    let records = Fetcher::new(broker.address(), "").read_from(0).expect("records");
+    let store = first_store(&broker.0.log_dir(0));
+    let start = position_of(&batch, &store);
+    let end = start + batch.records.len();
+    // The length prefix, the first and a later section, a field after the records, and the table of sections.
+    for position in [start - 6, start + 50, start + 40_050, end + 12, end + 60] {
+        flip(&store, position);
+        let printed = read().expect_err("DAMAGE goes unnoticed");
+        let intact = printed.lines().take_while(|line| line.ends_with('x'));
+        assert!(intact.zip(values.lines()).all(|(it, sent)| it == sent), "DAMAGE at {position}");
+        let mut consumer = Fetcher::new(broker.address(), "");
+        let mut next = 0;
+        while let Ok(fetched) = consumer.fetch(next) {
+            for (offset, record) in fetched.into_iter().flat_map(|batch| batch.records) {
+                assert!(offset == next && record == records[next as usize].1, "DAMAGE is sent");
+                next += 1;
+            }
+            assert!(next < after, "DAMAGE at {position} goes unnoticed");
+        }
+        assert_eq!(http(&broker, &format!("records/{next}")).0, 500);
+        assert!(consumer.read_from(after).expect("records") == records[after as usize..]);
+        flip(&store, position);
+    }
+
+    assert!(broker.0.end(0, Signal::TERM));
+    flip(&store, start + 40_050);
+    assert!(block_on(proglog(&["-d", &dir, "verify", "--log", TOPIC])).is_err());
+    // The exit code says that records are lost.
+    let _ = block_on(proglog(&["-d", &dir, "repair", "--log", TOPIC, "--yes", "--accept-loss"]));
+    let rest = run_in(Path::new(&dir), &format!("read --log {TOPIC} --offset {after}:"));
+    assert!(rest.lines().eq(values.lines().skip(N_RECORDS)));
+}
+
+#[test]
+fn no_reader_gets_a_part_of_an_aborted_or_open_batch() {
+    let broker = start(&[]);
+    let mut producer = Transactional::start(broker.address(), "shop");
+    let send = |producer: &mut Transactional| {
+        producer.add(TOPIC, 0).expect("added");
+        producer.produce(TOPIC, 0, large_batch()).expect("stored")
+    };
+    let aborted = send(&mut producer);
+    producer.abort().expect("aborted");
+    let committed = send(&mut producer);
+    producer.commit().expect("committed");
+    send(&mut producer);
+    let visible = Vec::from_iter(committed..committed + N_RECORDS as i64);
+    for from in [aborted, aborted + 9] {
+        let read = format!("read --log {TOPIC} --offset {from}: --format %o");
+        let from_server = block_on(broker.0.run(0, &read)).expect("records");
+        for printed in [run_in(&broker.0.log_dir(0), &read), from_server] {
+            assert!(printed.split_whitespace().eq(visible.iter().map(i64::to_string)));
+        }
+        let fetched = broker.connect().fetch(TOPIC, from).expect("records");
+        assert!(fetched.iter().map(|(offset, _)| offset).eq(&visible));
+    }
+    assert_eq!(n_stored_records(&broker.0), 2 * N_RECORDS as u64);
+}
+
+#[test]
+fn a_plain_batch_and_its_producer_survive_a_kill_and_later_packing() {
+    let mut broker = start(&["--compact-delay=0s"]);
+    let batch = Batch { producer: (7, 0, 0), ..large_batch() };
+    assert_eq!(send(&broker, &batch), 1);
+    broker.kill_and_restart();
+    assert_eq!(send(&broker, &batch), 1, "stored TWICE");
+    let dir = broker.0.log_dir(0);
+    assert!(has_stored_batches(&dir));
+    let records = Fetcher::new(broker.address(), "").read_from(0).expect("records");
+    assert_eq!(records.len(), 1 + N_RECORDS);
+
+    set(&mut broker.connect(), "compression.type", "gzip");
+    let mut consumer = Fetcher::new(broker.address(), "kgo");
+    assert!(consumer.fetch(1).expect("records").iter().all(|batch| batch.codec == 1));
+    assert!(consumer.read_from(0).expect("records") == records);
+
+    set(&mut broker.connect(), "cleanup.policy", "compact");
+    set(&mut broker.connect(), "max.compaction.lag.ms", "1000");
+    // The first record has a key of its own, and the batch has three.
+    let left = until("compaction", || consumer.read_from(0).ok().filter(|left| left.len() == 4));
+    assert!(left[1..] == records[N_RECORDS - 2..]);
+}
+
+/// What a log's files take without preallocated space, and what its packs count towards a size limit.
+fn sizes_in(dir: &Path) -> (u64, u64) {
+    let mut disk_bytes = 0;
+    let mut count = 0;
+    for path in files_in(dir) {
+        let bytes = fs::read(&path).expect("a file");
+        disk_bytes += bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) as u64;
+        // The head of a pack that has a count: its kind, then fourteen numbers, of which the count is the last.
+        if let Some([0x6A, _, 0x08, 8 | 9, 0x12, _, numbers @ ..]) = bytes.get(8..) {
+            count += u64::from_le_bytes(numbers[13 * 8..][..8].try_into().expect("8 bytes"));
+        }
+    }
+    (disk_bytes, count)
+}
+
+#[test]
+fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
+    for (value_bytes, n_records) in [(10, 4000), (100, 700), (1000, 70)] {
+        let broker = Broker::start();
+        broker.connect().create_topic(TOPIC, 1, &[]).expect("created");
+        let mut random = fastrand::Rng::with_seed(1);
+        // The records of the second batch are older, so each gets a header with its time.
+        for timestamp in [1_700_000_000_005, 1_700_000_000_000] {
+            let mut record = |_| {
+                let value = Vec::from_iter((0..value_bytes).map(|_| random.u8(..)));
+                Record { timestamp, ..Record::of(&value) }
+            };
+            send(&broker, &Batch::of(&Vec::from_iter((0..n_records).map(&mut record))));
+        }
+        let dir = broker.0.log_dir(0);
+        assert!(has_stored_batches(&dir));
+        let (source_bytes, _) = sizes_in(&dir);
+        let (copy_bytes, count) = until("packs have counts", || {
+            let scratch = tempfile::tempdir().expect("a directory");
+            let copy = scratch.path().join("copy");
+            run_in(&dir, &format!("backup {}", copy.display()));
+            Some(sizes_in(&copy)).filter(|(_, count)| *count > 0)
+        });
+        assert!(copy_bytes * 10 <= source_bytes * 13, "{copy_bytes} for {source_bytes}");
+        assert!(count <= source_bytes, "{count} for {source_bytes}");
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_cluster_stores_plain_batches_once_all_nodes_may() {
+    let mut servers = Servers::stopped_with_kafka(3, &[]);
+    servers.flags[2].push("--compatible-with=0.1.5".to_owned());
+    let mut servers = block_on(servers.start_first(3));
+    create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 0);
+    let idempotent = |sequence| Batch { producer: (7, 0, sequence), ..large_batch() };
+    assert_eq!(lead(&servers, 0).produce(TOPIC, &idempotent(0).encode()), Ok(1));
+    assert!(!has_stored_batches(&servers.log_dir(0)), "an OLD node could get a plain batch");
+
+    assert!(servers.end(2, Signal::TERM));
+    servers.flags[2].pop();
+    servers.start_one(2);
+    block_on(servers.wait_for_status(2, "/readyz", 200));
+    let mut sequence = 0;
+    let first = until("a batch is stored as it came", || {
+        sequence += N_RECORDS as i32;
+        let first = lead(&servers, 0).produce(TOPIC, &idempotent(sequence).encode());
+        has_stored_batches(&servers.log_dir(0)).then(|| first.expect("stored"))
+    });
+    let retried = lead(&servers, 1).produce(TOPIC, &idempotent(sequence).encode());
+    assert_eq!(retried, Ok(first), "stored TWICE");
+    let fetched = Fetcher::new(&servers.kafka[1], "kgo").read_from(first).expect("records");
+    assert_eq!((fetched.len(), n_stored_records(&servers)), (N_RECORDS, N_RECORDS as u64));
+
+    // A follower whose copy of the batch is damaged gets the records from a peer.
+    let read = format!("read --log {TOPIC} --offset {first}: --output json");
+    let records = block_on(servers.run(2, &read)).expect("records");
+    let store = first_store(&servers.log_dir(2));
+    flip(&store, position_of(&large_batch(), &store) + 40_050);
+    assert!(block_on(servers.run(2, &read)) == Ok(records));
+}
