@@ -80,14 +80,19 @@ impl Index {
         self.checked(relative, entry)
     }
 
-    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but ignores the entries that are only in
+    /// Like [`Index::exact_by_reading`] for an index of `n_entries`, but doesn't wait for the entries that are only in
     /// memory, because their lock is held while the index is written.
-    pub(in crate::log) fn exact_in_file(
+    pub(in crate::log) fn exact_without_waiting(
         &self,
         relative: u64,
         n_entries: u64,
         mode: ReadMode,
     ) -> Option<Position> {
+        if let Index::Mapped(index) = self
+            && let Some(entry) = index.try_held_entry(relative)
+        {
+            return Some(entry.position);
+        }
         let mut bytes = EntryBytes::default();
         mode.read(self.file()?, &mut bytes, relative * ENTRY_BYTES, n_entries * ENTRY_BYTES)
             .ok()?;

@@ -19,6 +19,8 @@ pub(super) struct PartitionRead {
     pub(super) options: BatchOptions,
     /// `None` if the consumer gets no stored batch as it is.
     pub(super) stored: Option<StoredBatchRule>,
+    /// The batches that [`PartitionRead::read_cached`] has taken before it gave up, and the offset after them.
+    pub(super) begun: Option<(BatchWriter, Offset)>,
 }
 
 /// Which stored batches a consumer can take as they are.
@@ -78,7 +80,7 @@ impl Fetched {
 impl PartitionRead {
     /// Reads without waiting for the disk. Returns `None` unless all that is to be sent are stored batches in memory.
     /// Other records take too much CPU time for a thread that serves connections.
-    pub(super) fn read_cached(&self) -> Option<Fetched> {
+    pub(super) fn read_cached(&mut self) -> Option<Fetched> {
         let rule = self.stored?;
         let meter = self.log.meter();
         let started = meter.start();
@@ -87,7 +89,12 @@ impl PartitionRead {
             let left_out_bytes = write_in_place(&mut scan, rule, ReadMode::CachedOnly, &mut writer);
             let next = scan.position();
             let is_at_end = !writer.is_empty() && next >= self.stable;
-            let left_out_bytes = left_out_bytes.or(is_at_end.then_some(0))?;
+            let Some(left_out_bytes) = left_out_bytes.or(is_at_end.then_some(0)) else {
+                if !writer.is_empty() {
+                    self.begun = Some((writer, next));
+                }
+                return None;
+            };
             Some(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
         })?;
         meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
@@ -95,10 +102,13 @@ impl PartitionRead {
     }
 
     /// Reads from this server's files, which blocks the thread. Returns `None` if the first record can't be read there.
-    pub(super) fn read_local(&self) -> Option<Fetched> {
+    pub(super) fn read_local(&mut self) -> Option<Fetched> {
         let meter = self.log.meter();
         let started = meter.start();
-        let fetched = self.log.blocking_scan(self.from, self.encoder())?;
+        let (mut begun, from) = self.begun.take().unzip();
+        let fetched = self.log.blocking_scan(from.unwrap_or(self.from), |scan| {
+            write_all(scan, self.stored, begun.take().unwrap_or_else(|| self.new_writer()))
+        })?;
         meter.count_read(started, fetched.batches.n_records, fetched.batches.content_bytes);
         Some(fetched)
     }
@@ -110,7 +120,10 @@ impl PartitionRead {
     pub(super) async fn read_elsewhere(&self) -> Result<Fetched, ServiceError> {
         let meter = self.log.meter();
         let started = meter.start();
-        let fetched = match self.log.with_cold_scan(self.from, self.encoder()).await? {
+        let stored = self.stored;
+        let writer = self.new_writer();
+        let write = move |scan| write_all(scan, stored, writer);
+        let fetched = match self.log.with_cold_scan(self.from, write).await? {
             Some(ColdAttempt::Done(fetched)) => fetched,
             Some(ColdAttempt::Waiting(arrival)) => {
                 Fetched { download: Some(arrival), ..Fetched::nothing(self.from) }
@@ -121,29 +134,8 @@ impl PartitionRead {
         Ok(fetched)
     }
 
-    /// Returns the function that writes batches from the frames of a scan.
-    fn encoder(&self) -> impl Fn(Scan) -> Result<Fetched, LogError> + Send + use<> {
-        let PartitionRead { options, stored, .. } = *self;
-        let n_expected = self.stable.0.saturating_sub(self.from.0) as usize;
-        move |mut scan| {
-            let mut writer = BatchWriter::new(options, n_expected);
-            // A consumer with the smallest limit still gets past one aborted record.
-            scan.limit_skipping(options.max_bytes.max(1) as u64);
-            let left_out_bytes = stored
-                .and_then(|rule| write_in_place(&mut scan, rule, ReadMode::Blocking, &mut writer));
-            let (next, left_out_bytes) = match left_out_bytes {
-                Some(left_out_bytes) => (scan.position(), left_out_bytes),
-                None => write_frames(&mut scan, stored, &mut writer)?,
-            };
-            let skipped_bytes = scan.skipped_bytes() as usize;
-            Ok(Fetched {
-                batches: writer.finish(),
-                skipped_bytes,
-                next,
-                left_out_bytes,
-                download: None,
-            })
-        }
+    fn new_writer(&self) -> BatchWriter {
+        BatchWriter::new(self.options, self.stable.since(self.from) as usize)
     }
 
     /// Reads as the other interfaces do, which finds the right error or a peer's copy of a damaged record.
@@ -159,6 +151,24 @@ impl PartitionRead {
         let (next, left_out_bytes) = left_out.unwrap_or((chunk.next, 0));
         Ok(Fetched { batches: writer.finish(), next, left_out_bytes, ..Fetched::default() })
     }
+}
+
+/// Adds the records of a scan to those that `writer` has, as far as they fit.
+fn write_all(
+    mut scan: Scan,
+    stored: Option<StoredBatchRule>,
+    mut writer: BatchWriter,
+) -> Result<Fetched, LogError> {
+    // A consumer with the smallest limit still gets past one aborted record.
+    scan.limit_skipping(writer.room().max(1) as u64);
+    let left_out_bytes =
+        stored.and_then(|rule| write_in_place(&mut scan, rule, ReadMode::Blocking, &mut writer));
+    let (next, left_out_bytes) = match left_out_bytes {
+        Some(left_out_bytes) => (scan.position(), left_out_bytes),
+        None => write_frames(&mut scan, stored, &mut writer)?,
+    };
+    let skipped_bytes = scan.skipped_bytes() as usize;
+    Ok(Fetched { batches: writer.finish(), skipped_bytes, next, left_out_bytes, download: None })
 }
 
 /// Takes the stored batches that the scan begins with, and moves it past them. If the next one doesn't fit, returns its

@@ -82,7 +82,7 @@ impl Scan {
             None => {
                 let extent = segment.extent();
                 let relative = self.at.since(segment.base);
-                let start = files.index.exact_in_file(relative, extent.n_records, mode)?;
+                let start = files.index.exact_without_waiting(relative, extent.n_records, mode)?;
                 (start.0..extent.end, segment.base.plus(extent.n_records))
             }
         };

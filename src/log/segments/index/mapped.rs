@@ -52,6 +52,13 @@ struct HeldEntries {
     entries: VecDeque<EntryBytes>,
 }
 
+impl HeldEntries {
+    fn get(&self, relative: u64) -> Option<Entry> {
+        let number = usize::try_from(relative.checked_sub(self.first)?).ok()?;
+        self.entries.get(number).copied().map(Entry::from_bytes)
+    }
+}
+
 impl MappedIndex {
     /// An index of up to `capacity` entries in `file`.
     pub(in crate::log) fn new(file: Arc<dyn StorageFile>, access: Access, capacity: u64) -> Self {
@@ -125,9 +132,12 @@ impl MappedIndex {
 
     /// Entry `relative`, if it is held.
     pub(super) fn held_entry(&self, relative: u64) -> Option<Entry> {
-        let held = self.held.lock();
-        let number = relative.checked_sub(held.first)?;
-        held.entries.get(usize::try_from(number).ok()?).copied().map(Entry::from_bytes)
+        self.held.lock().get(relative)
+    }
+
+    /// Like [`MappedIndex::held_entry`], but returns `None` instead of waiting for the lock.
+    pub(super) fn try_held_entry(&self, relative: u64) -> Option<Entry> {
+        self.held.try_lock()?.get(relative)
     }
 
     /// Writes the held entries below number `end`.

@@ -120,7 +120,7 @@ impl Attempt {
     /// on the connection's thread while it finds stored batches in memory. It then stays on the other thread until a
     /// partition needs the bucket or a peer.
     pub(super) async fn read_all(mut self) -> Result<Attempt, ServiceError> {
-        while let Some(first) = self.next_read() {
+        while let Some(mut first) = self.next_read() {
             if let Some(fetched) = first.read.read_cached() {
                 self.add_records(first, fetched);
                 // A fetch of many partitions lets other connections have the thread now and then.
@@ -255,7 +255,7 @@ impl Attempt {
         // `LogAppendTime` replaces the timestamps in the producers' batches.
         let takes_stored = !options.is_append_time && (codec.is_some() || self.has_plain_batches);
         let stored = takes_stored.then_some(StoredBatchRule { codec, max_bytes });
-        PartitionRead { log: log.clone(), from, stable, options, stored }
+        PartitionRead { log: log.clone(), from, stable, options, stored, begun: None }
     }
 
     const fn room(&self) -> usize {
