@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::kafka::{Commit, Connection, Fields, Join, Joined, Member, Outcome, api, code};
+use crate::kafka::{
+    Batch, Commit, Connection, Fields, Join, Joined, Member, Outcome, Record, api, code,
+};
 use crate::servers::{Servers, proglog};
 
 pub(crate) const GROUP: &str = "g";
@@ -32,6 +34,11 @@ pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> 
         assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
         std::thread::sleep(Duration::from_millis(10));
     }
+}
+
+/// A batch without compression that is large enough to be stored as it came.
+pub(crate) fn large_plain_batch() -> Batch {
+    Batch::of(&vec![Record { timestamp: 1, ..Record::of(&[b'v'; 4000]) }; 20])
 }
 
 /// A standalone server that has [`TOPIC`].

@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use crate::broker::support::{Guarded, block_on, until};
+use crate::broker::support::{Guarded, block_on, large_plain_batch, until};
 use crate::kafka::{Commit, Connection, Member, code};
 use crate::servers::{Servers, proglog};
 
@@ -71,6 +71,24 @@ fn no_node_of_a_cluster_lets_a_reader_preset_a_group() {
         addresses.find_map(|address| server.login_at(address, "ann").all_committed("g").ok())
     });
     assert_eq!(committed, []);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn the_directory_of_a_node_soon_shows_that_a_newer_feature_has_ended_the_rollback() {
+    let server = Guarded::start_by(POLICY, |flags| block_on(Servers::with_kafka(3, flags)));
+    let dir = server.servers.log_dir(0).display().to_string();
+    let info = || block_on(proglog(&["--dir", &dir, "--log", "t", "info"])).ok();
+    until("a topic", || run(&server, "root", "topics create t").ok());
+    assert!(until("the topic's own checkpoint", info).contains("was possible"));
+    until("the rollback ends", || {
+        for address in &server.servers.kafka {
+            // Only the leader takes the batch.
+            let _ = server.login_at(address, "root").produce("t", &large_plain_batch().encode());
+        }
+        run(&server, "root", "cluster status").ok().filter(|said| said.contains("isn't possible"))
+    });
+    until("another checkpoint", || info().filter(|said| said.contains("isn't possible")));
 }
 
 #[test]
