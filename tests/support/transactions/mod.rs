@@ -1,8 +1,8 @@
 //! The transactions that the harnesses run amid their faults, and the checker of their guarantees.
 //!
 //! Each worker consumes a topic of its own. In one transaction it writes a result for each input record, updates a key
-//! of a compacted topic, and moves its group's offset. Some of its batches are stored as they came, and plain appends
-//! go to the same two topics. The checker holds that
+//! of a compacted topic, and moves its group's offset. Some of its batches are stored as they came, compressed or not,
+//! and plain appends go to the same two topics. Their readers often use fetch sessions. The checker holds that
 //!
 //! - no reader sees a record of a transaction that is aborted or still undecided;
 //! - no reader misses a record of a committed transaction, or sees it twice;
@@ -49,6 +49,13 @@ pub(crate) struct Plan {
     pub(crate) abort_percent: u64,
     /// False if a fault may lose plain appends, as a power cut does without `--fsync always`.
     pub(crate) keeps_plain_appends: bool,
+}
+
+impl Plan {
+    /// Whether the batches of the results that are stored as they came are plain ones. A topic stores only one kind.
+    const fn has_plain_batches(self) -> bool {
+        self.seed % 2 == 1
+    }
 }
 
 /// What the tasks and the harness share.

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use super::Workload;
 use super::client::{Client, Network, RETRY_PAUSE};
 use super::ledger::{N_WORKERS, Output, PLAIN, Reading, value_of};
-use super::requests::{self, Producer, record};
+use super::requests::{self, Fetched, Producer, Session, record};
 use crate::kafka::{EARLIEST, LATEST, LONG_TIMEOUT_MS, Outcome, code};
 use crate::random::Random;
 
 /// The most failed requests of the last check, and its most fetches of one output.
 const MAX_RETRIES: u32 = 2000;
+
+/// FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH, which follow a restart, a failover or a retry.
+const SESSION_LOST: [i16; 2] = [70, 71];
 
 /// Appends records without a transaction, between those of the workers.
 pub(super) async fn append_plainly(mut client: Client<'_, impl Network>, mut random: Random) {
@@ -29,15 +32,22 @@ pub(super) async fn append_plainly(mut client: Client<'_, impl Network>, mut ran
     }
 }
 
-/// Reads an output as it grows, at both isolation levels, and sometimes again from its start.
+/// Reads an output as it grows, at both isolation levels, with and without a session, and sometimes again from its start.
 pub(super) async fn follow(
     output: Output,
     mut client: Client<'_, impl Network>,
     mut random: Random,
 ) {
     let mut position = 0;
+    let mut session = Session::default();
     loop {
-        let next = match read(&mut client, output, position, random.happens(50)).await {
+        let is_read_committed = random.happens(50);
+        let fetched = if random.happens(50) {
+            read_in(&mut session, &mut client, output, position, is_read_committed).await
+        } else {
+            read(&mut client, output, position, is_read_committed).await
+        };
+        let next = match fetched {
             Ok(next) if !random.happens(3) => Ok(next),
             Ok(_) | Err(code::OFFSET_OUT_OF_RANGE) => {
                 client.call(&requests::list_offset(output.topic(), EARLIEST)).await
@@ -61,8 +71,35 @@ async fn read(
 ) -> Outcome<u64> {
     let since = client.workload.ledger().n_acknowledged();
     let fetched = client.call(&requests::fetch(output.topic(), from, is_read_committed)).await?;
+    Ok(check(client.workload, output, from, since, fetched))
+}
+
+/// Like [`read`], in a fetch session. After any error, the next fetch starts a new session.
+async fn read_in(
+    session: &mut Session,
+    client: &mut Client<'_, impl Network>,
+    output: Output,
+    from: u64,
+    is_read_committed: bool,
+) -> Outcome<u64> {
+    let since = client.workload.ledger().n_acknowledged();
+    let request = requests::fetch_in(*session, output.topic(), from, is_read_committed);
+    let epoch = std::mem::take(&mut session.epoch);
+    let (id, fetched) = match client.call(&request).await {
+        Err(code) if SESSION_LOST.contains(&code) => return Ok(from),
+        response => response?,
+    };
+    *session = Session { id, epoch: if id == 0 { 0 } else { epoch + 1 }, offset: from };
+    Ok(fetched.map_or(from, |fetched| check(client.workload, output, from, since, fetched)))
+}
+
+/// Shows the response to a fetch to the ledger, and returns the consumer's next position.
+fn check(workload: &Workload, output: Output, from: u64, since: u64, fetched: Fetched) -> u64 {
     let next = fetched.next.max(from);
-    let mut ledger = client.workload.ledger();
+    let mut ledger = workload.ledger();
+    if fetched.values.first_key_value().is_some_and(|(first, _)| *first < from) {
+        ledger.report(format!("WRONG: a fetch of {output:?} from {from} has earlier records"));
+    }
     if fetched.lowest > fetched.stable || fetched.next > fetched.stable {
         ledger.report(format!(
             "WRONG: {output:?} starts at {} and was read up to {}, but its stable offset is {}",
@@ -71,7 +108,7 @@ async fn read(
     }
     let reader = "a consumer".to_owned();
     ledger.see(&Reading { reader, output, since, offsets: from..next, values: fetched.values });
-    Ok(next)
+    next
 }
 
 /// Aborts what the ended workload has left open, and checks all offsets and records. Returns the ends of the outputs.

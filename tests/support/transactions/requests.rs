@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::Plan;
 use super::ledger::Output;
 use crate::kafka::{self, Batch, Fields, Outcome, Record, Response, TRANSACTIONAL, api, code};
 
@@ -9,6 +10,9 @@ pub(crate) const GROUP: &str = "workers";
 
 const TIMEOUT_MS: i32 = 30_000;
 const MAX_FETCH_BYTES: i32 = 16 << 10;
+
+/// The size from which a server stores a plain batch as it came.
+const PLAIN_BATCH_BYTES: usize = 64 << 10;
 
 pub(crate) fn input_of(worker: usize) -> String {
     format!("input{worker}")
@@ -41,10 +45,11 @@ pub(super) fn api_versions() -> Request<()> {
 }
 
 /// Creates a topic with small segments, unless it exists.
-pub(super) fn create_topic(topic: &str) -> Request<()> {
+pub(super) fn create_topic(topic: &str, plan: Plan) -> Request<()> {
+    let has_large_batches = topic == Output::Results.topic() && plan.has_plain_batches();
     let limit = match topic == Output::Totals.topic() {
         true => vec![("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")],
-        false => vec![("retention.bytes", "65536")],
+        false => vec![("retention.bytes", if has_large_batches { "262144" } else { "65536" })],
     };
     create_topic_with(topic, &[limit, vec![("segment.bytes", "8192")]].concat())
 }
@@ -88,6 +93,13 @@ fn storable(records: &[Record]) -> Batch {
     Batch { attributes: 4, records: frame.concat(), ..plain }
 }
 
+/// Like [`storable`], without compression.
+fn storable_plain(records: &[Record]) -> Batch {
+    let padding = ("padding".to_owned(), Some(vec![b'.'; PLAIN_BATCH_BYTES / records.len()]));
+    let padded = |it: &Record| Record { timestamp: 1, headers: vec![padding.clone()], ..it.clone() };
+    Batch::of(&Vec::from_iter(records.iter().map(padded)))
+}
+
 /// The response has the offset of the first record.
 pub(super) fn append(topic: &str, records: &[Record]) -> Request<u64> {
     produce(None, topic, &Batch::of(records))
@@ -108,16 +120,54 @@ pub(super) fn fetch(topic: &str, offset: u64, is_read_committed: bool) -> Reques
     let wanted = no_session.partition(topic, 0).i32(-1).i64(offset.cast_signed()).i64(-1);
     request((api::FETCH, 11), &wanted.i32(MAX_FETCH_BYTES).i32(0).string(""), |response| {
         outcome(response)?;
-        outcome_of_partition(response)?;
-        let [_end, stable, lowest] = [(); 3].map(|()| response.i64().cast_unsigned());
-        let batches = response.skip(4 + 4).bytes();
-        let value = |(offset, record): (i64, Record)| {
-            let value = String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned();
-            (offset.cast_unsigned(), value)
-        };
-        let values = kafka::decode(&batches).into_iter().map(value).collect();
-        Ok(Fetched { lowest, stable, next: end_of(batches), values })
+        let _session = response.i32();
+        read_partition(response)
     })
+}
+
+/// What a consumer knows about its fetch session. With the epoch 0, its next fetch starts a new one.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Session {
+    pub(super) id: i32,
+    pub(super) epoch: i32,
+    /// The offset of its last fetch.
+    pub(super) offset: u64,
+}
+
+/// Like [`fetch`], with room for a whole plain batch. The response has the id of the session, and leaves out a
+/// partition that has no news.
+pub(super) fn fetch_in(
+    session: Session,
+    topic: &str,
+    offset: u64,
+    is_read_committed: bool,
+) -> Request<(i32, Option<Fetched>)> {
+    let max_bytes = 2 * PLAIN_BATCH_BYTES as i32;
+    let limits = Fields::default().i32(-1).i32(0).i32(1).i32(max_bytes);
+    let head = limits.i8(is_read_committed.into()).i32(session.id).i32(session.epoch);
+    let wanted = if session.epoch > 0 && session.offset == offset {
+        head.i32(0)
+    } else {
+        head.partition(topic, 0).i32(-1).i64(offset.cast_signed()).i64(-1).i32(max_bytes)
+    };
+    request((api::FETCH, 11), &wanted.i32(0).string(""), |response| {
+        outcome(response)?;
+        let id = response.i32();
+        let has_partition = response.0[..4] != [0; 4];
+        Ok((id, has_partition.then(|| read_partition(response)).transpose()?))
+    })
+}
+
+fn read_partition(response: &mut Response) -> Outcome<Fetched> {
+    response.skip_partition().outcome()?;
+    let [_end, stable, lowest] = [(); 3].map(|()| response.i64().cast_unsigned());
+    let batches = response.skip(4 + 4).bytes();
+    let value = |(offset, record): (i64, Record)| {
+        let value = String::from_utf8_lossy(&record.value.unwrap_or_default()).into_owned();
+        (offset.cast_unsigned(), value)
+    };
+    let values = kafka::decode(&batches).into_iter().map(value).collect();
+    Ok(Fetched { lowest, stable, next: end_of(batches), values })
 }
 
 /// The offset after the last batch, which may be a marker without records.
@@ -195,9 +245,14 @@ impl Producer {
     }
 
     /// Uses up the records' sequences. The response has the offset of the first record.
-    pub(super) fn produce(&mut self, output: Output, records: &[Record]) -> Request<u64> {
+    pub(super) fn produce(&mut self, output: Output, records: &[Record], plan: Plan) -> Request<u64> {
         let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
-        let batch = if producer.2 % 3 == 1 { storable(records) } else { Batch::of(records) };
+        let stays_plain = output == Output::Results && plan.has_plain_batches();
+        let batch = match producer.2 {
+            sequence if stays_plain && sequence % 24 == 2 => storable_plain(records),
+            sequence if !stays_plain && sequence % 3 == 1 => storable(records),
+            _ => Batch::of(records),
+        };
         let batch = Batch { attributes: TRANSACTIONAL | batch.attributes, producer, ..batch };
         self.sequences[output as usize] += batch.n_records;
         produce(Some(&self.id()), output.topic(), &batch)

@@ -70,7 +70,8 @@ impl<'a, N: Network> Worker<'a, N> {
     async fn create_topics(&mut self) -> Outcome<()> {
         let [results, totals] = Output::BOTH.map(Output::topic);
         for topic in [results, totals, &input_of(self.producer.worker)] {
-            self.client.call(&requests::create_topic(topic)).await?;
+            let request = requests::create_topic(topic, self.client.workload.plan);
+            self.client.call(&request).await?;
         }
         Ok(())
     }
@@ -136,7 +137,7 @@ impl<'a, N: Network> Worker<'a, N> {
         let number = self.producer.transaction;
         self.step(&self.producer.add(output)).await?;
         let records = vec![record(key, &value_of(number)); n_records as usize];
-        let request = self.producer.produce(output, &records);
+        let request = self.producer.produce(output, &records, self.client.workload.plan);
         let first = match self.send(&request).await {
             // A timeout may abort the transaction between the check of the epoch and the append.
             Err(code::INVALID_TXN_STATE) => return Err(self.why_not_open().await),
@@ -229,7 +230,10 @@ impl<'a, N: Network> Worker<'a, N> {
         let records = [record("zombie", &value_of(producer.transaction))];
         let choice = self.random.within(0..=4);
         let outcome = match choice {
-            0 => client.try_call(&producer.produce(output, &records)).await.map(|it| it.map(drop)),
+            0 => {
+                let request = producer.produce(output, &records, client.workload.plan);
+                client.try_call(&request).await.map(|it| it.map(drop))
+            }
             1 => client.try_call(&producer.add(output)).await,
             2 => client.try_call(&producer.commit_offset()).await,
             _ => client.try_call(&producer.end(choice == 3)).await,
