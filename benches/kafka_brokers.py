@@ -25,6 +25,9 @@ CREATE_TOPICS, DELETE_TOPICS = 19, 20
 IDLE_LOAD = 0.05
 # proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
 BACKGROUND_THREADS = ("proglog-pass", "C1 Compiler", "C2 Compiler")
+# proglog seals a compressed log 10 s after it has reached 1 MiB. Its packer looks for work once a second.
+PACKER_DELAY_SECONDS = 11
+PACKER_PAUSE_SECONDS = 1.2
 ZEROS = bytes(1 << 16)
 
 
@@ -110,6 +113,9 @@ class Brokers:
 
         wait_until(f"{self.address} is idle", is_idle)
 
+    def wait_for_packer(self) -> None:
+        """Waits until the brokers have no work left for compressed records, which Kafka never has."""
+
     def resident_bytes(self) -> int:
         n_pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in self.pids)
         return n_pages * os.sysconf("SC_PAGE_SIZE")
@@ -155,6 +161,10 @@ class Proglog(Brokers):
     def metric(self, name: str) -> float:
         """The value of a metric without labels, on the first server."""
         return float(self.http_get(f"/metrics?name[]={name}")[1].split()[-1])
+
+    def wait_for_packer(self) -> None:
+        time.sleep(PACKER_DELAY_SECONDS)
+        self.wait_until_idle(PACKER_PAUSE_SECONDS)
 
     def scrubbed_bytes(self) -> float:
         return self.metric("proglog_scrub_read_bytes_total")

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from kafka_brokers import Brokers, loopback_bytes, wait_until
+from kafka_brokers import PACKER_PAUSE_SECONDS, Brokers, loopback_bytes, wait_until
 from rounds import by_turns
 
 # A file repeats this many different records, which are far more than the window of any codec holds.
@@ -22,8 +22,10 @@ N_DIFFERENT = 100_000
 N_LIVE_CONSUMERS = 4
 # kcat writes its output in blocks of up to this size, so so many records may be consumed but not yet printed.
 OUTPUT_BUFFER_BYTES = 8192
-# The packer looks for work once a second, so a shorter pause doesn't show that it has finished.
-PACKER_PAUSE_SECONDS = 1.2
+# One read of a topic takes about half a second, which is too short to measure.
+N_READS = 5
+# Java's tools for producing and consuming, in the installation of Kafka.
+JAVA_TOOLS = "bin/kafka-producer-perf-test.sh", "bin/kafka-consumer-perf-test.sh"
 
 Figures = dict[str, float]
 
@@ -92,6 +94,11 @@ def prepare(brokers: Brokers) -> None:
     brokers.wait_until_idle(0.2)
 
 
+def read_repeatedly(brokers: Brokers, topic: str, n_records: int) -> None:
+    for _ in range(N_READS):
+        brokers.consume(topic, n_records)
+
+
 def produce_and_consume(
     brokers: Brokers, topic: str, n_partitions: int, records: Records, n_producers: int = 1
 ) -> Figures:
@@ -110,7 +117,12 @@ def produce_and_consume(
     brokers.wait_until_idle(PACKER_PAUSE_SECONDS if records.is_compressed else 0.2)
     cpu.append(brokers.cpu_seconds())
     wire.append(loopback_bytes())
-    consuming = seconds_of(lambda: brokers.consume(topic, n_records))
+    if records.is_compressed:
+        brokers.wait_for_packer()
+    cpu.append(brokers.cpu_seconds())
+    wire.append(loopback_bytes())
+    consuming = seconds_of(lambda: read_repeatedly(brokers, topic, n_records))
+    n_consumed = N_READS * n_records
     cpu.append(brokers.cpu_seconds())
     wire.append(loopback_bytes())
     check_count(brokers.n_records(topic, n_partitions), n_records, topic)
@@ -118,11 +130,42 @@ def produce_and_consume(
         "produced": n_records / producing / 1000,
         "produce_cpu": (cpu[1] - cpu[0]) / n_records * 1e6,
         "wire": (wire[1] - wire[0]) / n_records,
-        "consumed": n_records / consuming / 1000,
-        "consume_cpu": (cpu[2] - cpu[1]) / n_records * 1e6,
-        "fetched": (wire[2] - wire[1]) / n_records,
+        "pack_cpu": (cpu[2] - cpu[1]) / n_records * 1e6,
+        "consumed": n_consumed / consuming / 1000,
+        "consume_cpu": (cpu[3] - cpu[2]) / n_consumed * 1e6,
+        "fetched": (wire[3] - wire[2]) / n_consumed,
         "memory": brokers.resident_bytes() / 2**20,
         "ended": ended,
+    }
+
+
+def run_java_tools(installation: Path, brokers: Brokers, topic: str, n_partitions: int, records: Records) -> Figures:
+    """Like `produce_and_consume`, with Java's tools in their default settings. The rates are those that they print."""
+    producer, consumer = (installation / tool for tool in JAVA_TOOLS)
+    n_records = records.n_records
+
+    def last_line(tool: Path, *flags: str) -> list[str]:
+        flags += "--bootstrap-server", brokers.address, "--topic", topic, "--num-records", str(n_records)
+        return subprocess.check_output([tool, *flags], text=True).splitlines()[-1].split(", ")
+
+    prepare(brokers)
+    cpu = [brokers.cpu_seconds()]
+    # The line begins like "500000 records sent, 43210.9 records/sec (42.20 MB/sec)".
+    produced = last_line(producer, "--record-size", str(records.n_bytes), "--throughput", "-1")[1].split()[0]
+    brokers.wait_until_idle(0.2)
+    check_count(brokers.n_records(topic, n_partitions), n_records, topic)
+    cpu.append(brokers.cpu_seconds())
+    # These columns are the number of records, and their rate without the time that the group took to form.
+    columns = last_line(consumer)
+    n_consumed, consumed = int(columns[4]), columns[9]
+    cpu.append(brokers.cpu_seconds())
+    check_count(n_consumed, n_records, "Java's consumer")
+    return {
+        "produced": float(produced) / 1000,
+        "produce_cpu": (cpu[1] - cpu[0]) / n_records * 1e6,
+        "consumed": float(consumed) / 1000,
+        "consume_cpu": (cpu[2] - cpu[1]) / n_records * 1e6,
+        "memory": brokers.resident_bytes() / 2**20,
     }
 
 
@@ -136,12 +179,12 @@ def consume_together(brokers: Brokers, n_partitions: int, records: Records, n_co
     for topic in topics:
         brokers.produce(topic, share.file(), *share.flags())
         check_count(brokers.n_records(topic, n_partitions // n_consumers), share.n_records, topic)
-    brokers.wait_until_idle(PACKER_PAUSE_SECONDS)
+    brokers.wait_for_packer()
     prepare(brokers)
     cpu = brokers.cpu_seconds()
     with ThreadPoolExecutor(n_consumers) as pool:
-        seconds = seconds_of(lambda: list(pool.map(lambda topic: brokers.consume(topic, share.n_records), topics)))
-    n_records = share.n_records * n_consumers
+        seconds = seconds_of(lambda: list(pool.map(lambda it: read_repeatedly(brokers, it, share.n_records), topics)))
+    n_records = N_READS * share.n_records * n_consumers
     return {
         "consumed": n_records / seconds / 1000,
         "consume_cpu": (brokers.cpu_seconds() - cpu) / n_records * 1e6,

@@ -49,7 +49,8 @@ pub(crate) fn with_frame<T>(
     records: &CompressedRecords,
     work: impl FnOnce(&StoredFrame<'_>) -> T,
 ) -> T {
-    let bytes = records.at(Offset(0), 0, None, 0).encode(records.bytes(), records.sections()).concat();
+    let bytes =
+        records.at(Offset(0), 0, None, 0).encode(records.bytes(), records.sections()).concat();
     let stored = StoredFrame::decode(&bytes).expect("what may be stored can be read");
     assert!(stored.expand().is_ok(), "what may be stored expands");
     check(&stored);

@@ -80,7 +80,11 @@ impl LogHandle {
 
     /// Like [`LogHandle::blocking_scan`], but returns `None` instead of waiting for the log. `work` must not wait for
     /// the disk either, as it does if it reads a record from the scan.
-    pub(crate) fn try_scan<T>(&self, from: Offset, mut work: impl FnMut(Scan) -> Option<T>) -> Option<T> {
+    pub(crate) fn try_scan<T>(
+        &self,
+        from: Offset,
+        mut work: impl FnMut(Scan) -> Option<T>,
+    ) -> Option<T> {
         let mut result = None;
         self.copy.as_ref()?.try_scan(from, &mut |scan| result = work(scan));
         result

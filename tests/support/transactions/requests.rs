@@ -96,7 +96,8 @@ fn storable(records: &[Record]) -> Batch {
 /// Like [`storable`], without compression.
 fn storable_plain(records: &[Record]) -> Batch {
     let padding = ("padding".to_owned(), Some(vec![b'.'; PLAIN_BATCH_BYTES / records.len()]));
-    let padded = |it: &Record| Record { timestamp: 1, headers: vec![padding.clone()], ..it.clone() };
+    let padded =
+        |it: &Record| Record { timestamp: 1, headers: vec![padding.clone()], ..it.clone() };
     Batch::of(&Vec::from_iter(records.iter().map(padded)))
 }
 
@@ -245,7 +246,12 @@ impl Producer {
     }
 
     /// Uses up the records' sequences. The response has the offset of the first record.
-    pub(super) fn produce(&mut self, output: Output, records: &[Record], plan: Plan) -> Request<u64> {
+    pub(super) fn produce(
+        &mut self,
+        output: Output,
+        records: &[Record],
+        plan: Plan,
+    ) -> Request<u64> {
         let producer = (self.epoch.0, self.epoch.1, self.sequences[output as usize]);
         let stays_plain = output == Output::Results && plan.has_plain_batches();
         let batch = match producer.2 {

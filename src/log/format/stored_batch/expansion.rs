@@ -98,9 +98,7 @@ pub(super) fn decompress<'a>(
         Ok(()) if plain.len() == summary.plain_bytes => Ok(Cow::Owned(plain)),
         // The C library has decoded the batch before it was stored. If only this build's decoder fails, the batch must
         // not look like damage, which a repair would discard.
-        _ if codec == BatchCodec::Zstd && !compression::CAN_COMPRESS => {
-            Err(CorruptReason::Newer)
-        }
+        _ if codec == BatchCodec::Zstd && !compression::CAN_COMPRESS => Err(CorruptReason::Newer),
         _ => Err(UNDECODABLE),
     }
 }

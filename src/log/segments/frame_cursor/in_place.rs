@@ -56,7 +56,8 @@ impl FrameCursor {
         let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return true };
         plain.forget_buffer();
         let read = self.reader.read_frame(plain.position, end, plain.batch().offset);
-        let stored = read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
+        let stored =
+            read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
         stored.is_some_and(|stored| stored.batch == *plain.batch())
     }
 

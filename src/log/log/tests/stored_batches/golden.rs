@@ -78,7 +78,9 @@ fn a_plain_batch_and_its_mark_are_written_and_read_as_ever() {
     let dir = tempfile::tempdir().unwrap();
     let log = Log::open(dir.path(), LogConfig::default()).unwrap();
     sample.append_to(&log).unwrap();
-    assert!(all_records(&log).iter().map(|it| &it.value).eq(sample.records.iter().map(|it| &it.value)));
+    assert!(
+        all_records(&log).iter().map(|it| &it.value).eq(sample.records.iter().map(|it| &it.value))
+    );
     log.close().unwrap();
     compare("plain-batch", &fs::read(dir.path().join("0.store")).unwrap());
 }
