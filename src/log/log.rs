@@ -7,6 +7,7 @@ mod open;
 mod outcomes;
 mod packs;
 mod removal;
+mod repair;
 mod replica_access;
 mod reset;
 #[cfg(feature = "program")]

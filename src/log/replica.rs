@@ -15,6 +15,7 @@
 //! - `scrub`: damage in the WAL, and in the other files that the next start needs
 //! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
+//! - `repair`: writing a damaged segment anew, with the help of peers
 //! - `snapshot`, `replacing`: copying records from a peer, and installing them
 //! - `config`, `open`, `migrate`, `create`, `inspect`: creating and starting a node, and operations on a stopped one
 //!
@@ -44,6 +45,7 @@ mod open;
 mod outcomes;
 mod packing;
 mod producers;
+mod repair;
 mod replacing;
 mod rollback;
 mod round;
@@ -73,6 +75,8 @@ pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 pub(crate) use crate::log::format::frame_source::FrameSource;
 use crate::log::member::MemberLog;
 use crate::log::open_logs::OpenLogs;
+pub(crate) use crate::log::packing::repair::SegmentRepair;
+pub(crate) use crate::log::packing::repair_error::RepairError;
 use crate::log::producers::ProducerBudget;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
 use crate::log::writing::writer::WriteBuffer;

@@ -89,14 +89,19 @@ impl Log {
         self.view.pack_timestamp_us(base)
     }
 
-    fn swap(&self, inputs: &[Arc<Segment>], new: &NewPack, pack: &Pack) -> Result<bool, LogError> {
+    pub(super) fn swap(
+        &self,
+        inputs: &[Arc<Segment>],
+        new: &NewPack,
+        pack: &Pack,
+    ) -> Result<bool, LogError> {
         let mut lock = self.removing.lock();
         self.permanent_rejection().map_or(Ok(()), Err)?;
         let segments = self.view.segments();
         let is_listed = |input: &Arc<Segment>| {
             segments.holding(input.base).is_some_and(|listed| Arc::ptr_eq(listed, input))
         };
-        if pack.head.base < self.view.lowest() || !inputs.iter().all(is_listed) {
+        if pack.head.base < self.view.lowest_in_segments() || !inputs.iter().all(is_listed) {
             return Ok(false);
         }
         replacement::check(inputs, &pack.head).map_err(|failure| new.rejected(failure))?;

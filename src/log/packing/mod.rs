@@ -141,7 +141,7 @@
 //!   the lock that retention takes, too. If one is gone, the pass discards the pack and starts again.
 //!
 //! `service/logs/packer.rs` says when a server runs a pass, and how that interacts with retention, a full disk and
-//! holds. `docs/internals/format-packs.md` specifies the bytes of a pack.
+//! holds. `repair.rs` writes a pack in place of a damaged segment. `docs/internals/format-packs.md` specifies the bytes of a pack.
 
 pub(in crate::log) mod control;
 pub(in crate::log) mod frame_copy;
@@ -152,4 +152,6 @@ pub(in crate::log) mod new_start;
 pub(in crate::log) mod options;
 pub(in crate::log) mod pass;
 mod plan;
+pub(in crate::log) mod repair;
+pub(in crate::log) mod repair_error;
 pub(super) mod replacement;

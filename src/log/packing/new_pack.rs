@@ -103,6 +103,17 @@ impl NewPack {
         Ok(pack)
     }
 
+    /// Moves a finished pack into a log's directory, where it keeps its temporary names.
+    pub(in crate::log) fn move_to(&mut self, dir: &LogDir) -> Result<(), LogError> {
+        for path in self.index_path.iter_mut().chain([&mut self.store_path]) {
+            let to = dir.path.join(path.file_name().unwrap_or_default());
+            dir.fs.rename(path, &to).map_err(|error| LogError::io("rename to", &to, error))?;
+            *path = to;
+        }
+        self.dir = dir.clone();
+        Ok(())
+    }
+
     /// Gives the store its final name, which is the commit point of a swap. The caller has to sync the directory.
     pub(in crate::log) fn rename_store(&self) -> Result<(), LogError> {
         self.rename(&self.store_path, &self.dir.store_path(self.head().base))

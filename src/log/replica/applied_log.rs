@@ -26,6 +26,8 @@ pub(crate) struct AppliedLog {
     files: LogFiles,
     is_deleted: AtomicBool,
     pub(super) copy_hold: Mutex<CopyHold>,
+    /// Whether a peer's repair waits for this log to be compacted.
+    pub(super) is_compaction_requested: AtomicBool,
 }
 
 impl AsRef<LogFiles> for AppliedLog {
@@ -68,6 +70,7 @@ impl AppliedLog {
             files: LogFiles::new(id, Files::Closed(segments)),
             is_deleted: AtomicBool::new(false),
             copy_hold: Mutex::default(),
+            is_compaction_requested: AtomicBool::new(false),
         })
     }
 

@@ -195,6 +195,7 @@ impl Replica {
         let mut unlisted = found.iter().filter(|(id, _)| !checkpoint.logs.contains_key(id));
         unlisted.try_for_each(|(_, path)| self.folder.remove(path))?;
         self.discard_copies()?;
+        self.folder.remove_tree(&self.repair_dir().path)?;
         // Remove the files that a migration or `cluster init` has left behind. This has to come after the logs are cut
         // back, because until then the file `committed` hides the uncommitted records from readers.
         let old = [FileKind::Durable, FileKind::Vote, FileKind::Control, FileKind::Committed];

@@ -32,7 +32,7 @@ impl AppliedLog {
         }
     }
 
-    fn is_being_copied(&self, now_us: u64) -> bool {
+    pub(super) fn is_being_copied(&self, now_us: u64) -> bool {
         now_us < self.copy_hold.lock().until_us
     }
 }
@@ -115,7 +115,7 @@ impl Replica {
 
     /// Where the log's oldest transaction begins that is open in the checkpoint. After a restart, and on a node that
     /// gets the checkpoint as a snapshot, readers wait there. So no later record may supersede an earlier one.
-    fn compaction_limit(&self, log: &AppliedLog) -> Option<Offset> {
+    pub(super) fn compaction_limit(&self, log: &AppliedLog) -> Option<Offset> {
         self.durable().catalog.find(&log.name, Some(log.id)).ok()?.numbers.stable_limit()
     }
 

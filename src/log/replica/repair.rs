@@ -1,0 +1,131 @@
+//! The steps in which a node repairs a damaged segment. `log/packing/repair.rs` says which parts make a sound pack.
+//!
+//! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is written
+//! in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
+//!
+//! Invariants
+//! - The checkpoint covers all that the node had applied after the last part, so a restart keeps the truncations and the
+//!   successors for which a peer has left out records.
+//! - The segment lies before the checkpoint's last one, which a restart cuts.
+//! - A repair that compacts further than the old segment was compacted keeps all rules of a compacting pass.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::Replica;
+use super::applied_log::AppliedLog;
+use crate::log::catalog::LogEntry;
+use crate::log::log::Log;
+use crate::log::packing::repair::{RepairedSegment, SegmentRepair};
+use crate::log::packing::repair_error::RepairError;
+use crate::log::reading::frames::Frames;
+use crate::log::system::dir::{LogDir, RAFT_DIR};
+use crate::log::types::{LogError, Offset};
+
+/// Says whether the server lets a pass compact an open log up to an offset.
+type MayCompact<'a> = &'a dyn Fn(&Log, &LogEntry, Offset) -> Result<bool, LogError>;
+
+impl AppliedLog {
+    /// Notes that a peer can use this node's records only once they are compacted further.
+    pub(crate) fn request_compaction(&self) {
+        self.is_compaction_requested.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`AppliedLog::request_compaction`] was called since the last call of this.
+    pub(crate) fn take_compaction_request(&self) -> bool {
+        self.is_compaction_requested.swap(false, Ordering::Relaxed)
+    }
+}
+
+impl Replica {
+    pub(super) fn repair_dir(&self) -> LogDir {
+        let root = &self.folder.root;
+        LogDir { path: root.path.join(RAFT_DIR).join("repair"), ..root.clone() }
+    }
+
+    /// Begins to repair the segment that holds `offset`, and seals it if it is the active one. Only one repair may run
+    /// at a time.
+    pub(crate) fn begin_repair(
+        &self,
+        log: &Arc<AppliedLog>,
+        offset: Offset,
+        now_us: u64,
+    ) -> Result<SegmentRepair, RepairError> {
+        self.check_working()?;
+        if log.segments().last().is_some_and(|active| active.base_offset <= offset) {
+            self.seal(log)?;
+        }
+        let catalog = self.catalog();
+        let entry = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
+        let compresses = catalog.is_compressed(entry, self.compresses());
+        let layout = catalog.pack_layout(entry);
+        let segment = self.with_log(log, |it| Ok(it.view().segments().holding(offset).cloned()))?;
+        let start = log.extent().lowest;
+        let segment = segment.filter(|it| start < it.next()).ok_or(RepairError::Changed)?;
+        let dir = self.repair_dir();
+        self.folder.create(&dir)?;
+        Ok(SegmentRepair::begin(&dir, &segment, start, compresses, layout, now_us)?)
+    }
+
+    /// See [`SegmentRepair::add`].
+    pub(crate) fn extend_repair(
+        &self,
+        log: &Arc<AppliedLog>,
+        repair: &mut SegmentRepair,
+        of_peer: Option<Frames>,
+    ) -> Result<(), RepairError> {
+        self.with_log(log, |open| Ok(repair.add(open.view(), of_peer)))?
+    }
+
+    /// Takes a checkpoint, and replaces the damaged segment. After the last part, the caller has waited until this node
+    /// had applied a read index.
+    pub(crate) fn commit_repair(
+        &self,
+        log: &Arc<AppliedLog>,
+        repaired: RepairedSegment,
+        now_us: u64,
+        may_compact: MayCompact<'_>,
+    ) -> Result<(), RepairError> {
+        if repaired.newly_compacted_to().is_some() {
+            self.scan_producers(log)?;
+        }
+        let next_index = self.state().next_index();
+        self.checkpoint()?;
+        let check = |open: &Log, repaired: &RepairedSegment| -> Result<(), RepairError> {
+            self.check_working()?;
+            self.check_covered(log, open, repaired, next_index)?;
+            let catalog = self.catalog();
+            let entry = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
+            if let Some(limit) = repaired.newly_compacted_to()
+                && (log.is_being_copied(now_us) || !may_compact(open, entry, limit)?)
+            {
+                return Err(RepairError::Protected);
+            }
+            let size_limit = entry.settings.size_limit(self.size_limit.get().copied());
+            if size_limit.is_some() && repaired.counts_more() {
+                return Err(RepairError::CountsMore);
+            }
+            Ok(())
+        };
+        self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))?
+    }
+
+    /// Checks that a restart keeps all that the pack relies on. That includes the entries before `next_index`.
+    fn check_covered(
+        &self,
+        log: &AppliedLog,
+        open: &Log,
+        repaired: &RepairedSegment,
+        next_index: u64,
+    ) -> Result<(), RepairError> {
+        let checkpoint = self.durable();
+        let stored = checkpoint.logs.get(&log.id).ok_or(RepairError::NotCurrent)?;
+        let stable = stored.extent.stable_offset(self.compaction_limit(log));
+        // No scan can rebuild the producer table from compacted records.
+        let is_saved = |limit: Offset| limit <= stable && limit <= log.producers.saved_end(open);
+        let is_covered = next_index <= checkpoint.next_index()
+            && repaired.pack.head.end <= stored.segment
+            && repaired.newly_compacted_to().is_none_or(is_saved);
+        if is_covered { Ok(()) } else { Err(RepairError::NotCurrent) }
+    }
+}
