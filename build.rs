@@ -72,6 +72,7 @@ const ADDED_FIELDS: &[(&str, &str)] = &[
     ("ConsumeBatchRequest", "filter"),
     ("ConsumeBatchResponse", "next_offset"),
     ("Filter", "inverted_grep"),
+    ("ServerHealth", "n_repaired_segments"),
 ];
 
 /// The messages that contain one of those, so that `wire::extended` needs its own version of them, too.
@@ -87,6 +88,7 @@ const CONTAINERS: &[&str] = &[
     "CreateTopicRequest",
     "ConfigureTopicRequest",
     "ListTopicsResponse",
+    "GetHealthResponse",
 ];
 
 /// The methods of services that were released without them. A new method breaks a program that implements the

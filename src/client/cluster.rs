@@ -7,10 +7,10 @@ use crate::service::{ClusterChange, ClusterInfo};
 use crate::text::rollback_status::RollbackStatus;
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::display_time;
-use crate::wire::v1;
+use crate::wire::{extended, v1};
 
-impl From<&v1::ServerHealth> for ScrubStatus {
-    fn from(health: &v1::ServerHealth) -> ScrubStatus {
+impl From<&extended::ServerHealth> for ScrubStatus {
+    fn from(health: &extended::ServerHealth) -> ScrubStatus {
         ScrubStatus {
             interval_seconds: health.scrub_interval_seconds,
             completed_time: health.scrub_completed_us.map(display_time),
@@ -47,7 +47,7 @@ impl Client {
     }
 
     /// Asks for the scrub, the damage and the safeguards. Servers before 0.1.5 reject the call.
-    pub(crate) async fn health_report(&self) -> Result<v1::GetHealthResponse, ClientError> {
+    pub(crate) async fn health_report(&self) -> Result<extended::GetHealthResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             connection.logs.get_health(v1::GetHealthRequest {}).await
         };

@@ -11,6 +11,7 @@ use super::health::{certificate_monitor, damage_monitor, disk_monitor, lag_monit
 use super::logs::cluster_log::ClusterLog;
 use super::logs::cluster_log_set::ClusterLogSet;
 use super::logs::frontend::Frontend;
+use super::logs::repair;
 use super::member::config::{NodeConfig, NodeLimits, ServerParts};
 use super::member::node_state::NodeState;
 use super::member::sequencer::MAX_RECORD_BYTES;
@@ -95,6 +96,9 @@ impl Node {
         }
         let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
         let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
+        if let Some(scrub) = state.vitals.scrub.clone().filter(|scrub| scrub.repairs.is_on()) {
+            tasks.spawn(repair::run(Arc::clone(&frontend), scrub));
+        }
         let log = Arc::new(ClusterLog::new(
             Arc::clone(&frontend),
             &LogName::default(),

@@ -258,6 +258,11 @@ impl Peers for PeersService {
             // The records may have been removed during the read.
             Err(status) => member.removed_frames(&request).ok_or(status)?,
         };
+        if frames.compacted_to.max(request.start) < request.min_compacted_to
+            && let Some(log) = member.consensus.replica().log(LogId(request.log))
+        {
+            log.request_compaction();
+        }
         Ok(Response::new(frames))
     }
 

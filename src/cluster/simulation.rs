@@ -12,6 +12,7 @@ use turmoil::net::{TcpListener, TcpStream};
 
 use super::ClusterLogSet;
 use super::bootstrap::offline::beginning;
+use super::logs::repair::rewrite::repair_segment;
 use super::member::config::{NodeConfig, NodeLimits, ServerParts};
 use super::node::Node;
 use super::runtime::machine::{Listener, now_us, spawn_blocking};
@@ -19,8 +20,8 @@ pub use super::runtime::simulated_machine::Machine;
 pub use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Restore, Scope};
 use crate::log::fs::FileSystem;
-use crate::log::replica::Replica;
-use crate::log::{LogError, LogId, Offset, PackOptions, Packed};
+use crate::log::replica::{Replica, ReplicaConfig};
+use crate::log::{Log, LogError, LogId, Offset, PackOptions, Packed};
 use crate::service::{BucketAction, BucketSettings, ServedBucket, ServiceError};
 
 /// Starts a node on the current simulated machine, like [`Node::start`]. Its limits are low, so that there are many
@@ -151,6 +152,47 @@ pub async fn pack(
         replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us(), progress))
     });
     pass.await.unwrap_or(Err(LogError::Panicked))
+}
+
+/// Repairs the segment of a node's log that holds an offset, as a server would after a finding.
+///
+/// # Errors
+/// Why the segment is as it was.
+pub async fn repair(logs: &ClusterLogSet, id: LogId, offset: Offset) -> Result<(), String> {
+    repair_segment(&logs.0, id, offset).await.map(drop).map_err(|error| error.to_string())
+}
+
+/// Reads a node's own copy of a log, without the help of its peers. Returns `None` if the node lacks the log.
+///
+/// # Errors
+/// The log can't be opened.
+pub fn read_own_copy<T>(
+    logs: &ClusterLogSet,
+    id: LogId,
+    read: impl FnOnce(&Log) -> T,
+) -> Result<Option<T>, LogError> {
+    read_replica(logs.0.member.consensus.replica(), id, read)
+}
+
+/// Like [`read_own_copy`], for the log as a start would leave it before it replays the WAL.
+///
+/// # Errors
+/// The node wouldn't start, or the log can't be opened.
+pub fn read_stopped_copy<T>(
+    files: Arc<dyn FileSystem>,
+    dir: &Path,
+    id: LogId,
+    read: impl FnOnce(&Log) -> T,
+) -> Result<Option<T>, LogError> {
+    read_replica(&Replica::open(files, dir, ReplicaConfig::default())?, id, read)
+}
+
+fn read_replica<T>(
+    replica: &Replica,
+    id: LogId,
+    read: impl FnOnce(&Log) -> T,
+) -> Result<Option<T>, LogError> {
+    replica.log(id).map(|log| replica.with_log(&log, |open| Ok(read(open)))).transpose()
 }
 
 struct Filtered<F>(TcpListener, F);

@@ -2,10 +2,12 @@
 //!
 //! - `waits`: how long clients' requests have been waiting
 //! - `scrub_state`, `finding`: the progress of the scrub, and the damage that is known
+//! - `repairs`: a node's attempts to repair that damage
 //! - `file_faults`: damage in other files than segments, such as the WAL
 
 mod file_faults;
 mod finding;
+mod repairs;
 mod scrub_state;
 mod waits;
 
@@ -18,7 +20,7 @@ pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
-use crate::wire::v1::{DamagedFile, ServerHealth};
+use crate::wire::extended::{DamagedFile, ServerHealth};
 
 /// The most findings that a response lists, and that get a series of their own.
 const MAX_LISTED_FINDINGS: usize = 100;
@@ -70,6 +72,7 @@ impl Vitals {
             has_tls,
             has_logins,
             has_acl,
+            n_repaired_segments: scrub.repairs.n_repaired(),
         })
     }
 
@@ -113,6 +116,7 @@ impl Vitals {
             scrub_interval: scrub.interval.unwrap_or_default(),
             scrub_completed: Duration::from_micros(scrub.progress().completed_us.unwrap_or(0)),
             n_scrubbed_bytes: scrub.n_read_bytes(),
+            n_repaired_segments: scrub.repairs.n_repaired(),
             n_damaged_files: scrub.n_findings() + self.file_faults().len() as u64,
             damage: (self.file_faults().into_iter().map(of_fault))
                 .chain(scrub.findings().into_iter().map(damage))

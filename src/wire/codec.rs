@@ -278,7 +278,7 @@ impl MessageLimits for v1::AbortTransactionResponse {}
 impl MessageLimits for v1::GetRollbackRequest {}
 impl MessageLimits for v1::GetRollbackResponse {}
 impl MessageLimits for v1::GetHealthRequest {}
-impl MessageLimits for v1::GetHealthResponse {}
+impl MessageLimits for extended::GetHealthResponse {}
 impl MessageLimits for v1::BucketRequest {}
 impl MessageLimits for v1::BucketStatus {}
 impl MessageLimits for v1::TakeOverPreview {}

@@ -261,6 +261,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'proglog_damage{instance="a", log="orders", file="0.store", offsets="7-9"}', values: '1x130'}
+      - {series: 'proglog_repaired_segments_total{instance="a"}', values: '0x9 1x120'}
+      - {series: 'proglog_repaired_segments_total{instance="recent"}', values: '0x130'}
       - {series: 'proglog_scrub_interval_seconds{instance="a"}', values: '600x130'}
       - {series: 'proglog_scrub_completed_seconds{instance="a"}', values: '1x130'}
       - {series: 'proglog_scrub_interval_seconds{instance="recent"}', values: '600x130'}
@@ -279,6 +281,13 @@ tests:
             exp_annotations:
               summary: "The log orders on a is damaged in 0.store, at offsets 7-9"
               description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog repair` says what can be done."
+      - eval_time: 2h
+        alertname: ProglogSegmentRepaired
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a has repaired a damaged segment from its peers"
+              description: "No record is lost, but its disk may be failing. Check the disk, and replace the node if that happens again."
       - eval_time: 2h
         alertname: ProglogScrubOverdue
         exp_alerts:

@@ -260,6 +260,9 @@ impl Tasks {
 
 /// Begins to measure the server's own health, and exports it.
 fn watch_vitals(args: &ServeArgs, scrub: &Arc<ScrubState>, metrics: &Metrics) -> Arc<Vitals> {
+    if !args.scrub.no_repair {
+        scrub.repairs.turn_on();
+    }
     let safeguards = args.security.safeguards();
     let vitals =
         Arc::new(Vitals { scrub: Some(Arc::clone(scrub)), safeguards, ..Vitals::default() });

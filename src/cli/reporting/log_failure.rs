@@ -123,8 +123,8 @@ fn hint(error: &LogError) -> Option<String> {
         LogError::DiskFull { .. } => "free some space and retry",
         LogError::Failed { .. } => "retry once the cause is gone",
         LogError::ClusterMember { .. } => {
-            "append and truncate through the cluster, with --server HOST:PORT; a node isn't repaired, and `proglog verify` \
-             says what to do about damage"
+            "append and truncate through the cluster, with --server HOST:PORT; a running node mends its own \
+             records, and `proglog verify` says what to do about other damage"
         }
         LogError::NodeDamaged { dir, .. } => return Some(replace_node(dir)),
         // The file lies in the folder `raft`, of the node or of its WAL.

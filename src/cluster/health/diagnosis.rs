@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use jiff::SignedDuration;
 
+use super::damage_advice::{Condition, next_step, with_repair};
 use super::voters::{Voters, count_voters, is_available, other_cluster};
 use crate::cluster::member::clock;
 use crate::cluster::member::local_member::Member;
@@ -106,7 +107,8 @@ impl<'a> Diagnosis<'a> {
         // Damage may also make a node unavailable, and then a restart doesn't help.
         if !info.damage.is_empty() {
             let gives_way = if node.is_voter && self.voters.n_all > 1 { GIVES_WAY } else { "" };
-            let damage = format!("{}; {gives_way}{}", info.damage, self.replacement(node));
+            let advice = with_repair(info, &self.replacement(node));
+            let damage = format!("{}; {gives_way}{advice}", info.damage);
             return Some(
                 full_disk.map_or(damage.clone(), |full_disk| format!("{full_disk}; {damage}")),
             );
@@ -121,23 +123,19 @@ impl<'a> Diagnosis<'a> {
 
     /// How to replace a node, if the others can do without it.
     fn replacement(&self, node: &peers::Member) -> String {
-        let is_intact = |other: &&peers::Member| {
-            other.is_voter
-                && other.id != node.id
-                && is_available(self.member, other.id)
-                && self.last_report(other.id).0.damage.is_empty()
-        };
-        let name = &node.name;
-        match self.status.members.iter().filter(is_intact).count() >= self.voters.quorum() {
-            true => format!(
-                "replace it: stop it, move its directory aside, start it with --join, and unless it has --vote, run \
-                 `proglog cluster replace {name}`"
-            ),
+        let members = Vec::from_iter(self.status.members.iter().map(|other| Condition {
+            id: other.id,
+            name: &other.name,
+            is_available_voter: other.is_voter && is_available(self.member, other.id),
+            is_damaged: !self.last_report(other.id).0.damage.is_empty(),
+        }));
+        match next_step(node.id, &members, self.voters.quorum()) {
+            Some(step) => step,
             // A fenced node is cut off, so it can't tell.
-            false if self.state.peer_table.is_fenced(self.me.id) => {
+            None if self.state.peer_table.is_fenced(self.me.id) => {
                 "`proglog cluster status` at another node says whether to replace it".to_owned()
             }
-            false => "keep its directory, since too few other voters are intact to do without it"
+            None => "keep its directory, since too few other voters are intact to do without it"
                 .to_owned(),
         }
     }

@@ -4,12 +4,13 @@
 //! - `monitor`: the task that publishes this node's health, from `rejection` (appends) and `readiness` (`/readyz`)
 //! - `broker_monitor`: tells waiting requests when this node ceases to lead, and Kafka's listener of older nodes
 //! - `step_down`: makes a leader give way that commits nothing, or can't be reached
-//! - `status`, `diagnosis`, `voters`: `proglog cluster status`, with problems and advice
+//! - `status`, `diagnosis`, `damage_advice`, `voters`: `proglog cluster status`, with problems and advice
 //! - `events`, `leader_changes`: log lines for the operator
 //! - `certificate_monitor`, `damage_monitor`, `disk_monitor`, `lag_monitor`, `metrics`: measurements
 
 pub(super) mod broker_monitor;
 pub(super) mod certificate_monitor;
+mod damage_advice;
 pub(super) mod damage_monitor;
 pub(super) mod diagnosis;
 pub(super) mod disk_monitor;

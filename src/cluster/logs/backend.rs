@@ -23,8 +23,8 @@ use crate::service::{
     Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, KafkaAddresses, Limits,
     LogHandle, LogRef, LogTable, Reply, Retention, ServiceError, TransactionCoordinator,
 };
+use crate::wire::extended::ServerHealth;
 use crate::wire::peers;
-use crate::wire::v1::ServerHealth;
 
 /// The longest pause after a restored pack. It matters if the pack has waited for something else, such as an election.
 const MAX_PAUSE_AFTER_PACK: Duration = Duration::from_millis(100);

@@ -139,6 +139,11 @@ impl LogTable for NodeLogs {
         (disk.rejection().is_some() || disk.is_out_of_space()) && consensus.leader().is_some()
     }
 
+    fn has_damaged_node(&self) -> bool {
+        self.member.links.damage.first().is_some()
+            || self.member.any_peer(|info| !info.damage.is_empty())
+    }
+
     fn min_free_bytes(&self) -> u64 {
         self.member.disk.min_free_bytes()
     }
@@ -207,6 +212,10 @@ impl ServedLog for NodeLog<'_> {
 
     fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
         self.table.replica().with_log(&self.log, |log| Ok(log.segment_sizes()))
+    }
+
+    fn take_compaction_request(&self) -> bool {
+        self.log.take_compaction_request()
     }
 
     fn pass_limit(&self) -> Offset {

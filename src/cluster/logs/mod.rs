@@ -3,9 +3,11 @@
 //! - `cluster_log_set`, `backend`: the public type for all logs, and the replicated backend of the service behind it
 //! - `cluster_log`: one log
 //! - `frontend`, `log_table`: what all logs share, and this node's copies of them
+//! - `repair`: repairs the damaged segments of those copies
 
 mod backend;
 pub(super) mod cluster_log;
 pub(super) mod cluster_log_set;
 pub(super) mod frontend;
 mod log_table;
+pub(super) mod repair;

@@ -258,13 +258,12 @@ impl NodeState {
             is_copying_snapshot: member.receiving.is_copying(),
             snapshot_status: member.receiving.status(visible.next_index).unwrap_or_default(),
             is_out_of_space: member.disk.is_out_of_space(),
-            damage: member.links.damage.first().unwrap_or_default(),
             reports,
             problems: self.vitals.problems(),
             health: self.vitals.report(identity.node),
             is_stalled: member.consensus.is_stalled(),
             retention: self.retention.get().copied(),
-            ..info
+            ..member.links.damage.add_to(info)
         }
     }
 

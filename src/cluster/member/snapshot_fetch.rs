@@ -181,7 +181,8 @@ impl Member {
         from_first
     }
 
-    async fn fetch_from<T, F: Future<Output = Result<Response<T>, Status>>>(
+    /// Makes one call that may return some megabytes.
+    pub(crate) async fn fetch_from<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         peer: u64,
         call: impl FnOnce(PeersClient<Channel>, Option<Route>) -> F,

@@ -7,6 +7,7 @@ use rustix::io::Errno;
 use crate::locks::Mutex;
 use crate::log::LogError;
 use crate::service::vitals::ScrubState;
+use crate::wire::peers::{NodeInfo, Repair};
 
 /// The damage that this node knows of.
 #[derive(Debug, Default)]
@@ -46,6 +47,18 @@ impl Damage {
     pub(crate) fn first(&self) -> Option<String> {
         let first = self.first.lock().clone();
         first.or_else(|| self.scrub.as_ref()?.summary())
+    }
+
+    /// Adds the damage to this node's gossip, and whether the node expects to repair it.
+    pub(crate) fn add_to(&self, info: NodeInfo) -> NodeInfo {
+        // The damage is read first. A new finding would otherwise look like one that is never repaired.
+        let damage = self.first().unwrap_or_default();
+        let has_other_damage = self.first.lock().is_some();
+        let (repair, repair_obstacle) = match &self.scrub {
+            Some(scrub) if !has_other_damage => scrub.repairs.outlook(&scrub.findings()),
+            _ => (Repair::Unspecified, String::new()),
+        };
+        NodeInfo { damage, repair: repair.into(), repair_obstacle, ..info }
     }
 }
 

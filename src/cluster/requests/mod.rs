@@ -4,7 +4,7 @@
 //! - `forwarded`: the leader's end of that
 //! - `change_router`: forwards membership changes and leadership transfers
 //! - `read_index`: linearizable reads
-//! - `peer_copy`: reads a damaged record from a peer
+//! - `peer_copy`: reads damaged records from a peer, for a client or a repair
 //! - `truncation`: forwards a truncation to the leader
 
 pub(super) mod bucket;

@@ -10,6 +10,8 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
 use crate::log::{Fate, Frames, LogId, Offset, Outcomes, PackStatus};
 use crate::service::{Chunk, Record, ScanLimits};
+use crate::wire::channel::Channel;
+use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{FramesRequest, RecordRequest};
 
 /// How long a peer may take to read a record.
@@ -18,7 +20,8 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most offsets that one request for frames covers. A block of a pack has fewer records.
 const MAX_OFFSETS: u64 = 1 << 16;
 
-fn peers(member: &Member) -> Vec<u64> {
+/// The ids of the other members.
+pub(crate) fn peers(member: &Member) -> Vec<u64> {
     let members = member.consensus.status().members.into_iter();
     members.map(|other| other.id).filter(|id| *id != member.id()).collect()
 }
@@ -80,6 +83,28 @@ pub(crate) async fn scan_from_peer(
     }
     *member.links.damage.better_peer.lock() = readable_at;
     None
+}
+
+/// A peer's first frames of a range, for a repair that needs them compacted up to `min_compacted_to`. The request names
+/// no snapshot, because that would pause the compaction for which the repair may wait.
+pub(crate) async fn fetch_for_repair(
+    member: &Member,
+    peer: u64,
+    log: LogId,
+    range: Range<Offset>,
+    min_compacted_to: Offset,
+) -> Option<Frames> {
+    let request = FramesRequest {
+        log: log.0,
+        start: range.start.0,
+        end: range.end.0,
+        min_compacted_to: min_compacted_to.0,
+        ..FramesRequest::default()
+    };
+    let call = move |mut client: PeersClient<Channel>, route| async move {
+        client.get_frames(FramesRequest { route, ..request }).await
+    };
+    member.fetch_from(peer, call).await.ok().map(Frames::from)
 }
 
 /// Skips aborted records. `None` if a frame within the limits has no record, or an undecided one.

@@ -20,7 +20,7 @@ use crate::service::{
     BrokerInfo, Meter, RetainedLog, Retention, ServiceError, TransactionCoordinator,
 };
 use crate::text::bucket_status::BucketStatus;
-use crate::wire::v1::ServerHealth;
+use crate::wire::extended::ServerHealth;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -190,6 +190,11 @@ pub(crate) trait LogTable: Send + Sync {
     /// Whether this server's own disk is too full for more records. A node without a leader never says so.
     fn lacks_space(&self) -> bool;
 
+    /// Whether a node of this server's cluster is damaged, and so may turn a plain segment into a pack. Never blocks.
+    fn has_damaged_node(&self) -> bool {
+        false
+    }
+
     /// The free space below which appends are rejected, even if the watermarks would allow them.
     fn min_free_bytes(&self) -> u64 {
         0
@@ -242,6 +247,11 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
 
     /// See [`Log::segment_sizes`]. Reads the files of a closed log.
     fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError>;
+
+    /// Whether a peer's repair has asked for a compaction of this log since the last call.
+    fn take_compaction_request(&self) -> bool {
+        false
+    }
 
     /// Seals the active segment for a pass.
     fn seal_to_pack(&self) -> Result<(), LogError> {

@@ -51,8 +51,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use self::chunks::ChunkMerger;
+pub(crate) use self::keep_from::of_pass as limit_of_compaction;
 pub(in crate::service) use self::keep_from::{KeepFrom, compactable_to};
 use self::run::PassRun;
+pub(crate) use self::run::free_bytes_for_pack;
 pub(super) use self::run::lacks_space;
 pub(super) use self::schedule::max_dirty_bytes;
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
@@ -247,6 +249,9 @@ impl Packer {
         let lacks_space = run::lacks_space(&*self.table, log);
         if schedule.lacked_space && !lacks_space {
             self.table.backlogs().update(entry.id, |backlog| backlog.is_stuck = false);
+        }
+        if log.take_compaction_request() {
+            schedule.make_compaction_due();
         }
         if !schedule.may_try(lacks_space, Instant::now()) {
             return Ok(());

@@ -11,6 +11,7 @@ mod check;
 mod listing;
 mod pacer;
 mod pass;
+pub(in crate::service) mod recheck;
 mod server_files;
 
 use std::io;

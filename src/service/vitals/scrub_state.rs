@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file_faults::FileFaults;
 use super::finding::Finding;
+use super::repairs::Repairs;
 use crate::locks::{Condvar, Mutex};
 use crate::log::{LogError, ScrubbedDir};
 use crate::text::remedy::RESTORE_FIRST;
@@ -20,6 +21,7 @@ pub(crate) struct ScrubState {
     /// The time from the start of one pass to that of the next; `None` if there are no passes.
     pub(crate) interval: Option<Duration>,
     pub(crate) file_faults: FileFaults,
+    pub(crate) repairs: Repairs,
     /// What an operator should do about damage.
     advice: String,
     shared: Mutex<Shared>,
@@ -80,8 +82,7 @@ impl ScrubState {
         };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
-        let file_faults = FileFaults::default();
-        ScrubState { dir, interval, file_faults, advice, shared, woken: Condvar::default(), saved }
+        ScrubState { dir, interval, file_faults: FileFaults::default(), repairs: Repairs::default(), advice, shared, woken: Condvar::default(), saved }
     }
 
     /// Saves the state, if it has changed.

@@ -18,6 +18,7 @@ pub(crate) struct HealthStats {
     /// The time since 1970.
     pub(crate) scrub_completed: Duration,
     pub(crate) n_scrubbed_bytes: u64,
+    pub(crate) n_repaired_segments: u64,
     pub(crate) n_damaged_files: u64,
     pub(crate) damage: Vec<DamageStats>,
 }
@@ -81,6 +82,12 @@ impl Collector for HealthCollector {
             "proglog_scrub_read_bytes",
             "Bytes that the scrub has read",
             stats.n_scrubbed_bytes as f64,
+        )?;
+        counter(
+            &mut encoder,
+            "proglog_repaired_segments",
+            "Damaged segments that this node has repaired",
+            stats.n_repaired_segments as f64,
         )?;
         let labels = Vec::from_iter(stats.damage.iter().map(|it| {
             vec![

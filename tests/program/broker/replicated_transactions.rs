@@ -162,7 +162,7 @@ fn flip_value(dir: &Path, value: &str) {
 /// Damages an aborted and a committed record on a follower, and returns its response for the aborted one.
 fn read_damaged(is_compacted: bool) -> String {
     // A pass would remove the aborted record.
-    let (servers, leader) = start_cluster(&[STEADY, "--compact-delay=1h"]);
+    let (servers, leader) = start_cluster(&[STEADY, "--compact-delay=1h", "--no-repair"]);
     let [hurt, _] = others(leader);
     let set = format!("logs set {TOPIC} --compact={is_compacted}");
     block_on(servers.run(leader, &set)).expect("a setting");

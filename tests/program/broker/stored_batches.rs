@@ -163,7 +163,7 @@ pub(super) fn lead(servers: &Servers, number: usize) -> Connection {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_cluster_stores_batches_once_all_nodes_may_and_each_node_knows_their_producers() {
-    let mut servers = Servers::stopped_with_kafka(3, &[]);
+    let mut servers = Servers::stopped_with_kafka(3, &["--no-repair"]);
     servers.flags[2].push("--compatible-with=0.1.3".to_owned());
     let mut servers = block_on(servers.start_first(3));
     create_topic(&mut Connection::to(&servers.kafka[block_on(servers.leader())]), 4);

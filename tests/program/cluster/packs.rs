@@ -9,6 +9,7 @@ use crate::nodes::until;
 use crate::servers::{NAMES, Servers};
 
 const FLAGS: [&str; 2] = ["--wal-bytes=32KiB", "--compact-delay=10ms"];
+const WITHOUT_REPAIR: [&str; 3] = [FLAGS[0], FLAGS[1], "--no-repair"];
 const CREATE: &str = "logs create kv --compact --compact-max-lag 100ms";
 
 /// Appends a record; without a text, a delete marker.
@@ -83,7 +84,7 @@ async fn a_key_that_was_deleted_while_a_node_was_away_stays_deleted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
 async fn a_damaged_pack_is_read_from_a_peer() {
-    let mut servers = Servers::start_with(&FLAGS).await;
+    let mut servers = Servers::start_with(&WITHOUT_REPAIR).await;
     let leader = servers.leader().await;
     let hurt = (leader + 1) % 3;
     servers.run(leader, CREATE).await.expect("a log");
@@ -108,7 +109,7 @@ async fn a_damaged_pack_is_read_from_a_peer() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
 async fn a_leader_with_a_damaged_pack_gives_way_to_an_intact_voter() {
-    let servers = Servers::start_with(&FLAGS).await;
+    let servers = Servers::start_with(&WITHOUT_REPAIR).await;
     let hurt = servers.leader().await;
     servers.run(hurt, &format!("{CREATE} --retain-deletes 100ms")).await.expect("a log");
     for (key, value) in [("a", "first"), ("b", "precious"), ("a", "second")] {

@@ -69,7 +69,7 @@ async fn a_pipe_stores_each_line_once_through_killed_leaders() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
 async fn a_new_leader_knows_a_key_whose_record_it_cannot_read() {
-    let servers = Servers::start().await;
+    let servers = Servers::start_with(&["--no-repair"]).await;
     let leader = servers.leader().await;
     let hurt = (leader + 1) % 3;
     assert_eq!(append_with_key(&servers, leader).await.0, 201);

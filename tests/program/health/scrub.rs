@@ -12,8 +12,8 @@ use crate::kafka::{Batch, Connection, Record};
 use crate::nodes::until;
 use crate::servers::Servers;
 
-const OFTEN: &str = "--scrub-interval=1s";
-const NEVER: &str = "--scrub-interval=off";
+pub(super) const OFTEN: &str = "--scrub-interval=1s";
+pub(super) const NEVER: &str = "--scrub-interval=off";
 
 /// Flips one bit in place. A second call mends it.
 pub(super) fn flip(store: &Path, position: usize) {
@@ -144,7 +144,7 @@ async fn a_lost_first_store_does_not_pass_for_retention_after_a_restart() {
     wait_for_damaged_files(&servers, 0, 1).await;
 }
 
-fn first_store(servers: &Servers, number: usize, topic: &str) -> Option<PathBuf> {
+pub(super) fn first_store(servers: &Servers, number: usize, topic: &str) -> Option<PathBuf> {
     let mut logs = servers.log_dir(number).join("logs").read_dir().ok()?.flatten();
     Some(
         logs.find(|log| log.file_name().to_string_lossy().starts_with(topic))?
@@ -156,7 +156,8 @@ fn first_store(servers: &Servers, number: usize, topic: &str) -> Option<PathBuf>
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
 async fn a_flipped_bit_on_a_follower_is_reported_in_each_kind_of_segment_and_after_a_restart() {
-    let mut servers = Servers::with_kafka(2, &[OFTEN, "--election-timeout=4s"]).await;
+    let mut servers =
+        Servers::with_kafka(2, &[OFTEN, "--election-timeout=4s", "--no-repair"]).await;
     let leader = servers.leader().await;
     let follower = 1 - leader;
     let value = |seed| format!("{:x<100}", fastrand::Rng::with_seed(seed).u128(..));

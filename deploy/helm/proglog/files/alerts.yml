@@ -42,13 +42,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found corrupt records{{ with $labels.log }} in {{ . }}{{ end }}"
-          description: "`proglog verify --all` says where. On a standalone server, `proglog repair` says what can be done. Replace a cluster's node once `proglog cluster status` shows that the others are healthy."
+          description: "`proglog verify --all` says where. On a standalone server, `proglog repair` says what can be done. A cluster's node repairs itself, or `proglog cluster status` says what to do."
       - alert: ProglogDamagedFile
         expr: proglog_damage == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.log }}The log {{ . }} on {{ end }}{{ $labels.instance }} is damaged in {{ $labels.file }}{{ with $labels.offsets }}, at offsets {{ . }}{{ end }}"
           description: "In a cluster, `proglog cluster status` says whether to replace the node. On a standalone server, `proglog repair` says what can be done."
+      - alert: ProglogSegmentRepaired
+        expr: increase(proglog_repaired_segments_total[1d]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired a damaged segment from its peers"
+          description: "No record is lost, but its disk may be failing. Check the disk, and replace the node if that happens again."
       - alert: ProglogScrubOverdue
         # A new server has had no pass yet, so its time counts from its start.
         expr: |

@@ -1,9 +1,9 @@
-//! What the nodes report about their scrubs and safeguards. A node before version 0.1.5 reports neither.
+//! What the nodes report about their scrubs, repairs and safeguards. A node before version 0.1.5 reports nothing.
 
 use crate::service::{ClusterInfo, ServerInfo};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
-use crate::wire::v1::ServerHealth;
+use crate::wire::extended::ServerHealth;
 
 #[derive(Debug, Default)]
 pub(super) struct Reports(pub(super) Vec<ServerHealth>);
@@ -32,9 +32,27 @@ impl Reports {
         })
     }
 
-    /// Names each node that lacks a safeguard which another one has. That is normal while safeguards are turned on node
-    /// by node, so it doesn't count as a problem for `--check`.
+    /// What the operator should know, although it doesn't count as a problem for `--check`.
     pub(super) fn notes(&self, cluster: &ClusterInfo) -> Vec<String> {
+        let repairs = cluster.servers.iter().filter_map(|server| self.note_of_repairs(server));
+        repairs.chain(self.notes_of_safeguards(cluster)).collect()
+    }
+
+    fn note_of_repairs(&self, server: &ServerInfo) -> Option<String> {
+        let segments = match self.of(server)?.n_repaired_segments {
+            0 => return None,
+            1 => "1 damaged segment".to_owned(),
+            count => format!("{count} damaged segments"),
+        };
+        Some(format!(
+            "{} has repaired {segments} since its start: check its disk, which may be failing",
+            server.name
+        ))
+    }
+
+    /// Names each node that lacks a safeguard which another one has. That is normal while safeguards are turned on node
+    /// by node.
+    fn notes_of_safeguards(&self, cluster: &ClusterInfo) -> Vec<String> {
         let note = |server: &ServerInfo| {
             let own = self.of(server)?;
             let lacks = |has: fn(&ServerHealth) -> bool| !has(own) && self.0.iter().any(has);

@@ -1,8 +1,9 @@
-//! How often a server verifies its records.
+//! How often a server verifies its records, and whether a node repairs them.
 
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 
 use crate::text::time::parse_duration;
 
@@ -12,6 +13,10 @@ pub(super) struct ScrubArgs {
     #[arg(long, env = "PROGLOG_SCRUB_INTERVAL", value_name = "DURATION", default_value = "7d")]
     #[arg(value_parser = parse_interval)]
     scrub_interval: Interval,
+
+    /// In a cluster, only report damaged segments, instead of repairing them from the peers
+    #[arg(long, env = "PROGLOG_NO_REPAIR", value_parser = BoolishValueParser::new())]
+    pub(super) no_repair: bool,
 }
 
 /// `None` stands for `off`. The alias keeps clap from taking the flag for one without a default.

@@ -12,8 +12,14 @@ pub(super) struct Parts {
 
 const OF_BUCKET: &[&str] =
     &["--bucket-interval", "--bucket-keep", "--bucket-cache", "--bucket-instance-role"];
-const OF_CLUSTER: &[&str] =
-    &["--advertise-peer", "--election-timeout", "--wal-bytes", "--peer-tls-key", "--peer-tls-ca"];
+const OF_CLUSTER: &[&str] = &[
+    "--advertise-peer",
+    "--election-timeout",
+    "--wal-bytes",
+    "--peer-tls-key",
+    "--peer-tls-ca",
+    "--no-repair",
+];
 const OF_KAFKA: &[&str] = &[
     "--kafka-partitions",
     "--no-kafka-auto-create",

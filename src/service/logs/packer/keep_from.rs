@@ -64,7 +64,7 @@ impl KeepFrom {
 }
 
 /// Lowers the limit of a pass, so that the pass keeps the records that the minimum lag or a holding cursor protects.
-pub(super) fn of_pass(
+pub(crate) fn of_pass(
     log: &Log,
     entry: &LogEntry,
     limit: Offset,

@@ -4,7 +4,7 @@
 use std::io;
 use std::ops::ControlFlow;
 use std::panic;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use super::keep_from;
@@ -30,6 +30,18 @@ pub(super) fn may_pack(table: &dyn LogTable) -> bool {
 /// Whether appends to a log are rejected because the disk is full or nearly full.
 pub(in crate::service) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog) -> bool {
     table.lacks_space() || matches!(log.problem(), Some(ServiceError::DiskFull(_)))
+}
+
+/// How many more bytes a new pack may take on the disk of `dir`.
+pub(crate) fn free_bytes_for_pack(table: &dyn LogTable, dir: &Path, lacks_space: bool) -> u64 {
+    // If the disk can't be measured, only a failed write shows that it is full.
+    let Ok(disk) = DiskUse::measure(dir) else { return u64::MAX };
+    let spare_bytes = if lacks_space {
+        MIN_SPARE_BYTES
+    } else {
+        table.min_free_bytes() + (disk.size_bytes / 100).clamp(MIN_SPARE_BYTES, MAX_SPARE_BYTES)
+    };
+    disk.available_bytes.saturating_sub(spare_bytes)
 }
 
 /// One pass over one log.
@@ -95,15 +107,7 @@ impl PassControl for PassRun<'_> {
     }
 
     fn free_bytes(&mut self) -> u64 {
-        // If the disk can't be measured, only a failed write shows that it is full.
-        let Ok(disk) = DiskUse::measure(&self.dir) else { return u64::MAX };
-        let spare_bytes = if lacks_space(self.table, self.log) {
-            MIN_SPARE_BYTES
-        } else {
-            self.table.min_free_bytes()
-                + (disk.size_bytes / 100).clamp(MIN_SPARE_BYTES, MAX_SPARE_BYTES)
-        };
-        disk.available_bytes.saturating_sub(spare_bytes)
+        free_bytes_for_pack(self.table, &self.dir, lacks_space(self.table, self.log))
     }
 
     fn set_temporary_bytes(&mut self, n_bytes: u64) {

@@ -109,6 +109,11 @@ impl Schedule {
         self.failure.is_none_or(|(at, pause)| now - at >= pause)
     }
 
+    /// Lets the next compaction begin as if the maximum lag had passed.
+    pub(super) const fn make_compaction_due(&mut self) {
+        self.last_compaction = None;
+    }
+
     /// Notes whether the active segment in `status` is large enough for an early seal.
     pub(super) fn note_active_size(&mut self, now: Instant) {
         let is_large = self.status.active_bytes >= early_seal_bytes(self.status.packed_bytes);

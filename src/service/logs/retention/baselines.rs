@@ -67,10 +67,11 @@ impl BaselineKeeper {
 
     /// Whether a log is a reason to store the baselines. A plain log with a limit is one, or that limit would pass for
     /// a legacy one once the log is packed. But it is no reason to create a catalog, with which the Go original
-    /// can't open the directory.
+    /// can't open the directory, unless a repair is about to write a pack.
     fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog, log: &LogEntry) -> bool {
         let has_catalog = catalog.n_named() > 0 || catalog.bucket.is_some();
-        is_packed(table, catalog, log) || (has_catalog && self.limit_of(log).is_some())
+        is_packed(table, catalog, log)
+            || (self.limit_of(log).is_some() && (has_catalog || table.has_damaged_node()))
     }
 
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {

@@ -45,9 +45,12 @@ pub(super) fn segment(
         });
         // Decompressing everything would delay requests. But a read may have found what no checksum shows.
         let depth = if known.is_empty() { CheckDepth::Checksums } else { CheckDepth::Records };
+        let n_repaired = pacer.state.repairs.n_repaired();
         let found = match read(pacer, log, &segment, depth)? {
             SegmentVerdict::Sound => None,
             SegmentVerdict::Cancelled => continue,
+            // A repair may have replaced the file with one of the same size.
+            SegmentVerdict::Damaged(_) if pacer.state.repairs.n_repaired() > n_repaired => continue,
             SegmentVerdict::Damaged(damage) => {
                 let after = Listing::of(pacer.table, log)?;
                 let is_unchanged = after.at_or_after(base) == Some(&segment);

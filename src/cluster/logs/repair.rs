@@ -1,0 +1,61 @@
+//! The task that repairs this node's damaged segments from its peers, one at a time.
+//!
+//! It acts on the findings of the scrub and of reads, but never clears one: only the scrub's check of the new file does.
+//! `rewrite` repairs one segment, and `service/vitals/repairs.rs` says which is due.
+
+pub(in crate::cluster) mod rewrite;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use self::rewrite::repair_segment;
+use super::frontend::Frontend;
+use crate::cluster::runtime::machine::spawn_blocking;
+use crate::log::{LogId, Offset};
+use crate::service::check_again;
+use crate::service::vitals::{Finding, ScrubState};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Runs until the node stops.
+pub(in crate::cluster) async fn run(frontend: Arc<Frontend>, scrub: Arc<ScrubState>) {
+    while !is_stopping(&frontend) {
+        match scrub.repairs.next_due(scrub.findings(), Instant::now()) {
+            Some((finding, base)) => repair(&frontend, &scrub, finding, base).await,
+            None => sleep(INTERVAL).await,
+        }
+    }
+}
+
+fn is_stopping(frontend: &Frontend) -> bool {
+    *frontend.state.is_stopping.borrow()
+}
+
+async fn repair(frontend: &Arc<Frontend>, scrub: &Arc<ScrubState>, finding: Finding, base: Offset) {
+    let log = finding.log.as_str();
+    let segment = base.0;
+    match repair_segment(frontend, LogId(finding.log_id), base).await {
+        Ok(fetched_bytes) => {
+            scrub.repairs.count_repair();
+            tracing::warn!(
+                log,
+                segment,
+                fetched_bytes,
+                "repaired a damaged segment; check this node's disk, which may be failing"
+            );
+            let table = Arc::clone(&frontend.table);
+            let state = Arc::clone(scrub);
+            let repaired = finding.clone();
+            // If the check panics, the finding stays, and the panic hook has reported it.
+            let _ = spawn_blocking(move || check_again(&*table, &state, &repaired)).await;
+            scrub.repairs.note_success(&finding);
+        }
+        Err(_) if is_stopping(frontend) => {}
+        Err(error) => {
+            let pause = scrub.repairs.note_failure(&finding, error.to_string(), Instant::now());
+            tracing::warn!(log, segment, %error, ?pause, "a repair failed, and will be retried");
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Repairs one segment: chooses a source for each part, fetches the parts, and waits for what the peers have applied.
+//! `log/packing/repair.rs` has the rules that the parts must keep.
+//!
+//! The node first takes all that it can from its own file, so it fetches little more than the damaged records. If a peer
+//! has compacted further, the node starts again, and takes the whole segment from that peer.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use crate::cluster::logs::frontend::Frontend;
+use crate::cluster::requests::peer_copy;
+use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::log::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
+use crate::log::{Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
+use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack, limit_of_compaction};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    Own,
+    Peer(u64),
+}
+
+/// Repairs the segment that holds `offset`. Returns the size of the frames that peers have sent for it.
+pub(in crate::cluster) async fn repair_segment(
+    frontend: &Arc<Frontend>,
+    log: LogId,
+    offset: Offset,
+) -> Result<u64, RepairError> {
+    let mut rewriter = Rewriter {
+        frontend: Arc::clone(frontend),
+        log: frontend.member.consensus.replica().log(log).ok_or(RepairError::Changed)?,
+        temporary: frontend.member.disk.temporary.for_another_file(),
+        fetched_bytes: 0,
+    };
+    let mut peers =
+        Vec::from_iter(peer_copy::peers(&frontend.member).into_iter().map(Source::Peer));
+    let own_first = [&[Source::Own], &peers[..]].concat();
+    let mut result = rewriter.rewrite_with_earlier(offset, &own_first).await;
+    for _ in 0..peers.len() {
+        let Err(RepairError::MixedCompaction | RepairError::NeedsEarlierSegments(_)) = result
+        else {
+            break;
+        };
+        let own_last = [&peers[..], &[Source::Own]].concat();
+        result = rewriter.rewrite_with_earlier(offset, &own_last).await;
+        peers.rotate_left(1);
+    }
+    result.map(|()| rewriter.fetched_bytes)
+}
+
+/// Rewrites segments of one log. Its clones go to the threads that may block.
+#[derive(Clone)]
+struct Rewriter {
+    frontend: Arc<Frontend>,
+    log: Arc<AppliedLog>,
+    temporary: TemporaryBytes,
+    fetched_bytes: u64,
+}
+
+impl Rewriter {
+    fn replica(&self) -> &Replica {
+        self.frontend.member.consensus.replica()
+    }
+
+    /// Rewrites a segment. If the peer has purged delete markers from it, this first replaces the earlier segments that
+    /// may still have the deleted values. Each of those is a repair of its own, so a crash may come between any two.
+    async fn rewrite_with_earlier(
+        &mut self,
+        offset: Offset,
+        sources: &[Source],
+    ) -> Result<(), RepairError> {
+        let earlier = match self.rewrite(offset, sources).await {
+            Err(RepairError::NeedsEarlierSegments(earlier)) => earlier,
+            result => return result,
+        };
+        let mut own_last = sources.to_vec();
+        own_last.sort_by_key(|source| *source == Source::Own);
+        for base in earlier {
+            self.rewrite(base, &own_last).await?;
+        }
+        self.rewrite(offset, &own_last).await
+    }
+
+    async fn rewrite(&mut self, offset: Offset, sources: &[Source]) -> Result<(), RepairError> {
+        let result = self.write_and_commit(offset, sources).await;
+        // A measurement of the disk holds this lock while it waits for the disk.
+        self.blocking(|it| {
+            it.set_temporary_bytes(0);
+            result
+        })
+        .await
+    }
+
+    async fn write_and_commit(
+        &mut self,
+        offset: Offset,
+        sources: &[Source],
+    ) -> Result<(), RepairError> {
+        // Without a quorum the last step would fail, so nothing is fetched.
+        self.catch_up().await?;
+        let begin = move |it: &mut Rewriter| it.replica().begin_repair(&it.log, offset, now_us());
+        let mut repair = self.blocking(begin).await?;
+        while !repair.missing().is_empty() {
+            repair = self.add_part(repair, sources).await?;
+        }
+        // A peer may have left out records for truncations and successors that this node hasn't applied yet.
+        let caught_up = self.catch_up().await;
+        self.blocking(move |it| {
+            caught_up?;
+            let repaired = repair.finish(&mut *it)?;
+            let may_compact =
+                |open: &Log, entry: &LogEntry, limit: Offset| it.may_compact(open, entry, limit);
+            it.replica().commit_repair(&it.log, repaired, now_us(), &may_compact)
+        })
+        .await
+    }
+
+    async fn catch_up(&self) -> Result<(), RepairError> {
+        self.frontend.wait_for_read_index().await.map_err(|_| RepairError::NotCurrent)
+    }
+
+    /// Adds the next part from the first source that has one which fits.
+    async fn add_part(
+        &mut self,
+        mut repair: SegmentRepair,
+        sources: &[Source],
+    ) -> Result<SegmentRepair, RepairError> {
+        let mut failure = RepairError::Unreadable(repair.missing().start);
+        for &source in sources {
+            let mut of_peer = None;
+            if let Source::Peer(peer) = source {
+                let fetch = peer_copy::fetch_for_repair(
+                    &self.frontend.member,
+                    peer,
+                    self.log.id,
+                    repair.missing(),
+                    repair.min_compacted_to(),
+                );
+                let Some(frames) = fetch.await else { continue };
+                self.fetched_bytes += frames.bytes.len() as u64;
+                of_peer = Some(frames);
+            }
+            let added;
+            (repair, added) = self
+                .blocking(move |it| {
+                    let added = it.replica().extend_repair(&it.log, &mut repair, of_peer);
+                    if it.check(PackProgress::default()).is_break() {
+                        return Err(RepairError::NotCurrent);
+                    }
+                    match added {
+                        Ok(()) => repair.flush(it)?,
+                        Err(error) if !error.is_about_source() => return Err(error),
+                        Err(_) => {}
+                    }
+                    Ok((repair, added))
+                })
+                .await?;
+            match added {
+                Ok(()) => return Ok(repair),
+                Err(RepairError::Unreadable(_)) => {}
+                // Another order of the sources can overcome that failure, so it is the one to report.
+                Err(_) if matches!(failure, RepairError::MixedCompaction) => {}
+                Err(error) => failure = error,
+            }
+        }
+        // Deleting the file may block.
+        self.blocking(move |_| {
+            drop(repair);
+            Err(failure)
+        })
+        .await
+    }
+
+    /// Whether a pass could compact the log up to `limit` now.
+    fn may_compact(&self, open: &Log, entry: &LogEntry, limit: Offset) -> Result<bool, LogError> {
+        let state = &self.frontend.state;
+        let is_paused = state.bucket.get().is_some_and(|served| served.is_compaction_paused());
+        Ok(!is_paused && limit_of_compaction(open, entry, limit, state.limits.hold_bytes)? >= limit)
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Rewriter) -> Result<T, RepairError> + Send + 'static,
+    ) -> Result<T, RepairError> {
+        let mut rewriter = self.clone();
+        let done = spawn_blocking(move || work(&mut rewriter)).await;
+        done.unwrap_or(Err(RepairError::Failed(LogError::Panicked)))
+    }
+}
+
+impl PassControl for Rewriter {
+    /// A snapshot needs the disk and the network more, and may replace the segment anyway.
+    fn check(&mut self, _: PackProgress) -> ControlFlow<()> {
+        if self.frontend.member.receiving.is_copying() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    }
+
+    fn free_bytes(&mut self) -> u64 {
+        let table = &*self.frontend.table;
+        free_bytes_for_pack(table, &self.frontend.state.config.dir, table.lacks_space())
+    }
+
+    fn set_temporary_bytes(&mut self, n_bytes: u64) {
+        self.temporary.set(n_bytes);
+    }
+}
