@@ -5,6 +5,7 @@
 //! - `cases`: cases that have broken other clusters, or earlier designs of this one
 //! - `transacting`: transactions through Kafka's protocol, in a case of their own and amid the random faults
 //! - `size_limits`: topics whose records are removed by size, by compaction and by DeleteRecords
+//! - `repairs`: nodes repair damaged segments from their peers
 //! - `restoring`: a topic is restored, with a fault during each request
 //! - `bucket`: clusters that keep a backup in a faulty bucket, and evict their records
 //! - `standstills`: cases in which a cluster with a quorum might stand still, or diverge in silence
@@ -52,6 +53,7 @@ mod progress;
 mod random;
 mod random_faults;
 mod reading;
+mod repairs;
 #[path = "../support/restore_source.rs"]
 mod restore_source;
 mod restoring;

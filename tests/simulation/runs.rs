@@ -6,7 +6,9 @@ use proglog::cli::simulation::failed_safety_check;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::entropy::simulate;
-use crate::{bucket, cases, random_faults, restoring, size_limits, standstills, transacting};
+use crate::{
+    bucket, cases, random_faults, repairs, restoring, size_limits, standstills, transacting,
+};
 
 /// A summary of what the clients of a cluster were told, or what was wrong.
 pub(crate) type Outcome = Result<String, String>;
@@ -15,7 +17,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 27] = [
+const SIMULATIONS: [(&str, Simulation); 32] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -33,6 +35,11 @@ const SIMULATIONS: [(&str, Simulation); 27] = [
     ("blocked leader", standstills::blocked_leader),
     ("transactions", transacting::failovers_and_snapshots),
     ("restored topic", restoring::faults_at_each_step),
+    ("repairs", repairs::cases::kinds_of_damage),
+    ("repairs of compacted logs", repairs::cases::unequal_compaction),
+    ("prevented repairs", repairs::cases::obstacles),
+    ("repairs and power cuts", repairs::cases::power_cuts),
+    ("random repairs", repairs::random::live),
     ("bursts", size_limits::cases::bursts),
     ("replaced leader", size_limits::cases::replaced_leader),
     ("random faults with a bucket", bucket::random_faults::live),

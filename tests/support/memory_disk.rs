@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -23,6 +24,8 @@ use super::random::Random;
 
 /// Stands for a directory among the numbers of files.
 const DIRECTORY: usize = usize::MAX;
+
+const EIO: i32 = 5;
 
 const SECTOR_BYTES: usize = 512;
 const PAGE_BYTES: usize = 4096;
@@ -164,7 +167,12 @@ impl MemoryDisk {
         }
         let file = |image: FileImage| {
             let words = None;
-            Arc::new(Mutex::new(Content { now: image.now, durable: image.durable, words }))
+            Arc::new(Mutex::new(Content {
+                now: image.now,
+                durable: image.durable,
+                words,
+                unreadable: 0..0,
+            }))
         };
         let after = State {
             files: left.files.into_iter().map(file).collect(),
@@ -189,6 +197,13 @@ impl MemoryDisk {
             let middle = bytes.start.len() / 2;
             Arc::make_mut(&mut bytes.start)[middle] ^= 1;
         }
+    }
+
+    /// Makes all reads of these positions of a file fail, as with a bad sector.
+    #[allow(dead_code, reason = "only simulated clusters need it")]
+    pub(crate) fn fail_reads(&self, path: &Path, positions: Range<usize>) {
+        let state = self.state();
+        lock(&state.files[state.names.now[path]]).unreadable = positions;
     }
 
     /// A copy of the disk, while the program continues.
@@ -359,6 +374,8 @@ struct Content {
     durable: Bytes,
     /// Holds the start of the file once it's mapped, in place of `now.start`.
     words: Option<Arc<[AtomicU32]>>,
+    /// A read fails if it touches these positions.
+    unreadable: Range<usize>,
 }
 
 fn lock(file: &Mutex<Content>) -> MutexGuard<'_, Content> {
@@ -578,6 +595,9 @@ impl StorageFile for MemoryFile {
         let content = lock(&self.content);
         let at = content.now.len.min(position as usize);
         let n_bytes = buffer.len().min(content.now.len - at);
+        if at < content.unreadable.end && content.unreadable.start < at + n_bytes {
+            return Err(io::Error::from_raw_os_error(EIO));
+        }
         content.read(&mut buffer[..n_bytes], at);
         Ok(n_bytes)
     }

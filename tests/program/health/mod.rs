@@ -6,6 +6,7 @@
 //! - `logging`: a standard error that nobody reads
 //! - `lost_segments`: a standalone log without its first or last segment
 //! - `remedies`: what `verify` and `repair` say about copies of a damaged log
+//! - `repair`: nodes that repair damage from their peers, and the advice if they can't
 //! - `scrub`: damage that no client reads, and what a restart remembers of it
 //! - `server_files`: damage in the WAL, the catalog and the other files that the next start needs
 //! - `status`: waiting clients, a bad peer certificate, and a node without the safeguards of the others
@@ -17,6 +18,7 @@ mod links;
 mod logging;
 mod lost_segments;
 mod remedies;
+mod repair;
 pub(crate) mod scrub;
 mod server_files;
 mod status;
