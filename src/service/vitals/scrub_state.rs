@@ -82,7 +82,16 @@ impl ScrubState {
         };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
-        ScrubState { dir, interval, file_faults: FileFaults::default(), repairs: Repairs::default(), advice, shared, woken: Condvar::default(), saved }
+        ScrubState {
+            dir,
+            interval,
+            file_faults: FileFaults::default(),
+            repairs: Repairs::default(),
+            advice,
+            shared,
+            woken: Condvar::default(),
+            saved,
+        }
     }
 
     /// Saves the state, if it has changed.

@@ -19,7 +19,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("bucket.md", 2900),
     // Raised from 2,900 for the warnings of membership changes and of disaster recovery.
     // Raised from 3,000 for the steps that a cluster with TLS and Kafka's clients needs.
-    ("cluster.md", 3100),
+    // Raised from 3,100 for the automatic repair and its limits.
+    ("cluster.md", 3350),
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
     // Raised from 500 for the warning about text among records with a schema.
