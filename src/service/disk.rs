@@ -209,6 +209,8 @@ pub(crate) struct DiskCheck {
     /// The size of the temporary file at the last measurement.
     pub(crate) temporary_bytes: u64,
     has_warned: bool,
+    /// Whether the last measurement has reached the high watermark.
+    was_high: bool,
 }
 
 impl DiskCheck {
@@ -217,12 +219,28 @@ impl DiskCheck {
         dir: PathBuf,
         temporary: TemporaryBytes,
     ) -> DiskCheck {
-        DiskCheck { watch, dir, temporary, temporary_bytes: 0, has_warned: false }
+        DiskCheck { watch, dir, temporary, temporary_bytes: 0, has_warned: false, was_high: false }
+    }
+
+    /// Like [`DiskCheck::measure`]. If the disk has just reached the high watermark, `release` first frees the space
+    /// that logs have only reserved, since that is no reason to reject appends.
+    pub(crate) fn measure_needed(
+        &mut self,
+        release: impl FnOnce(),
+    ) -> Option<(DiskUse, Option<Usage>)> {
+        let high = self.watch.watermarks.map_or(100, |watermarks| watermarks.high);
+        let mut measured = self.measure()?;
+        if measured.0.used_percent() >= high && !self.was_high {
+            release();
+            measured = self.measure()?;
+        }
+        self.was_high = measured.0.used_percent() >= high;
+        Some(measured)
     }
 
     /// The usage of bytes, without the packer's temporary file, and of inodes. A failure is logged once, and should
     /// change nothing: neither rejecting nor accepting appends is known to be right.
-    pub(crate) fn measure(&mut self) -> Option<(DiskUse, Option<Usage>)> {
+    fn measure(&mut self) -> Option<(DiskUse, Option<Usage>)> {
         let temporary_bytes = self.temporary.lock();
         self.temporary_bytes = *temporary_bytes;
         let measured = (self.watch.gauge)().map(|usage| usage.without(*temporary_bytes));

@@ -8,14 +8,14 @@
 use std::collections::BTreeMap;
 use std::ops::{Add, Sub};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
-use crate::log::replica::Growth;
+use crate::log::replica::{Growth, Replica};
 use crate::service::{
     DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, TemporaryBytes, Usage, Watermarks,
 };
@@ -79,6 +79,8 @@ pub(crate) enum Claimant {
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     dir: PathBuf,
+    /// The logs, which give back their preallocated space before the disk counts as nearly full.
+    replica: Weak<Replica>,
     pub(crate) temporary: TemporaryBytes,
     /// Held during a measurement, which may block.
     check: Mutex<Option<DiskCheck>>,
@@ -156,8 +158,12 @@ impl DiskState {
 }
 
 impl Disk {
-    pub(crate) fn new(dir: PathBuf, watermarks: Option<Watermarks>) -> Disk {
-        let disk = Disk { dir, ..Disk::default() };
+    pub(crate) fn new(
+        dir: PathBuf,
+        watermarks: Option<Watermarks>,
+        replica: &Arc<Replica>,
+    ) -> Disk {
+        let disk = Disk { dir, replica: Arc::downgrade(replica), ..Disk::default() };
         disk.set_watch(DiskWatch::of_dir(disk.dir.clone(), watermarks));
         disk
     }
@@ -279,7 +285,12 @@ impl Disk {
             let state = self.state.lock();
             (state.written, state.unmeasured_bytes)
         };
-        if let Some((usage, inodes)) = check.measure() {
+        let release = || {
+            if let Some(replica) = self.replica.upgrade() {
+                replica.release_preallocation();
+            }
+        };
+        if let Some((usage, inodes)) = check.measure_needed(release) {
             let mut state = self.state.lock();
             state.level.note(usage, inodes, check.watch.watermarks);
             state.watermarks = check.watch.watermarks;

@@ -31,6 +31,11 @@ impl Log {
         self.writer().limit_reserving(max_bytes);
     }
 
+    /// Frees the disk space that is reserved ahead of the records, and reserves no more in the active segment.
+    pub(crate) fn release_preallocation(&self) {
+        self.writer().release_preallocation();
+    }
+
     /// Like [`Log::seal`], also while appends wait for free space. Compacting the segment may be what frees some.
     pub(crate) fn seal_to_pack(&self) -> Result<(), LogError> {
         let mut writer = self.writer();

@@ -105,6 +105,15 @@ impl Replica {
         self.open.remove(log.id);
     }
 
+    /// Frees the disk space that the open logs have reserved ahead of their records.
+    pub(crate) fn release_preallocation(&self) {
+        for log in self.open.all().iter().chain([&self.default]) {
+            if let Some(open) = log.files().log() {
+                open.release_preallocation();
+            }
+        }
+    }
+
     /// Starts a new segment, so that the active one can be removed.
     pub(crate) fn seal(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
         // Sync before sealing. Sealing syncs, too, but blocks the applier while it does, so it should have little left

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::slot::Slot;
-use crate::log::LogError;
+use crate::log::{Log, LogError};
 use crate::service::ServiceError;
 use crate::service::disk::{DiskCheck, DiskLevel};
 
@@ -24,13 +24,21 @@ impl DiskMonitor {
 
     /// Measures the disk once, and acts on the result.
     pub(super) fn check(&mut self, slot: &Arc<Slot>) {
-        if let Some((usage, inodes)) = self.disk.measure() {
+        let open_logs = || {
+            let named = slot.owner.iter().flat_map(|owner| owner.open_logs().all());
+            [Arc::clone(slot)].into_iter().chain(named)
+        };
+        let release = || {
+            for slot in open_logs() {
+                slot.if_open(Log::release_preallocation);
+            }
+        };
+        if let Some((usage, inodes)) = self.disk.measure_needed(release) {
             let watermarks = self.disk.watch.watermarks;
             self.level.send_if_modified(|level| level.note(usage, inodes, watermarks));
         }
         if self.level.borrow().rejection.is_none() {
-            let named = slot.owner.iter().flat_map(|owner| owner.open_logs().all());
-            [Arc::clone(slot)].into_iter().chain(named).for_each(|slot| self.resume(&slot));
+            open_logs().for_each(|slot| self.resume(&slot));
         }
     }
 

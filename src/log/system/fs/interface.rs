@@ -250,6 +250,10 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
         let _ = end;
         Err(ErrorKind::Unsupported.into())
     }
+    /// The free space of the file's disk, if that is known. A log reserves only a small part of it ahead.
+    fn available_bytes(&self) -> Option<u64> {
+        None
+    }
     /// Lets the operating system drop a range from its page cache. This changes no content, so a file system needn't
     /// support it.
     ///

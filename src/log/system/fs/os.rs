@@ -213,6 +213,11 @@ impl StorageFile for OsFile {
         platform::allocate_ahead(&self.file, end)
     }
 
+    fn available_bytes(&self) -> Option<u64> {
+        let disk = rustix::fs::fstatvfs(&*self.file).ok()?;
+        Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
     fn evict(&self, range: Range<u64>) -> io::Result<()> {
         platform::evict(&self.file, range)
     }

@@ -42,6 +42,13 @@ impl Writer {
         self.sync_or_latch()
     }
 
+    /// Frees the preallocated space. A writer that rejects appends is left to [`Writer::resume`].
+    pub(in crate::log) fn release_preallocation(&mut self) {
+        if self.rejection().is_none() {
+            self.preallocation.release(&*self.files.store, self.position);
+        }
+    }
+
     /// Like [`Writer::resume`], but doesn't wait until the rejected batches would fit.
     pub(in crate::log) fn resume_without_space(&mut self) -> Result<(), LogError> {
         self.discard_rejected()?;

@@ -15,6 +15,9 @@ const MIN_RESERVING_BYTES: u64 = 1 << 20;
 /// A call reserves as many bytes as the store has got since then, up to this number.
 const MAX_RESERVED_BYTES: u64 = 32 << 20;
 
+/// A call reserves at most one in this many of the disk's free bytes, so that several busy logs don't fill it.
+const FREE_SPACE_DIVISOR: u64 = 64;
+
 /// Zeros are written only after this many writes that are synced, since they don't pay for a writer that syncs
 /// rarely.
 const WRITES_BEFORE_ZEROS: u32 = 4;
@@ -90,7 +93,8 @@ impl Preallocation {
         if n_before < MIN_RESERVING_BYTES || needed <= self.reserved || needed > end {
             return;
         }
-        let to = (needed + n_before.min(self.max_reserved_bytes)).min(end);
+        let spare_bytes = store.available_bytes().unwrap_or(u64::MAX) / FREE_SPACE_DIVISOR;
+        let to = (needed + n_before.min(self.max_reserved_bytes).min(spare_bytes)).min(end);
         self.reserved = to;
         if store.reserve_ahead(to).is_err() {
             // The call may have taken the last free blocks of the disk. No more are reserved in this
