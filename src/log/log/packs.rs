@@ -6,7 +6,6 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::PackHead;
 use crate::log::log::Log;
 use crate::log::packing::control::PassControl;
@@ -33,7 +32,8 @@ impl Log {
     ///
     /// # Errors
     /// `Corrupt`, `Damaged`, `Closed`, `DiskFull` or an I/O error. Packs that were finished stay, and no record is
-    /// lost. After an I/O error in mid-swap the log rejects appends until it's opened again.
+    /// lost. A pass reports damage once it has packed the segments behind it. After an I/O error in mid-swap the log
+    /// rejects appends until it's opened again.
     pub fn pack(&self, options: &PackOptions) -> Result<Packed, LogError> {
         self.pack_with(options, &mut |_| ControlFlow::Continue(()))
     }
@@ -67,8 +67,6 @@ impl Log {
         let _packing = self.packing.lock();
         self.permanent_rejection().map_or(Ok(()), Err)?;
         let options = PackOptions {
-            // A pack must not be marked as compressed if it isn't, or no later pass would compress it.
-            compress: options.compress && CAN_COMPRESS,
             before: options.before.min(self.committed.next()),
             merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
             ..options.clone()

@@ -21,7 +21,8 @@ pub(crate) fn early_seal_bytes(packed_bytes: u64) -> u64 {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PackOptions {
-    /// Compresses the blocks of new packs. A build without the feature `zstd` ignores this option.
+    /// Compresses the blocks of new packs. A pack that is compressed stays so even without this option. A build without
+    /// the feature `zstd` compresses nothing.
     pub compress: bool,
     /// Removes each record that has a later one with the same key.
     pub compact: bool,
@@ -45,6 +46,8 @@ pub struct PackOptions {
     pub now_us: Option<u64>,
     /// A cluster has truncated the records below this offset, so a pack leaves them out.
     pub(crate) trimmed_to: Offset,
+    /// The segments that begin below this offset are compressed even without `compress`.
+    pub(crate) compress_to: Offset,
     pub(crate) layout: PackLayout,
 }
 
@@ -62,6 +65,7 @@ impl Default for PackOptions {
             free_bytes: u64::MAX,
             now_us: None,
             trimmed_to: Offset(0),
+            compress_to: Offset(0),
             layout: PackLayout::default(),
         }
     }

@@ -22,6 +22,7 @@ use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
 use super::replacement;
 use crate::log::format::batch_codec::BatchCodec;
+use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::StoredBatch;
@@ -184,6 +185,9 @@ impl<'a> PackPass<'a> {
                 .expanded_bytes(segment.base..segment.next())
                 .map_err(|error| self.view.unless_removed(segment.base, error))?,
         };
+        let is_wanted = self.options.compress || segment.base < self.options.compress_to;
+        // A pack must not be marked as compressed if it isn't, or no later pass would compress it.
+        let compresses = CAN_COMPRESS && (is_wanted || segment.is_compressed());
         let segment = Arc::clone(segment);
         Ok(Some(Input {
             segment,
@@ -191,6 +195,7 @@ impl<'a> PackPass<'a> {
             last_timestamp_us,
             expanded_bytes,
             has_trimmed,
+            compresses,
         }))
     }
 
@@ -264,8 +269,9 @@ impl<'a> PackPass<'a> {
     ) -> Result<(), Interruption> {
         let segments = Vec::from_iter(group.segments().cloned());
         let n_bytes: u64 = segments.iter().map(|it| it.extent().end + it.index_bytes()).sum();
-        let head = self.head_of(&segments, filter);
-        if group.max_packed_bytes(&self.options) > self.free_bytes() {
+        let is_compressed = group.inputs.iter().any(|input| input.compresses);
+        let head = PackHead { is_compressed, ..self.head_of(&segments, filter) };
+        if group.max_packed_bytes() > self.free_bytes() {
             self.progress.total_bytes += segments.iter().map(|it| it.frame_bytes()).sum::<u64>();
             self.fill_pack(group, head, filter, Output::DryRun)?;
         }
@@ -317,7 +323,6 @@ impl<'a> PackPass<'a> {
         let heads = || segments.iter().filter_map(|segment| segment.pack.as_deref());
         let old = heads().next().copied().unwrap_or_default();
         PackHead {
-            is_compressed: self.options.compress,
             base: segments.first().map_or(Offset(0), |first| first.base),
             written_us: self.now_us,
             compacted_to: filter.map_or(old.compacted_to, |filter| filter.limits.limit),
@@ -340,7 +345,7 @@ impl<'a> PackPass<'a> {
         let mut n_removed = 0;
         let unless_removed = |error| self.view.unless_removed(segment.base, error);
         let files = segment.files().map_err(unless_removed)?;
-        let keeps_batches = self.options.compress && filter.is_none();
+        let keeps_batches = new.head().is_compressed && filter.is_none();
         let trimmed_to = self.options.trimmed_to;
         let takes_whole =
             |batch: &StoredBatch| keeps_batches && batch.offset >= trimmed_to && is_compact(batch);

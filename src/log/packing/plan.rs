@@ -19,6 +19,8 @@ pub(super) struct Input {
     pub(super) expanded_bytes: u64,
     /// Whether it still stores records that the cluster has truncated.
     pub(super) has_trimmed: bool,
+    /// Whether its new pack is compressed.
+    pub(super) compresses: bool,
 }
 
 /// The offsets up to which one pass compacts and purges. The documentation of `packing` has a drawing of them.
@@ -106,7 +108,7 @@ pub(super) fn groups(
     let mut group_bytes = 0;
     for input in inputs {
         let is_compacted = compaction.is_some_and(|compaction| compaction.takes(&input.segment));
-        let n_bytes = max_packed_bytes(&input, options);
+        let n_bytes = max_packed_bytes(&input);
         group_bytes += n_bytes;
         let fits = is_compacted && group_bytes <= options.merge_bytes;
         match groups.last_mut().filter(|group| fits && group.continues_with(&input, options)) {
@@ -118,25 +120,26 @@ pub(super) fn groups(
         }
     }
     groups.retain(|group| {
-        let [Input { segment, has_trimmed, .. }] = &group.inputs[..] else { return true };
-        let is_compressed = segment.pack.as_ref().is_some_and(|head| head.is_compressed);
+        let [Input { segment, has_trimmed, compresses, .. }] = &group.inputs[..] else {
+            return true;
+        };
         let changes = |it: Compaction| it.changes(segment, Some(segment.base) == first_pack);
         *has_trimmed
-            || (options.compress && !is_compressed)
+            || (*compresses && !segment.is_compressed())
             || (group.is_compacted && compaction.is_some_and(changes))
     });
     groups
 }
 
-/// Estimates the most bytes that a segment can add to a pack. If the pass doesn't compress, a segment that is
-/// compressed now grows back to the size of its frames.
-fn max_packed_bytes(input: &Input, options: &PackOptions) -> u64 {
-    input.segment.extent().end.max(if options.compress { 0 } else { input.expanded_bytes })
+/// Estimates the most bytes that a segment can add to a pack. Without compression, its stored batches grow to the size
+/// of their frames.
+fn max_packed_bytes(input: &Input) -> u64 {
+    input.segment.extent().end.max(if input.compresses { 0 } else { input.expanded_bytes })
 }
 
 impl MergeGroup {
-    /// Whether `input` may join the group: the group is compacted, `input` follows it directly, and together they span
-    /// at most `merge_age`. The caller checks the size.
+    /// Whether `input` may join the group: the group is compacted, `input` follows it directly, both or neither get
+    /// compressed, and together they span at most `merge_age`. The caller checks the size.
     fn continues_with(&self, input: &Input, options: &PackOptions) -> bool {
         let (Some(first), Some(last)) = (self.inputs.first(), self.inputs.last()) else {
             return false;
@@ -144,13 +147,14 @@ impl MergeGroup {
         let span_us = input.last_timestamp_us.saturating_sub(first.first_timestamp_us);
         self.is_compacted
             && last.segment.next() == input.segment.base
+            && last.compresses == input.compresses
             && options.merge_age.is_none_or(|age| span_us <= micros(age))
     }
 
     /// An upper bound on the size of the group's pack, with an allowance for the header of each block and for the table
     /// that lists the blocks.
-    pub(super) fn max_packed_bytes(&self, options: &PackOptions) -> u64 {
-        let n_bytes: u64 = self.inputs.iter().map(|it| max_packed_bytes(it, options)).sum();
+    pub(super) fn max_packed_bytes(&self) -> u64 {
+        let n_bytes: u64 = self.inputs.iter().map(max_packed_bytes).sum();
         n_bytes + n_bytes / 100 + 4096
     }
 

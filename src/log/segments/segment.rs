@@ -206,6 +206,11 @@ impl Segment {
         self.pack.as_ref().and_then(|head| head.count).unwrap_or(self.extent().end)
     }
 
+    /// Whether it is a compressed pack.
+    pub(in crate::log) fn is_compressed(&self) -> bool {
+        self.pack.as_ref().is_some_and(|head| head.is_compressed)
+    }
+
     /// See [`PackHead::compacted_to`]; 0 for a plain segment.
     pub(in crate::log) fn compacted_to(&self) -> Offset {
         self.pack.as_ref().map_or(Offset(0), |head| head.compacted_to)
