@@ -161,6 +161,24 @@ fn a_pack_never_gets_a_lower_compacted_to() {
 }
 
 #[test]
+#[cfg(feature = "zstd")]
+fn a_compressed_pack_stays_compressed_and_later_records_stay_plain() {
+    let dir = LogDir::quick();
+    let log = Log::open(&dir.path(), LogConfig { segment_bytes: 1 << 20, ..config() });
+    let log = log.expect("a log");
+    let mut options = compaction(1);
+    let sizes = [true, false].map(|compress| {
+        (0..200).for_each(|_| drop(put(&log, log.next_offset().0, false)));
+        log.seal().expect("a seal");
+        options.compress = compress;
+        pack_fully(&log, &options);
+        Vec::from_iter(log.segments().iter().map(|segment| segment.store_bytes))
+    });
+    assert_eq!(sizes[1][0], sizes[0][0]);
+    assert!(sizes[1][1] > 3 * sizes[1][0], "{sizes:?}");
+}
+
+#[test]
 fn a_removed_offset_is_named_and_a_time_leads_to_a_record() {
     let dir = LogDir::quick();
     let log = Log::open(&dir.path(), config()).expect("a log");

@@ -8,9 +8,10 @@
 //! - Only a record whose transaction has committed is a successor.
 //! - A pass that only compresses skips a damaged segment, and fails once it has rewritten the others. Records that wait
 //!   for compression don't count towards a size limit, so that segment would otherwise stop retention forever.
-//! - Damage ends a compaction. A record that can't be read has an unknown key, so it could be the successor of any other.
-//!   If step 2 skipped it, an old value could stay in a pack whose `compacted_to` says that it has no successor. If
-//!   step 4 skipped it, the record would vanish without an error. A tombstone that a repair has left isn't damage.
+//! - A compaction that meets damage goes on only behind the damaged segment, and fails afterwards. A record that can't
+//!   be read has an unknown key, so it could be the successor of any older one, but of no later one. The damaged segment
+//!   keeps `clean_to` from rising, so the delete markers of its keys stay. A tombstone that a repair has left isn't
+//!   damage.
 
 use std::io;
 use std::sync::Arc;
@@ -54,6 +55,8 @@ pub(in crate::log) struct PackPass<'a> {
     packed: Packed,
     /// The size of the pack that is being written.
     temporary_bytes: u64,
+    /// The base offset of the last segment in which a compaction has met damage.
+    damaged: Option<Offset>,
 }
 
 /// Whether the blocks of a new pack are written to its file.
@@ -93,16 +96,27 @@ impl<'a> PackPass<'a> {
     ) -> PackPass<'a> {
         let progress = PackProgress::default();
         let packed = Packed::default();
-        PackPass { dir, view, options, now_us, control, progress, packed, temporary_bytes: 0 }
+        PackPass {
+            dir,
+            view,
+            options,
+            now_us,
+            control,
+            progress,
+            packed,
+            temporary_bytes: 0,
+            damaged: None,
+        }
     }
 
-    /// Runs the pass. It starts again from step 1 after the two kinds of failure that another attempt can overcome.
+    /// Runs the pass. It starts again from step 1 after the kinds of failure that another attempt can get past.
     pub(in crate::log) fn run(mut self, swap: &Swap<'_>) -> Result<Packed, LogError> {
+        let mut first_damage = None;
         loop {
             let lowest = self.view.lowest();
             let freed_bytes = self.freed_bytes();
             match self.rewrite_all(swap) {
-                Ok(()) => return Ok(self.packed),
+                Ok(()) => return first_damage.map_or(Ok(self.packed), Err),
                 Err(Interruption::Stopped) => {
                     return Ok(Packed { is_stopped: true, ..self.packed });
                 }
@@ -112,6 +126,12 @@ impl<'a> PackPass<'a> {
                 // Retention has removed some inputs while the pass ran. Start again with the remaining segments.
                 Err(Interruption::Failed(LogError::OutOfRange { .. }))
                     if self.view.lowest() > lowest => {}
+                Err(Interruption::Failed(LogError::Corrupt(damage)))
+                    if self.options.compact && Some(damage.segment) > self.damaged =>
+                {
+                    self.damaged = Some(damage.segment);
+                    first_damage.get_or_insert(LogError::Corrupt(damage));
+                }
                 Err(Interruption::Failed(error)) => return Err(error),
             }
         }
@@ -160,7 +180,7 @@ impl<'a> PackPass<'a> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);
         let end = active.min(self.options.before);
-        let lowest = self.view.lowest();
+        let lowest = self.view.lowest().max(self.damaged.map_or(Offset(0), Offset::next));
         let mut inputs = Vec::new();
         for segment in segments.iter().filter(|it| lowest <= it.base && it.base < it.next()) {
             if segment.next() > end {
@@ -230,11 +250,15 @@ impl<'a> PackPass<'a> {
         // The outcomes are loaded after the stable offset, so they have decided all that lies below it.
         let outcomes = self.view.outcomes();
         let clean_to = self.view.segments().clean_to().min(limit);
-        let dirty = inputs.iter().map(|input| &input.segment).filter(|it| it.next() > clean_to);
+        let start = match self.damaged {
+            Some(_) => self.view.segments().clean_to_from(inputs[0].segment.base).min(limit),
+            None => clean_to,
+        };
+        let dirty = inputs.iter().map(|input| &input.segment).filter(|it| it.next() > start);
         self.progress.total_bytes += 2 * dirty.map(|segment| segment.frame_bytes()).sum::<u64>();
-        let mut keys = KeyMap::new(limit.since(clean_to), self.options.memory_bytes);
-        if clean_to < limit {
-            let mut scan = Scan::uncached(self.view, clean_to)?;
+        let mut keys = KeyMap::new(limit.since(start), self.options.memory_bytes);
+        if start < limit {
+            let mut scan = Scan::uncached(self.view, start)?;
             while scan.position() < limit {
                 let Some(record) = scan.next_record().transpose()? else { break };
                 if record.offset >= limit {
@@ -255,7 +279,7 @@ impl<'a> PackPass<'a> {
             limit <= last.segment.next(),
             "a record would be removed for a successor that isn't synced"
         );
-        let retain_deletes = self.options.retain_deletes;
+        let retain_deletes = if self.damaged.is_some() { None } else { self.options.retain_deletes };
         let limits = Compaction::new(inputs, (clean_to, limit), retain_deletes, self.now_us);
         Ok(Some(Filter { keys, limits, outcomes }))
     }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::view::{SegmentInfo, View};
+use crate::log::segments::segment::Segment;
 use crate::log::types::Offset;
 
 /// The size of a segment, or of a pack in a bucket.
@@ -14,7 +15,7 @@ pub(crate) struct SegmentSize {
     /// The size of its frames before compression.
     pub(crate) frame_bytes: u64,
     pub(crate) is_compressed: bool,
-    /// Whether the whole log is compacted up to the end of this segment.
+    /// Whether it is compacted, and shares no key with the other segments that are.
     pub(crate) is_compacted: bool,
 }
 
@@ -22,13 +23,23 @@ impl SegmentSize {
     /// The sizes of all segments at one moment, the oldest first.
     pub(in crate::log) fn of_all(view: &View) -> Vec<SegmentSize> {
         let segments = view.segments();
+        // Packs of different passes may hold the same keys, so only one of two sets counts as compacted. The sets differ
+        // while the newest pass hasn't rewritten all older packs, which it never does if one of them is damaged.
         let clean_to = segments.clean_to();
+        let is_clean = |it: &Segment| it.pack.is_some() && it.next() <= clean_to;
+        let newest = segments.compacted_to();
+        let is_newest = |it: &Segment| it.compacted_to() == newest && it.next() <= newest;
+        let count_of = |is_in: &dyn Fn(&Segment) -> bool| -> u64 {
+            segments.iter().filter(|it| is_in(it)).map(|it| it.count()).sum()
+        };
+        let is_compacted: &dyn Fn(&Segment) -> bool =
+            if count_of(&is_newest) > count_of(&is_clean) { &is_newest } else { &is_clean };
         Vec::from_iter(segments.iter().map(|segment| SegmentSize {
             offsets: segment.base..segment.next(),
             count: segment.count() + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
             frame_bytes: segment.frame_bytes(),
-            is_compressed: segment.pack.as_ref().is_some_and(|head| head.is_compressed),
-            is_compacted: segment.pack.is_some() && segment.next() <= clean_to,
+            is_compressed: segment.is_compressed(),
+            is_compacted: is_compacted(segment),
         }))
     }
 

@@ -8,7 +8,7 @@ use proglog::log::{
     dump_blocks, repair,
 };
 
-use super::{all, compaction, config, fill, pack_fully, put};
+use super::{RETAIN_US, all, assert_follows, compaction, config, fill, pack_fully, put};
 use crate::support::{LogDir, bases, intact_records, records, verify};
 
 /// One pack of several blocks, its records, and its blocks.
@@ -69,6 +69,47 @@ fn a_flipped_bit_costs_at_most_its_block() {
             assert_eq!((report.findings, report.lost), (vec![], lost.end.since(lost.start)));
             assert!(all(&Log::open(&dir.path(), config()).expect("a log")) == others, "byte {at}");
         }
+    }
+}
+
+#[test]
+fn compaction_goes_on_behind_damage_and_no_deleted_key_returns() {
+    for is_packed in [false, true] {
+        let dir = LogDir::quick();
+        let log = Log::open(&dir.path(), config()).expect("a log");
+        let mut options = compaction(1);
+        options.compress = false;
+        options.merge_bytes = 0;
+        // Each segment holds the successor of a record in the one before it.
+        let mut history = Vec::new();
+        for keys in [[1, 2], [2, 3]] {
+            history.extend(keys.map(|key| put(&log, key, key == 2 && keys[0] == 2)));
+            log.seal().expect("a seal");
+        }
+        if is_packed {
+            log.pack(&options).expect("a pass");
+        }
+        let intact = fs::read(dir.file("2.store")).expect("a store");
+        let mut damaged = intact.clone();
+        damaged[intact.windows(8).position(|it| it == b"offset 3").expect("the value")] ^= 1;
+        fs::write(dir.file("2.store"), damaged).expect("a store");
+
+        for round in 1..5 {
+            history.extend([put(&log, 3, true), put(&log, 4, false), put(&log, 4, false)]);
+            log.seal().expect("a seal");
+            options.now_us = Some(2 * round * RETAIN_US);
+            assert!(matches!(log.pack(&options), Err(LogError::Corrupt(_))));
+        }
+        let behind = records(log.scan(Offset(4)).expect("a scan")).expect("records");
+        assert_eq!(Vec::from_iter(behind.iter().map(|it| it.offset.0)), [13, 15]);
+
+        fs::write(dir.file("2.store"), intact).expect("a store");
+        for round in 5..9 {
+            options.now_us = Some(2 * round * RETAIN_US);
+            pack_fully(&log, &options);
+            assert_follows(&all(&log), &history, "after the repair");
+        }
+        assert_eq!(all(&log).len(), 2);
     }
 }
 
