@@ -1,10 +1,13 @@
 //! Logs and cursors as JSON, for HTTP and the command line alike.
 
+use std::fmt;
+
+use bytesize::ByteSize;
 use serde::Serialize;
 
 use super::settings_json::{Settings, WaitingRetention};
 use super::time::display_time;
-use crate::log::{Cursor, CursorStatus, LogSummary};
+use crate::log::{Cursor, CursorStatus, LogSummary, SizeLimitStatus};
 
 /// A log in a list.
 #[derive(Serialize)]
@@ -29,6 +32,9 @@ pub(crate) struct ListedLog {
     /// 0 if the log can't be read, and its offsets are unknown.
     segments: u64,
     bytes: u64,
+    /// What the size limit sees. Only a server's description of one topic has it, if the log has a limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size_limit: Option<SizeLimit>,
     /// Why the log can't be read, or rejects appends; `null` if all is well.
     problem: Option<String>,
 }
@@ -47,8 +53,42 @@ impl ListedLog {
             append_offset: log.append_offset.0,
             segments: log.n_segments,
             bytes: log.size_bytes,
+            size_limit: log.size_limit.map(Into::into),
             problem: log.problem.clone(),
         }
+    }
+}
+
+/// A log as its size limit sees it.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "program", derive(utoipa::ToSchema))]
+pub(crate) struct SizeLimit {
+    /// The limit that applies: the log's own, or the server's.
+    bytes: u64,
+    /// What the log counts towards the limit.
+    counted_bytes: u64,
+    /// The size of the records that wait for compression or compaction, and count nothing.
+    waiting_bytes: u64,
+    /// Whether the limit is from before version 0.1.5, and keeps more until it is lowered.
+    old: bool,
+}
+
+impl From<SizeLimitStatus> for SizeLimit {
+    fn from(status: SizeLimitStatus) -> SizeLimit {
+        let SizeLimitStatus { limit_bytes, counted_bytes, waiting_bytes, is_old } = status;
+        SizeLimit { bytes: limit_bytes, counted_bytes, waiting_bytes, old: is_old }
+    }
+}
+
+impl fmt::Display for SizeLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [limit, counted, waiting] = [self.bytes, self.counted_bytes, self.waiting_bytes]
+            .map(|n_bytes| ByteSize(n_bytes).display().iec().to_string());
+        write!(f, "{counted} of {limit} counted, {waiting} waiting")?;
+        if self.old {
+            write!(f, "; the limit is old, and keeps more until it is lowered")?;
+        }
+        Ok(())
     }
 }
 

@@ -211,22 +211,31 @@ async fn the_seal_of_the_packer_gives_retention_nothing_to_remove() {
     server.wait_for_offsets(&[17, 18, 19, 39]).await;
 }
 
-#[tokio::test]
-async fn a_backlog_that_can_not_be_packed_counts_only_once_the_disk_is_full() {
+/// A compacted log with a limit of 20 records, whose first segment has the keys from 100 to 104.
+async fn limited_table() -> Server {
     let mut settings = compacted();
     settings.retain_bytes = Some(20_000);
     settings.segment_bytes = Some(1024);
-    let server = Server::start(settings, 0..10, Duration::from_secs(3600)).await;
-    server.gate.open();
-    for _ in 0..20 {
-        server.append(TABLE, 0..10).await.expect("appended");
-    }
+    Server::start(settings, 100..105, Duration::MAX).await
+}
+
+#[tokio::test]
+async fn a_log_above_its_limit_is_compacted_without_the_delay_even_behind_damage() {
+    let server = limited_table().await;
     server.damage_first_record();
-    server.wait_for_retention().await;
-    assert_eq!(server.log(TABLE).await.info().lowest, Offset(0), "LOST");
-    server.fill_disk(96).await;
-    until("the backlog is cut", async || server.log(TABLE).await.info().lowest > Offset(0)).await;
-    until("appends are accepted again", async || server.accepts_appends().await).await;
+    server.gate.open();
+    let log = server.log(TABLE).await;
+    let size = || bytes_in(&server.dir.path());
+    for _ in 0..2 {
+        server.append(TABLE, (0..100).map(|n| n % 2)).await.expect("appended");
+        until("the log fits its limit", async || size() < 20_000).await;
+    }
+    assert_eq!(log.info().lowest, Offset(0), "LOST");
+    // New keys still count, and displace the damaged segment.
+    for first in (200..230).step_by(10) {
+        server.append(TABLE, first..first + 10).await.expect("appended");
+    }
+    until("the limit applies", async || log.info().lowest >= Offset(5)).await;
 }
 
 #[tokio::test]

@@ -214,30 +214,49 @@ impl<'a> Diagnosis<'a> {
             None => Leader::Missing(self.state.leaderless_for()),
         };
         let half_done = self.member.consensus.joint_config_index().map(|_| HALF_DONE.to_owned());
-        [availability(self.voters, leader), half_done, self.different_retention()]
+        let different = [self.different_retention(), self.different_compression()];
+        [availability(self.voters, leader), half_done]
             .into_iter()
+            .chain(different)
             .flatten()
             .collect()
     }
 
     /// The leader's limits count, so a failover could remove records that were meant to stay.
     fn different_retention(&self) -> Option<String> {
+        let groups = self.nodes_by_flags(|retention| Some(retention_flags(retention)))?;
+        Some(format!(
+            "retention differs ({groups}), so a failover may remove records: give all nodes the same flags"
+        ))
+    }
+
+    fn different_compression(&self) -> Option<String> {
+        let groups = self.nodes_by_flags(|retention| {
+            Some(if retention.compress? { "--compress" } else { "no --compress" }.to_owned())
+        })?;
+        Some(format!(
+            "compression differs ({groups}), so the nodes need different disk space: give all nodes the same flags"
+        ))
+    }
+
+    /// Lists the nodes by the flags that they have reported, unless all agree.
+    fn nodes_by_flags(
+        &self,
+        flags_of: impl Fn(peers::Retention) -> Option<String>,
+    ) -> Option<String> {
         let mut names: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for node in &self.status.members {
-            if let Some(retention) = self.last_report(node.id).0.retention {
-                names.entry(retention_flags(retention)).or_default().push(&node.name);
+            if let Some(flags) = self.last_report(node.id).0.retention.and_then(&flags_of) {
+                names.entry(flags).or_default().push(&node.name);
             }
         }
         names.values_mut().for_each(|names| names.sort_unstable());
         let groups = names.iter().map(|(flags, names)| format!("{}: {flags}", names.join(", ")));
-        let groups = groups.collect::<Vec<_>>().join("; ");
-        (names.len() > 1).then(|| {
-            format!("retention differs ({groups}), so a failover may remove records: give all nodes the same flags")
-        })
+        (names.len() > 1).then(|| groups.collect::<Vec<_>>().join("; "))
     }
 }
 
-fn retention_flags(peers::Retention { max_age_ms, max_bytes }: peers::Retention) -> String {
+fn retention_flags(peers::Retention { max_age_ms, max_bytes, .. }: peers::Retention) -> String {
     let age = |ms| SignedDuration::from_millis(i64::try_from(ms).unwrap_or(i64::MAX));
     let age = max_age_ms.map(|ms| format!("--retain-age {:#}", age(ms)));
     let bytes = max_bytes.map(|bytes| format!("--retain-bytes {bytes} = {}", ByteSize(bytes)));

@@ -152,6 +152,17 @@ impl LogTable for NodeLogs {
         self.replica().compresses()
     }
 
+    fn does_any_member_compress(&self) -> bool {
+        let flag_of = |id| self.member.links.peer_table.get(id)?.gossip?.0.retention?.compress;
+        let members = self.member.consensus.status().members;
+        let mut others = members.iter().filter(|other| other.id != self.member.id());
+        self.compresses() || others.any(|other| flag_of(other.id) == Some(true))
+    }
+
+    fn default_size_limit(&self) -> Option<u64> {
+        self.replica().size_limit()
+    }
+
     fn segment_bytes(&self, settings: &LogSettings) -> u64 {
         self.replica().segment_bytes(settings)
     }

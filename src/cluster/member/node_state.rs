@@ -262,7 +262,10 @@ impl NodeState {
             problems: self.vitals.problems(),
             health: self.vitals.report(identity.node),
             is_stalled: member.consensus.is_stalled(),
-            retention: self.retention.get().copied(),
+            retention: self.retention.get().map(|limits| peers::Retention {
+                compress: Some(member.consensus.replica().compresses()),
+                ..*limits
+            }),
             ..member.links.damage.add_to(info)
         }
     }

@@ -3,11 +3,16 @@
 //! Such a pack counts its size, and version 0.1.4 made copies of up to five times the size of their source. So when a
 //! server begins to write counts, it stores a *baseline* for each packed log, which limits what the records so far
 //! count in any copy. `service/retention/legacy.rs` applies it.
+//!
+//! The [`Waiting`] of a log is stored in the form of a second baseline, under the complement of the log's id. Version
+//! 0.1.5 would reject a new field, but it keeps and ignores such an entry. So a rollback stays possible.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use rpds::RedBlackTreeMapSync;
 
+use super::waiting::Waiting;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::reading::segment_size::share;
 use crate::log::reading::view::SegmentInfo;
@@ -58,9 +63,31 @@ impl Baselines {
         self.0.insert_mut(log, baseline);
     }
 
-    /// Only the baseline of this log, if it has one.
+    pub(crate) fn waiting(&self, log: LogId) -> Waiting {
+        self.get(complement(log)).map_or_else(Waiting::default, |entry| Waiting {
+            compress_to: entry.offsets.start,
+            compact_to: entry.offsets.end,
+            lag_ms: entry.legacy_limit,
+        })
+    }
+
+    pub(crate) fn put_waiting(&mut self, log: LogId, waiting: Waiting) {
+        let offsets = waiting.compress_to..waiting.compact_to;
+        self.put(complement(log), Baseline { offsets, n_bytes: 0, legacy_limit: waiting.lag_ms });
+    }
+
+    /// Only the entries of this log.
     pub(crate) fn of_one(&self, log: LogId) -> Baselines {
-        Baselines(self.get(log).map(|baseline| (log, baseline.clone())).into_iter().collect())
+        let entry = |id| Some((id, self.get(id)?.clone()));
+        Baselines([log, complement(log)].into_iter().filter_map(entry).collect())
+    }
+
+    /// Removes the entries of all other logs.
+    pub(crate) fn keep_only(&mut self, logs: &BTreeSet<LogId>) {
+        let is_gone = |id: &LogId| !logs.contains(id) && !logs.contains(&complement(*id));
+        for id in Vec::from_iter(self.0.keys().copied().filter(is_gone)) {
+            self.0.remove_mut(&id);
+        }
     }
 
     /// Adds other baselines, which replace those of the same logs.
@@ -99,9 +126,29 @@ impl Baselines {
     }
 }
 
+const fn complement(log: LogId) -> LogId {
+    LogId(!log.0)
+}
+
 fn read_one(message: &mut MessageReader<'_>) -> Result<(LogId, Baseline), DecodeError> {
     let log = LogId(message.fixed_64(1)?);
     let offsets = Offset(message.number(2)?)..Offset(message.number(3)?);
     let n_bytes = message.number(4)?;
     Ok((log, Baseline { offsets, n_bytes, legacy_limit: message.optional_number(5)? }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waiting_records_are_stored_as_a_baseline_of_no_log() {
+        let waiting = Waiting { compress_to: Offset(9), compact_to: Offset(7), lag_ms: Some(5) };
+        let mut baselines = Baselines::default();
+        baselines.put_waiting(LogId(1), waiting);
+        let bytes = b"\x0a\x0f\x09\xfe\xff\xff\xff\xff\xff\xff\xff\x10\x09\x18\x07\x28\x05";
+        assert_eq!(baselines.of_one(LogId(1)).encode(), bytes);
+        assert_eq!(Baselines::decode(bytes).expect("baselines").waiting(LogId(1)), waiting);
+        assert_eq!(baselines.get(LogId(1)), None);
+    }
 }

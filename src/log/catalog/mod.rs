@@ -12,6 +12,7 @@
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
 //! - `checkpoint`: the file in which a cluster node keeps it
+//! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
 //! - `hold`: how far a holding cursor keeps records
 //! - `rollback`: what the previous release can't read
 //!
@@ -46,8 +47,11 @@ mod topic;
 mod topic_summary;
 mod transaction;
 mod version;
+mod waiting;
 
 pub(crate) use baseline::{Baseline, Baselines};
+pub(crate) use status::SizeLimitStatus;
+pub(crate) use waiting::Waiting;
 pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};

@@ -4,7 +4,8 @@ use super::definition::RETENTION_LIMITS;
 use super::settings::{LogSettings, SettingKey};
 use super::state::Catalog;
 use super::status::LogSummary;
-use crate::log::types::LogName;
+use super::waiting::Waiting;
+use crate::log::types::{LogId, LogName};
 
 impl LogSettings {
     /// Only those retention settings that remove records. `None` if there are none.
@@ -29,6 +30,11 @@ impl Catalog {
     pub(crate) fn has_kafka_size_limit(&self, log: &LogName, settings: &LogSettings) -> bool {
         settings.retain_bytes.is_some()
             && settings.retain_bytes == self.kafka_limit(log, SettingKey::RetainBytes)
+    }
+
+    /// What the leader has last stored about the records of a log that wait for the packer.
+    pub(crate) fn waiting(&self, log: LogId) -> Waiting {
+        self.baselines.as_ref().map(|baselines| baselines.waiting(log)).unwrap_or_default()
     }
 
     /// The limits that a compacted log doesn't have now, but gets once its compaction is turned off.

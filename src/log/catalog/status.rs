@@ -46,8 +46,21 @@ pub struct LogSummary {
     pub(crate) packs_error: Option<String>,
     /// How much waits for a server's packer and why, if that is much beside the log's size limit.
     pub(crate) backlog: Option<String>,
+    /// What the log's size limit sees. Only a server's description of one log or topic has it.
+    pub(crate) size_limit: Option<SizeLimitStatus>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,
+}
+
+/// A log as its size limit sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SizeLimitStatus {
+    pub(crate) limit_bytes: u64,
+    pub(crate) counted_bytes: u64,
+    /// The size of the records that wait for the packer, and count nothing.
+    pub(crate) waiting_bytes: u64,
+    /// Whether the limit is a legacy one, which keeps more than it says.
+    pub(crate) is_old: bool,
 }
 
 /// A cursor in a list.

@@ -23,8 +23,8 @@ impl SegmentSize {
     /// The sizes of all segments at one moment, the oldest first.
     pub(in crate::log) fn of_all(view: &View) -> Vec<SegmentSize> {
         let segments = view.segments();
-        // Packs of different passes may hold the same keys, so only one of two sets counts as compacted. The sets differ
-        // while the newest pass hasn't rewritten all older packs, which it never does if one of them is damaged.
+        // Packs of different passes may hold the same keys, so only one of two sets counts as compacted. They
+        // differ while the newest pass hasn't rewritten all older packs, which it never does if one is damaged.
         let clean_to = segments.clean_to();
         let is_clean = |it: &Segment| it.pack.is_some() && it.next() <= clean_to;
         let newest = segments.compacted_to();

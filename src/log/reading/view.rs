@@ -47,6 +47,11 @@ impl SegmentInfo {
         let n_entries = self.index_bytes / crate::log::segments::index::ENTRY_BYTES;
         n_entries < self.next_offset.since(self.base_offset)
     }
+
+    /// Whether it may be a pack. One of a single offset can't be told from a plain segment without its head.
+    pub(crate) fn may_be_pack(&self) -> bool {
+        self.is_pack() || self.next_offset == self.base_offset.next()
+    }
 }
 
 /// Finds the log start offset of a log whose oldest records may be only in a server's bucket.

@@ -68,9 +68,13 @@ impl Replica {
 
     pub(super) fn config_of(&self, name: &LogName, initial_offset: Offset) -> LogConfig {
         let observer = self.config.log.observer.clone().filter(|_| name.is_default());
-        let size_limit = self.size_limit.get().copied();
-        let config = self.settings(name).apply_with_limit(&self.config.log, size_limit);
+        let config = self.settings(name).apply_with_limit(&self.config.log, self.size_limit());
         LogConfig { initial_offset, observer, ..config }
+    }
+
+    /// The size limit of logs without a setting of their own.
+    pub(crate) fn size_limit(&self) -> Option<u64> {
+        self.size_limit.get().copied()
     }
 
     /// Makes the logs roll early enough for the node's size limit, also those that are open already. Every node does

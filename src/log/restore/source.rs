@@ -40,6 +40,8 @@ pub(crate) struct SourceLog {
     /// Where the source ends, before any skipped offsets.
     pub(crate) end: Offset,
     baseline: Option<Baseline>,
+    /// The segments that count nothing since a change of the source's settings.
+    left_over: Vec<Range<Offset>>,
 }
 
 /// The open files of a [`SourceLog`].
@@ -101,7 +103,11 @@ impl SourceLog {
             ..RestoredLog::default()
         };
         let baseline = baseline_of(&catalog, entry, &reader);
-        let mut log = SourceLog { entry: entry.clone(), restored, end: stored_end, baseline };
+        let waiting = catalog.waiting(entry.id);
+        let left_over = reader.segment_sizes().into_iter().filter(|it| waiting.is_left_over(it));
+        let left_over = left_over.map(|segment| segment.offsets).collect();
+        let mut log =
+            SourceLog { entry: entry.clone(), restored, end: stored_end, baseline, left_over };
         let sizes = reader.segment_sizes().into_iter().filter(|size| size.offsets.end > start);
         log.restored.count = sizes.map(|size| log.count_of(&size.offsets, size.count)).sum();
         let chunks =
@@ -124,8 +130,11 @@ impl SourceLog {
         Ok(ChunkReader { log: self, reader, outcomes, counts_all, tally: Tally::default() })
     }
 
-    /// Applies the source's baseline to a count, so that the restored log needs none.
+    /// Lowers a count as the source's catalog does, so that the restored log needs no baseline.
     fn count_of(&self, offsets: &Range<Offset>, count: u64) -> u64 {
+        if self.left_over.iter().any(|segment| segment.contains(&offsets.start)) {
+            return 0;
+        }
         let Some(baseline) = &self.baseline else { return count };
         let limit = baseline.legacy_limit.unwrap_or(u64::MAX);
         baseline.lower(offsets, count, limit - limit / 8)

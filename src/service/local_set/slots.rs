@@ -273,6 +273,10 @@ impl LogTable for Slots {
         self.directory.config.packing.compress
     }
 
+    fn default_size_limit(&self) -> Option<u64> {
+        self.directory.config.retention.max_bytes
+    }
+
     fn segment_bytes(&self, settings: &LogSettings) -> u64 {
         settings.segment_bytes.unwrap_or(self.directory.log_config.segment_bytes)
     }

@@ -203,6 +203,15 @@ pub(crate) trait LogTable: Send + Sync {
     /// Whether logs without a setting of their own are compressed.
     fn compresses(&self) -> bool;
 
+    /// Whether any member of the cluster compresses those logs. For a log with a size limit, all members then do so, or
+    /// the limit would depend on who leads. Never blocks.
+    fn does_any_member_compress(&self) -> bool {
+        self.compresses()
+    }
+
+    /// The size limit of logs without a setting of their own.
+    fn default_size_limit(&self) -> Option<u64>;
+
     /// The segment size that is configured for a log with these settings. A size limit may make it roll earlier.
     fn segment_bytes(&self, settings: &LogSettings) -> u64;
 

@@ -1,17 +1,22 @@
 //! The *backlog* of a log with a size limit: the records that wait for the packer, and so don't count yet.
 //!
-//! The packer reports here how its passes end. Retention measures the backlog, and reports it once it is large.
+//! The packer reports here how its passes end. Retention measures the backlog, and reports it if it is large, or
+//! if packing fails.
 
 use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
 
 use crate::locks::Mutex;
-use crate::log::LogId;
+use crate::log::{Baselines, LogId};
 
 /// What the packer and retention know about the packed logs of a server.
 #[derive(Debug, Default)]
-pub(crate) struct Backlogs(Mutex<BTreeMap<LogId, Backlog>>);
+pub(crate) struct Backlogs {
+    logs: Mutex<BTreeMap<LogId, Backlog>>,
+    /// The baselines that the leader applies as long as the catalog has none.
+    unstored_baselines: Mutex<Baselines>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backlog {
@@ -21,27 +26,35 @@ pub(super) struct Backlog {
     pub(super) failure: Option<String>,
     /// Whether that pass ran while the disk was full, and the disk has been full ever since.
     pub(super) is_stuck: bool,
-    /// The size of the backlog if it is large, and otherwise 0.
+    /// The size of the backlog if it is reported, and otherwise 0.
     pub(super) large_bytes: u64,
 }
 
 impl Backlogs {
     pub(super) fn get(&self, log: LogId) -> Backlog {
-        self.0.lock().get(&log).cloned().unwrap_or_default()
+        self.logs.lock().get(&log).cloned().unwrap_or_default()
     }
 
     pub(super) fn update(&self, log: LogId, change: impl FnOnce(&mut Backlog)) {
-        change(self.0.lock().entry(log).or_default());
+        change(self.logs.lock().entry(log).or_default());
     }
 
     /// Forgets the logs that are deleted, or aren't packed any more.
     pub(super) fn retain(&self, is_packed: impl Fn(&LogId) -> bool) {
-        self.0.lock().retain(|log, _| is_packed(log));
+        self.logs.lock().retain(|log, _| is_packed(log));
+    }
+
+    pub(super) fn unstored_baselines(&self) -> Baselines {
+        self.unstored_baselines.lock().clone()
+    }
+
+    pub(super) fn set_unstored_baselines(&self, baselines: Baselines) {
+        *self.unstored_baselines.lock() = baselines;
     }
 }
 
 impl Backlog {
-    /// Says how large the backlog is and why, if it is large.
+    /// Says how large the backlog is and why, if it is reported.
     pub(super) fn describe(&self, is_compacted: bool) -> Option<String> {
         if self.large_bytes == 0 {
             return None;
@@ -49,7 +62,7 @@ impl Backlog {
         let cause = match &self.failure {
             Some(failure) => format!("packing fails: {failure}"),
             None if is_compacted => {
-                "compaction waits for --compact-delay, a hold or a transaction, or is behind"
+                "compaction waits for a hold, a transaction or --compact-min-lag, or is behind"
                     .to_owned()
             }
             None => "records arrive faster than they are compressed".to_owned(),

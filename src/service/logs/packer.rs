@@ -1,6 +1,6 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
 //! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
-//! `chunks` merges the small packs of restored logs.
+//! `urgency` makes a pass due at once for a size limit, and `chunks` merges the small packs of restored logs.
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
 //! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
@@ -8,7 +8,7 @@
 //!
 //! The packer and retention:
 //! - A size limit must not remove records that would fit once they are packed. So the records that wait for a pass don't
-//!   count, and a log with a limit is compacted sooner. `retention/size.rs` has the whole rule.
+//!   count, and a log above its limit is packed at once. `retention/size.rs` has the whole rule.
 //! - Retention may remove the inputs of a running pass. The pass then starts again with the remaining segments.
 //! - A pass leaves out the records that a cluster has truncated.
 //! - Retention removes only whole packs, so a pass merges segments only up to a small part of the log's limits.
@@ -32,7 +32,7 @@
 //! - No compaction begins while a cut or the new copy of a compacted log is being uploaded, unless the disk is full.
 //!
 //! The other pairs:
-//! - Retention continues on a full disk, and removes more only from a log whose pass fails there.
+//! - Retention continues on a full disk, and removes more only from an uncompacted log whose pass fails there.
 //! - Retention keeps the segments from a holding cursor on, up to `hold_bytes` of them.
 //! - A full disk doesn't override a hold. Cursors can still be moved and deleted, which frees the space.
 //!
@@ -44,6 +44,7 @@ mod chunks;
 mod keep_from;
 mod run;
 mod schedule;
+mod urgency;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -56,12 +57,12 @@ pub(in crate::service) use self::keep_from::{KeepFrom, compactable_to};
 use self::run::PassRun;
 pub(crate) use self::run::free_bytes_for_pack;
 pub(super) use self::run::lacks_space;
-pub(super) use self::schedule::max_dirty_bytes;
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
+use self::urgency::Urgency;
 use super::backend::{LogTable, ServedLog};
 use crate::log::{
     Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
-    Offset, PackOptions, PackStatus,
+    Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
 };
 use crate::service::{Background, ServiceError, TemporaryBytes};
 use crate::telemetry::PackFigures;
@@ -75,6 +76,10 @@ const TICK: Duration = Duration::from_secs(1);
 /// the next checkpoint.
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
+/// For how many ticks the first pass of a log with a size limit waits for the leader to store the baselines. Before
+/// that, its packs would get no counts, and so pass for those of an older version.
+const MAX_TICKS_FOR_COUNTS: u32 = 3;
+
 /// How a server packs its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -83,7 +88,8 @@ pub struct Packing {
     pub compress: bool,
     /// How long delete markers stay in compacted logs that have no setting of their own. By default they stay forever.
     pub retain_deletes: Option<Duration>,
-    /// The time between sealing a segment and compacting it, unless the disk is full. Default 10 minutes.
+    /// The time between sealing a segment and compacting it, unless the disk is full or the log exceeds its size limit.
+    /// Default 10 minutes.
     pub delay: Duration,
     /// The memory for the keys of a pass. Default 100 MiB.
     pub memory_bytes: u64,
@@ -110,13 +116,19 @@ struct Packer {
     temporary: TemporaryBytes,
     /// The earliest time at which a node may take another checkpoint for a pass.
     next_checkpoint: Instant,
+    /// Whether the catalog had baselines at the start of this tick.
+    has_counts: bool,
 }
 
 /// What the packer remembers of one log.
 #[derive(Default)]
 struct LogState {
     schedule: Schedule,
+    urgency: Urgency,
     keep_from: KeepFrom,
+    /// Whether the last failure was damage. Urgent passes then go on, since they still pack the newer segments.
+    has_met_damage: bool,
+    n_ticks_without_counts: u32,
 }
 
 /// Starts the packer. It gets a thread of its own, so that a long pass doesn't delay retention.
@@ -128,7 +140,7 @@ pub(crate) fn start_packer(
     background: &Background,
 ) -> io::Result<()> {
     let next_checkpoint = Instant::now();
-    let mut packer = Packer { table, config, hold_bytes, temporary, next_checkpoint };
+    let mut packer = Packer { table, config, hold_bytes, temporary, next_checkpoint, has_counts: false };
     let mut states = BTreeMap::new();
     let mut merger = ChunkMerger::default();
     background.start("proglog-pack", TICK, move || {
@@ -145,20 +157,25 @@ impl Packer {
             served.removals.note(&catalog);
         }
         let table = Arc::clone(&self.table);
+        self.has_counts = catalog.baselines.is_some();
+        let does_any_compress = table.does_any_member_compress();
         let mut previous = std::mem::take(states);
         for entry in catalog.logs() {
-            let policy = self.policy(&catalog, entry);
-            let is_packed = policy.is_some();
+            let policy = self.policy(&catalog, entry, does_any_compress);
+            let is_packed = policy.compress || policy.compact;
+            let is_known = is_packed || policy.compress_to > Offset(0);
             let known = previous.remove(&entry.id);
-            if !is_packed && known.is_none() {
+            if !is_known && known.is_none() {
                 continue;
             }
             let mut state = known.unwrap_or_default();
             // A log that can't be opened is skipped silently. Clients' requests for that log report the reason.
             if let Ok(log) = table.log(entry) {
-                self.visit(entry, &*log, policy, &mut state);
+                let has_work =
+                    is_packed || state.urgency.has_left_over(policy.compress_to, &log.offsets());
+                self.visit(entry, &*log, has_work.then_some(policy), &mut state);
             }
-            states.extend(is_packed.then_some((entry.id, state)));
+            states.extend(is_known.then_some((entry.id, state)));
         }
         table.backlogs().retain(|log| states.contains_key(log));
     }
@@ -168,25 +185,21 @@ impl Packer {
         settings.pack_options(compress, retain_deletes, memory_bytes)
     }
 
-    /// The packing settings that apply to a log. `None` if the log is neither compressed nor compacted.
-    fn policy(&self, catalog: &Catalog, entry: &LogEntry) -> Option<Policy> {
+    /// The packing settings that apply to a log.
+    fn policy(&self, catalog: &Catalog, entry: &LogEntry, does_any_compress: bool) -> Policy {
         let settings = &entry.settings;
-        let compress = catalog.is_compressed(entry, self.config.compress);
+        let size_limit = settings.size_limit(self.table.default_size_limit());
+        let by_default = self.config.compress || (does_any_compress && size_limit.is_some());
+        let compress_to = catalog.waiting(entry.id).compress_to;
+        let compress = catalog.is_compressed(entry, by_default) || compress_to == Waiting::NO_END;
         let PackOptions { compact, retain_deletes, .. } = self.options(settings, compress);
         let requested =
             if self.config.is_eager { requested_lag(catalog, entry) } else { Duration::MAX };
         let max_lag = settings.max_lag(retain_deletes).min(requested);
         let purges = retain_deletes.is_some();
         let delay = self.config.delay.min(requested);
-        let size_limit = settings.size_limit(None);
-        (compress || compact).then_some(Policy {
-            compress,
-            compact,
-            purges,
-            max_lag,
-            delay,
-            size_limit,
-        })
+        let segment_bytes = self.table.segment_bytes(settings).min(max_segment_bytes(size_limit));
+        Policy { compress, compress_to, compact, purges, max_lag, delay, size_limit, segment_bytes }
     }
 
     /// Seals or packs a log if that is due, and updates the log's packing metrics.
@@ -200,19 +213,7 @@ impl Packer {
         if let Some(policy) = policy
             && let Err(error) = self.step(entry, log, policy, state)
         {
-            let is_gone = matches!(
-                error,
-                LogError::Closed | LogError::Catalog(CatalogError::NoSuchLog { .. })
-            );
-            if !is_gone {
-                let mut pause = state.schedule.failed(error.is_full_disk(), Instant::now());
-                if !policy.compact && matches!(error, LogError::Corrupt(_)) {
-                    pause = state.schedule.skipped_damage(Instant::now());
-                }
-                self.note_pass(entry, Some(error.to_string()), state.schedule.lacked_space);
-                let log = entry.name.as_str();
-                tracing::error!(log, %error, ?pause, "packing failed, and will be retried");
-            }
+            self.note_failure(entry, policy, &error, state);
         }
         if let Some(metrics) = log.meter().metrics() {
             let status = &state.schedule.status;
@@ -230,6 +231,31 @@ impl Packer {
         }
     }
 
+    /// Reports a failure, and pauses the log's passes.
+    fn note_failure(&self, entry: &LogEntry, policy: Policy, error: &LogError, state: &mut LogState) {
+        if matches!(error, LogError::Closed | LogError::Catalog(CatalogError::NoSuchLog { .. })) {
+            return;
+        }
+        let LogState { schedule, urgency, has_met_damage, .. } = state;
+        let now = Instant::now();
+        self.note_pass(entry, Some(error.to_string()), schedule.lacked_space);
+        *has_met_damage = matches!(error, LogError::Corrupt(_));
+        if *has_met_damage {
+            urgency.finish();
+            schedule.shape = None;
+            if schedule.is_paused(now) {
+                return;
+            }
+        }
+        urgency.abandon();
+        let mut pause = schedule.failed(error.is_full_disk() || *has_met_damage, now);
+        if !policy.compact && *has_met_damage {
+            pause = schedule.skipped_damage(now);
+        }
+        let log = entry.name.as_str();
+        tracing::error!(log, %error, ?pause, "packing failed, and will be retried");
+    }
+
     /// Tells retention how a pass has ended.
     fn note_pass(&self, entry: &LogEntry, failure: Option<String>, lacked_space: bool) {
         self.table.backlogs().update(entry.id, |backlog| {
@@ -244,8 +270,9 @@ impl Packer {
         entry: &LogEntry,
         log: &dyn ServedLog,
         policy: Policy,
-        LogState { schedule, keep_from }: &mut LogState,
+        state: &mut LogState,
     ) -> Result<(), LogError> {
+        let LogState { schedule, urgency, keep_from, has_met_damage, n_ticks_without_counts } = state;
         let lacks_space = run::lacks_space(&*self.table, log);
         if schedule.lacked_space && !lacks_space {
             self.table.backlogs().update(entry.id, |backlog| backlog.is_stuck = false);
@@ -253,12 +280,20 @@ impl Packer {
         if log.take_compaction_request() {
             schedule.make_compaction_due();
         }
-        if !schedule.may_try(lacks_space, Instant::now()) {
+        let may_try = schedule.may_try(lacks_space, Instant::now());
+        if !may_try && !*has_met_damage {
             return Ok(());
         }
         refresh_status(log, policy, schedule)?;
         let is_broken = log.problem().is_some_and(|it| !matches!(it, ServiceError::DiskFull(_)));
         if !run::may_pack(&*self.table) || is_broken {
+            return Ok(());
+        }
+        if policy.size_limit.is_some()
+            && !self.has_counts
+            && *n_ticks_without_counts < MAX_TICKS_FOR_COUNTS
+        {
+            *n_ticks_without_counts += 1;
             return Ok(());
         }
         let next = log.offsets().end;
@@ -267,6 +302,19 @@ impl Packer {
         let mut lower_limit = |limit: Offset| {
             keep_from.estimate(log, entry, limit.min(compactable_to(log)), self.hold_bytes)
         };
+        let segments = log.segments();
+        if let Some(due) = urgency.next_pass(policy, &schedule.status, &segments, &mut lower_limit)? {
+            if segments.last().is_some_and(|active| active.base_offset < due.end) {
+                log.seal_to_pack()?;
+            }
+            if self.pass((entry, policy), log, due.compacts.then_some(due.end), schedule)? {
+                urgency.finish();
+            }
+            return Ok(());
+        }
+        if !may_try {
+            return Ok(());
+        }
         match schedule.next_step(policy, situation, &mut lower_limit)? {
             Step::Wait => {}
             Step::Seal => log.seal_to_pack()?,
@@ -282,21 +330,23 @@ impl Packer {
     }
 
     /// Runs a pass, and tells the schedule how far the pass got. Without `compact_before`, the pass only compresses.
+    /// Returns whether it has finished.
     fn pass(
         &mut self,
         (entry, policy): (&LogEntry, Policy),
         log: &dyn ServedLog,
         compact_before: Option<Offset>,
         schedule: &mut Schedule,
-    ) -> Result<(), LogError> {
+    ) -> Result<bool, LogError> {
         let mut options = self.options(&entry.settings, policy.compress);
         options.compact = compact_before.is_some();
+        options.compress_to = policy.compress_to;
         let active = || log.segments().last().map_or(Offset(0), |active| active.base_offset);
         let stable_before = compact_before.map(|limit| limit.min(compactable_to(log)));
         // This is asked after the stable offset was read, so a cut that begins later has decided all below that.
         let is_paused = self.table.bucket().is_some_and(|served| served.is_compaction_paused());
         if options.compact && is_paused && !run::lacks_space(&*self.table, log) {
-            return Ok(());
+            return Ok(false);
         }
         let wanted = stable_before.unwrap_or_else(active);
         options.before = wanted;
@@ -312,14 +362,14 @@ impl Packer {
         // The node's last checkpoint covers only some of the segments, and it is too early to ask for a new one. Put
         // off the whole compaction, because compacting in two parts would rewrite the older records twice.
         if options.compact && options.before < wanted && !is_allowed {
-            return Ok(());
+            return Ok(false);
         }
         // Read the log's settings and holds again, because the passes of other logs may have taken a long time since
         // `entry` was read.
         let catalog = self.table.refresh_catalog()?;
         let current = catalog.find(&entry.name, Some(entry.id))?;
         if current.settings != entry.settings {
-            return Ok(());
+            return Ok(false);
         }
         options.layout = catalog.pack_layout(current);
         let run = PassRun::new(&*self.table, log, current, &self.temporary);
@@ -330,8 +380,7 @@ impl Packer {
         // checkpoint. It also happens to any pass if even the new checkpoint doesn't cover all segments.
         packed.is_stopped |= options.before < wanted;
         schedule.status = log.pack_status()?;
-        schedule.passed(compact_before, options.keep_from, &packed, Instant::now());
-        Ok(())
+        Ok(schedule.passed(compact_before, options.keep_from, &packed, Instant::now()))
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use self::baselines::BaselineKeeper;
+pub(super) use self::size_check::size_limit_status;
 use self::size_check::{LimitedLog, SizeCheck};
 use super::backend::LogTable;
 use super::bucket::retention::{WholeLog, seal_for_eviction};
@@ -45,6 +46,7 @@ pub(crate) fn start_retention(
         rollback.check();
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
         let evicting = table.bucket().filter(|served| served.settings.local_age.is_some());
+        let compresses = table.does_any_member_compress();
         let mut previous = std::mem::take(&mut enforcers);
         let mut removed = BTreeMap::<&str, u64>::new();
         for entry in catalog.logs() {
@@ -68,7 +70,7 @@ pub(crate) fn start_retention(
                 let baseline = baselines.get(entry.id);
                 let limited =
                     LimitedLog { table: &*table, entry, log: &*log, whole: &whole, baseline };
-                let rule_for = |limit| SizeRule::of(&catalog, entry, limit, table.compresses());
+                let rule_for = |limit| SizeRule::of(&catalog, entry, limit, compresses);
                 // A follower checks, too, since it reports its own backlog.
                 let for_size = size.keep_from(limited, retention.max_bytes.map(rule_for));
                 let start = log.offsets().start.max(entry.deleted_to);

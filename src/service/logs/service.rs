@@ -6,6 +6,7 @@ use tokio::sync::oneshot;
 
 use super::backend::{Backend, LogTable};
 use super::handle::LogHandle;
+use super::retention::size_limit_status;
 use crate::log::{
     Catalog, CatalogError, Change, ConfigError, CursorStatus, CursorUpdate, Expected, LogEntry,
     LogError, LogId, LogName, LogSettings, LogSummary, PackStatus, SettingsChange, StoredFeature,
@@ -82,7 +83,8 @@ impl Logs {
                 Ok(packs) => log.with_packs(packs),
                 Err(error) => LogSummary { packs_error: Some(error.to_string()), ..log },
             });
-            Ok(found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?)
+            let found = found.ok_or(CatalogError::NoSuchLog { name: name.to_string() })?;
+            Ok(LogSummary { size_limit: size_limit_status(table, entry), ..found })
         })
         .await
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::backend::LogTable;
+use super::retention::size_limit_status;
 use super::service::{Logs, after_change, summary};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogName, LogSettings, LogSummary, TopicAction,
@@ -54,7 +55,14 @@ impl Logs {
     pub(crate) async fn topic(&self, name: &LogName) -> Result<TopicSummary, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         let name = name.clone();
-        self.query_table(move |table| topic_summary(table, &catalog, name)).await
+        self.query_table(move |table| {
+            let mut topic = topic_summary(table, &catalog, name)?;
+            for log in &mut topic.logs {
+                log.size_limit = size_limit_status(table, catalog.get(&log.name)?);
+            }
+            Ok(topic)
+        })
+        .await
     }
 
     /// A catalog that has the current logs and settings of every topic. Its cursors may be stale.

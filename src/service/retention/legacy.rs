@@ -1,8 +1,9 @@
 //! Keeps an upgrade from removing records. This concerns the logs that were packed before packs had counts.
 //!
 //! - The records of the log's [`Baseline`] count no more in any copy than on the server that took it.
-//! - A *legacy limit* was set for an older version, and hasn't been lowered since. Under it, those records count at most
-//!   the floor, since that server's own copy may be inflated. So nothing goes until records are appended.
+//! - A *legacy limit*, which the manual calls *old*, is one that an older version has enforced on packed records, and
+//!   that hasn't been lowered since. Under it, those records count at most the floor, since that server's own copy may
+//!   be inflated. So nothing goes until records are appended.
 //! - Under a legacy limit, a log also keeps one configured segment of records, counted before compression, as the older
 //!   versions did.
 

@@ -3,11 +3,12 @@
 //!
 //! The same records have different sizes in different copies, so the rule doesn't measure the disk:
 //! - A pack has a *count*, which no copy or rewrite raises. A plain segment counts its files.
-//! - A segment that waits for compression or compaction is about to shrink, so it counts nothing yet.
+//! - A segment that waits for compression or compaction is about to shrink, so it counts nothing yet. No change of
+//!   the settings ends that, since the catalog remembers what the log has waited for.
 //! - `legacy` protects the records from before packs had counts.
 
 use super::legacy::Legacy;
-use crate::log::{Catalog, LogEntry, Offset, SegmentSize};
+use crate::log::{Catalog, LogEntry, Offset, SegmentSize, Waiting};
 
 /// The size limit of one log, with its floor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,18 +19,21 @@ pub(crate) struct SizeRule {
     pub(crate) legacy: Option<Legacy>,
 }
 
-/// What the packer is going to do with a log's new segments. By default, nothing.
+/// Which segments of a log wait for the packer, by the offset at which they begin. By default, none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pending {
-    pub(crate) compresses: bool,
-    /// The segments that begin below this offset get compacted. The minimum lag protects the others.
+    pub(crate) compresses_before: Offset,
+    /// The minimum lag protects the later segments from compaction.
     pub(crate) compacts_before: Offset,
+    /// See [`Waiting::compact_to`].
+    pub(crate) put_off_before: Offset,
 }
 
 impl Pending {
     fn includes(self, segment: &SegmentSize) -> bool {
-        (self.compresses && !segment.is_compressed)
-            || (segment.offsets.start < self.compacts_before && !segment.is_compacted)
+        let start = segment.offsets.start;
+        (start < self.compresses_before && !segment.is_compressed)
+            || (start < self.compacts_before.max(self.put_off_before) && !segment.is_compacted)
     }
 }
 
@@ -41,7 +45,7 @@ impl SizeRule {
         SizeRule { limit_bytes, floor_bytes, pending: Pending::default(), legacy: None }
     }
 
-    /// The rule for a log of the catalog that has this limit. `compresses` is the server's `--compress`.
+    /// The rule for a log of the catalog that has this limit. `compresses` is whether any node has `--compress`.
     pub(crate) fn of(
         catalog: &Catalog,
         log: &LogEntry,
@@ -52,7 +56,11 @@ impl SizeRule {
         if catalog.has_kafka_size_limit(&log.name, &log.settings) {
             rule.floor_bytes = limit_bytes;
         }
-        rule.pending.compresses = catalog.is_compressed(log, compresses);
+        // Until the leader has stored where a changed setting begins, all records go on waiting.
+        let compresses = catalog.is_compressed(log, compresses);
+        let waiting = catalog.waiting(log.id).follow(&log.settings, compresses, Waiting::NO_END);
+        rule.pending.compresses_before = waiting.compress_to;
+        rule.pending.put_off_before = waiting.compact_to;
         if log.settings.compact {
             rule.pending.compacts_before = Offset(u64::MAX);
         }
@@ -62,6 +70,11 @@ impl SizeRule {
     /// The size of the segments that don't count yet.
     pub(crate) fn waiting_bytes(&self, segments: &[SegmentSize]) -> u64 {
         segments.iter().filter(|it| self.pending.includes(it)).map(|it| it.count).sum()
+    }
+
+    /// What the segments count together.
+    pub(crate) fn counted_bytes(&self, segments: &[SegmentSize]) -> u64 {
+        self.counted(segments).iter().map(|it| it.count).sum()
     }
 
     /// The offset below which segments go; 0 if all stay. `segments` begin with the oldest.
@@ -75,7 +88,8 @@ impl SizeRule {
         self.keep_from(segments) < self.keep_from_by_count(segments)
     }
 
-    fn keep_from_by_count(&self, segments: &[SegmentSize]) -> Offset {
+    /// The segments with the counts that this rule gives them.
+    fn counted(&self, segments: &[SegmentSize]) -> Vec<SegmentSize> {
         let mut segments = segments.to_vec();
         for segment in segments.iter_mut().filter(|it| self.pending.includes(it)) {
             segment.count = 0;
@@ -83,8 +97,12 @@ impl SizeRule {
         if let Some(legacy) = &self.legacy {
             legacy.lower_counts(&mut segments, self.floor_bytes);
         }
+        segments
+    }
+
+    fn keep_from_by_count(&self, segments: &[SegmentSize]) -> Offset {
         let mut newer_bytes = 0_u64;
-        for segment in segments.iter().rev() {
+        for segment in self.counted(segments).iter().rev() {
             let n_bytes = newer_bytes.saturating_add(segment.count);
             let reaches_floor = newer_bytes >= self.floor_bytes;
             if n_bytes > self.limit_bytes && reaches_floor {

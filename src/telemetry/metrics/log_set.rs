@@ -115,8 +115,8 @@ const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
     (
         (
             "proglog_pack_backlog_bytes",
-            "Bytes that wait for compression or compaction, and don't count towards the size limit yet. It is 0 until \
-             they exceed both 32 MiB and half of that limit",
+            "Bytes that wait for compression or compaction, and don't count towards the size limit yet. It is 0 unless \
+             the log exceeds that limit, and packing fails or they exceed both 32 MiB and half of the limit",
             |log| Some(log.backlog_bytes),
         ),
         MetricType::Gauge,

@@ -1,14 +1,17 @@
-//! A size limit on a server: in a restored copy, across an upgrade, and beside records that wait for the packer.
+//! A size limit on a server: in a restored copy, across an upgrade, and beside records that wait for the packer, also
+//! when a setting or the leader changes.
 
 use std::fs;
 use std::path::Path;
 
 use rustix::process::Signal;
+use serde_json::Value;
 
 use super::fetcher::{TOPIC, batch_of};
 use super::stored_batches::{files_in, run_in};
 use super::support::{Broker, block_on, until};
-use crate::kafka::{Batch, EARLIEST, Record};
+use crate::kafka::{Batch, Connection, EARLIEST, Record};
+use crate::servers::Servers;
 
 const FLAG: &str = "--compatible-with=0.1.4";
 
@@ -58,6 +61,28 @@ fn start_after_retention(broker: &Broker) -> i64 {
     start_of(broker, TOPIC)
 }
 
+/// Appends records of [`BATCH_BYTES`] that have one key, and that compress to almost nothing.
+fn produce_plain(kafka: &mut Connection, n_records: usize) {
+    let record = Record { key: Some(b"k".to_vec()), ..Record::of(&vec![1; BATCH_BYTES]) };
+    let batch = Batch::of(&[record]).encode();
+    for _ in 0..n_records {
+        kafka.produce(TOPIC, &batch).expect("stored");
+    }
+}
+
+/// What `info` shows of the size limit.
+fn size_limit(servers: &Servers, number: usize) -> Value {
+    let info = block_on(servers.run(number, &format!("info --log {TOPIC} --output json")));
+    serde_json::from_str::<Value>(&info.expect("info")).expect("JSON")["size_limit"].take()
+}
+
+/// How many records of [`BATCH_BYTES`] count, and how many wait.
+fn counted_and_waiting(servers: &Servers, number: usize) -> [u64; 2] {
+    let limit = size_limit(servers, number);
+    ["counted_bytes", "waiting_bytes"]
+        .map(|field| limit[field].as_u64().expect(field) / BATCH_BYTES as u64)
+}
+
 fn stored_bytes(dir: &Path) -> usize {
     files_in(dir).iter().map(|path| path.metadata().expect("a file").len() as usize).sum()
 }
@@ -105,7 +130,9 @@ fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     }
     broker.kill_and_restart();
     assert_eq!(start_after_retention(&broker), 0);
+    assert!(run(&broker, &format!("topics describe {TOPIC}")).contains("the limit is old"));
     run(&broker, &format!("topics set {TOPIC} --retain-bytes 1500KiB"));
+    assert_eq!(size_limit(&broker.0, 0)["old"], false);
     until("the limit applies", || (start_of(&broker, TOPIC) > 0).then_some(()));
 }
 
@@ -135,23 +162,90 @@ fn frequent_backups_of_stored_batches_take_few_files_and_little_more_space() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
+fn a_limit_on_records_that_no_older_version_has_packed_applies_as_given() {
+    let mut broker = start(&[FLAG], "--compress --retain-bytes 1MiB");
+    produce_plain(&mut broker.connect(), 1);
+    broker.0.flags[0].retain(|flag| flag != FLAG);
+    broker.kill_and_restart();
+    produce(&broker, 40, 2);
+    until("the limit applies", || (start_of(&broker, TOPIC) >= 2 * 10).then_some(()));
+    assert_eq!(size_limit(&broker.0, 0)["old"], false);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
+    for change in ["--compact=false", "--compact-min-lag 1h"] {
+        let mut broker = start(&[], "--compact --retain-bytes 1MiB --segment-bytes 64KiB");
+        produce_plain(&mut broker.connect(), 9);
+        start_after_retention(&broker);
+        run(&broker, &format!("topics set {TOPIC} {change}"));
+        start_after_retention(&broker);
+        broker.kill_and_restart();
+        produce_plain(&mut broker.connect(), 9);
+        assert_eq!(start_after_retention(&broker), 0, "{change}: LOST");
+        assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9], "{change}");
+        assert!(run(&broker, "info").contains("to 0.1.5 is possible"));
+        produce_plain(&mut broker.connect(), 2);
+        until("later records displace them", || (start_of(&broker, TOPIC) >= 9).then_some(()));
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn turning_compression_off_affects_only_later_records() {
+    for is_by_flag in [false, true] {
+        let mut broker = start(&["--compress"], "--retain-bytes 1MiB");
+        produce_plain(&mut broker.connect(), 9);
+        start_after_retention(&broker);
+        assert_eq!(counted_and_waiting(&broker.0, 0), [0, 9]);
+        if is_by_flag {
+            broker.0.flags[0].retain(|flag| flag != "--compress");
+            broker.kill_and_restart();
+        } else {
+            run(&broker, &format!("topics set {TOPIC} --compress=false"));
+        }
+        let sees = |wanted| (counted_and_waiting(&broker.0, 0) == wanted).then_some(());
+        until("the earlier records are compressed", || sees([0, 0]));
+        produce_plain(&mut broker.connect(), 9);
+        assert_eq!(start_after_retention(&broker), 0, "LOST");
+        assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
+    }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_leader_without_the_flag_compresses_a_limited_log_like_the_others_and_is_named() {
+    let mut servers = Servers::stopped_with_kafka(3, &[]);
+    servers.flags[0].push("--compress".to_owned());
+    let servers = block_on(servers.start_first(3));
+    let said = block_on(servers.wait_for_problem(2, "compression differs"));
+    until("c leads", || block_on(servers.run(2, "cluster lead c")).ok());
+    assert!(said.contains("a: --compress") && said.contains("c: no --compress"), "{said}");
+    let create = format!("topics create {TOPIC} --retain-bytes 1MiB --segment-bytes 64KiB");
+    block_on(servers.run(2, &create)).expect("created");
+    produce_plain(&mut Connection::to(&servers.kafka[2]), 30);
+    until("c has compressed", || (counted_and_waiting(&servers, 2) == [0, 0]).then_some(()));
+    assert_eq!(Connection::to(&servers.kafka[2]).offset_at(TOPIC, EARLIEST), Ok(0), "LOST");
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
 fn a_large_backlog_is_kept_and_reported_with_its_cause() {
     let broker = start(&[], "--compact --retain-bytes 2MiB");
-    let record = Record { key: Some(b"k".to_vec()), ..Record::of(&vec![1; 1_000_000]) };
-    let batch = Batch::of(&[record]).encode();
-    for _ in 0..35 {
-        broker.connect().produce(TOPIC, &batch).expect("stored");
-    }
+    run(&broker, &format!("--log {TOPIC} cursors set reader 0 --hold"));
+    produce_plain(&mut broker.connect(), 350);
     assert_eq!(start_after_retention(&broker), 0, "LOST records that wait");
-    until("a warning", || broker.0.said(0).contains("large backlog").then_some(()));
-    assert!(run(&broker, &format!("info --topic {TOPIC}")).contains("--compact-delay"));
+    until("a warning", || broker.0.said(0).contains("has a backlog").then_some(()));
+    let info = || run(&broker, &format!("info --topic {TOPIC}"));
+    assert!(info().contains("waits for a hold"));
     let metrics = block_on(broker.0.wait_for_status(0, "/metrics", 200));
     assert!(
         metrics.contains(&format!("proglog_pack_backlog_bytes{{log=\"{TOPIC}\"}} 35")),
         "{metrics}"
     );
 
-    run(&broker, &format!("topics set {TOPIC} --retain-bytes unlimited"));
-    let info = || run(&broker, &format!("info --topic {TOPIC}"));
+    run(&broker, &format!("--log {TOPIC} cursors delete reader"));
     until("the report ends", || (!info().contains("backlog")).then_some(()));
+    assert_eq!(counted_and_waiting(&broker.0, 0), [1, 0]);
 }

@@ -9,6 +9,7 @@ use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero}
 use crate::cli::system::{log_dir, named_log};
 use crate::log::member::MemberLog;
 use crate::log::{Checksums, LogError, LogReader, Offset, ReadStop, Recovery};
+use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;
 use crate::text::rollback_status::RollbackStatus;
 use crate::text::scrub_status::ScrubStatus;
@@ -48,6 +49,9 @@ pub(super) struct Info {
     /// What the records of packs would take more in plain segments.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) saved_bytes: u64,
+    /// What a server's size limit sees.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) size_limit: Option<SizeLimit>,
     /// How much waits for a server's packer and why, if that is much beside the log's size limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) backlog: Option<String>,
@@ -119,6 +123,7 @@ impl Info {
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
             saved_bytes: packs.saved_bytes(),
+            size_limit: None,
             backlog: None,
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if n_other_faults > 0 { "damaged" } else { state(&recovery, log.has_writer()) },
@@ -149,7 +154,9 @@ impl Info {
         let others = named_log::mention(self.other_logs).map(|text| ("other logs", text));
         let serving = self.serving.iter().flat_map(Serving::rows);
         let rollback = self.rollback.as_ref().map(|status| ("rollback", status.to_string()));
-        let rows = rows.into_iter().chain(self.backlog.clone().map(|text| ("backlog", text)));
+        let limit = self.size_limit.as_ref().map(|limit| ("size limit", limit.to_string()));
+        let backlog = self.backlog.clone().map(|text| ("backlog", text));
+        let rows = rows.into_iter().chain(limit).chain(backlog);
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
         for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;

@@ -30,6 +30,7 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         removed: summary.n_removed,
         is_compacted: summary.settings.compact,
         saved_bytes: summary.saved_bytes,
+        size_limit: summary.size_limit.map(Into::into),
         backlog: summary.backlog,
         rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
@@ -88,6 +89,7 @@ impl Info {
             removed: 0,
             is_compacted: false,
             saved_bytes: 0,
+            size_limit: None,
             backlog: None,
             checksummed: log.ends.checksums.map(Checksums::as_str),
             state: if log.n_damaged > 0 { "damaged" } else { "open" },

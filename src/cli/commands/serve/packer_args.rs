@@ -13,8 +13,8 @@ pub(super) struct PackerArgs {
     #[command(flatten)]
     packing: PackingArgs,
 
-    /// Compact a sealed segment only after this long, so that consumers and retries see its records; a full disk is
-    /// compacted at once
+    /// Compact a sealed segment only after this long, so that consumers and retries see its records; a full disk, or
+    /// a log above its size limit, is compacted at once
     #[arg(long, env = "PROGLOG_COMPACT_DELAY", value_name = "DURATION", default_value = "10m")]
     #[arg(value_parser = parse_duration)]
     compact_delay: Duration,

@@ -8,6 +8,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::log_rows::{log_row, settings_cell};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json, print_table};
 use crate::log::{LogSummary, TopicCompression, TopicSummary};
+use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;
 use crate::text::topic_json::TopicDocument;
 
@@ -55,6 +56,14 @@ pub(super) fn describe(
     };
     let headings = [" PARTITION", "LOG", " LOWEST", " NEXT", " SIZE", "SETTINGS"];
     print_table(out, headings, topic.logs.iter().map(row))?;
+    for log in &topic.logs {
+        if let Some(limit) = log.size_limit {
+            writeln!(out, "size limit of {}: {}", log.name, SizeLimit::from(limit))?;
+        }
+        if let Some(backlog) = &log.backlog {
+            writeln!(out, "backlog of {}: {}", log.name, printable(backlog))?;
+        }
+    }
     writeln!(out, "compression: {}", compression_text(topic.compression()))?;
     let definition = topic.definition();
     if let Some(n_replicas) = definition.n_replicas {

@@ -19,23 +19,20 @@ const IDLE_PAUSE: Duration = Duration::from_secs(60);
 const FIRST_RETRY: Duration = Duration::from_secs(10);
 const LAST_RETRY: Duration = Duration::from_secs(1800);
 
-/// Beyond these dirty bytes, compaction is due however large the compacted part is, since they take space beyond the
-/// log's size limit.
-pub(in crate::service) fn max_dirty_bytes(size_limit: Option<u64>) -> u64 {
-    size_limit.map_or(u64::MAX, |limit| MIN_DIRTY_BYTES.max(limit / 4))
-}
-
 /// The settings that are in force for a log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Policy {
     pub(super) compress: bool,
+    /// The records below this offset get compressed even without `compress`.
+    pub(super) compress_to: Offset,
     pub(super) compact: bool,
     /// Whether delete markers expire.
     pub(super) purges: bool,
     pub(super) max_lag: Duration,
     pub(super) delay: Duration,
-    /// The log's own size limit.
     pub(super) size_limit: Option<u64>,
+    /// The size at which a segment is full.
+    pub(super) segment_bytes: u64,
 }
 
 /// The state of a log and of its disk at one moment.
@@ -106,7 +103,12 @@ impl Schedule {
             self.failure = None;
         }
         self.lacked_space = lacks_space;
-        self.failure.is_none_or(|(at, pause)| now - at >= pause)
+        !self.is_paused(now)
+    }
+
+    /// Whether the pause after a failure is running.
+    pub(super) fn is_paused(&self, now: Instant) -> bool {
+        self.failure.is_some_and(|(at, pause)| now - at < pause)
     }
 
     /// Lets the next compaction begin as if the maximum lag had passed.
@@ -175,7 +177,7 @@ impl Schedule {
             return Ok(true);
         }
         let needs_space = lacks_space && self.is_rested(now);
-        let min_bytes = MIN_DIRTY_BYTES.max(clean_bytes).min(max_dirty_bytes(policy.size_limit));
+        let min_bytes = MIN_DIRTY_BYTES.max(clean_bytes);
         let is_large = dirty_bytes > min_bytes && self.is_rested(now);
         if clean_to >= next || !(is_late || needs_space || is_large) {
             return Ok(false);
@@ -201,25 +203,27 @@ impl Schedule {
     }
 
     /// Records the result of a pass, which had to keep the records from `keep_from` on. If the pass was stopped, or its
-    /// keys didn't all fit into memory, the schedule doesn't change, so the next pass is due at once.
+    /// keys didn't all fit into memory, the schedule doesn't change, so the next pass is due at once. Returns whether
+    /// the pass has finished.
     pub(super) fn passed(
         &mut self,
         compacted_before: Option<Offset>,
         keep_from: Offset,
         packed: &Packed,
         now: Instant,
-    ) {
+    ) -> bool {
         if packed.is_stopped || (packed.has_more_keys && packed.n_segments > 0) {
-            return;
+            return false;
         }
-        self.seal = None;
         self.failure = None;
         self.large_since = None;
         self.idle_since = (packed.n_segments == 0).then_some(now);
         if let Some(limit) = compacted_before {
+            self.seal = None;
             self.last_compaction = Some(now);
             self.unreached_limit = (keep_from < limit).then_some(limit);
         }
+        true
     }
 
     /// Keeps the pause short after a pass that has only skipped a damaged segment, because the next pass can still
@@ -231,10 +235,10 @@ impl Schedule {
     }
 
     /// Records a failure, and returns the pause before the next attempt.
-    pub(super) fn failed(&mut self, is_full_disk: bool, now: Instant) -> Duration {
-        // After a full disk, the next attempt begins with a new seal. The records that were appended meanwhile may
-        // supersede more old ones, so that the new packs are smaller and fit.
-        if is_full_disk {
+    pub(super) fn failed(&mut self, seals_again: bool, now: Instant) -> Duration {
+        // After a full disk or damage, the next attempt begins with a new seal. The records that were appended
+        // meanwhile may supersede more old ones, so that the new packs fit, and they lie behind the damage.
+        if seals_again {
             self.seal = None;
             self.unreached_limit = None;
             self.last_compaction = None;

@@ -1,13 +1,18 @@
-//! Takes the baselines of a server's packed logs, and stores them in the catalog. That makes all further packs have
-//! counts, and rules out a rollback to version 0.1.4.
+//! Keeps the catalog's baselines, and its note of the records that wait for the packer. Storing the baselines makes all
+//! further packs have counts, and rules out a rollback to version 0.1.4.
 //!
 //! 1. As long as the catalog has no baselines, each leader takes its own at the start of its term, and keeps them in
-//!    memory. The limits that it finds then may have been set for an older version. Later ones are new.
-//! 2. Once all members can read counts and some log needs them, the leader takes the baselines again, and stores them.
-//! 3. From then on, it only stores that a legacy limit has changed.
+//!    memory. Only a log with records that an older version has packed gets one, and its limit is then a legacy one.
+//! 2. Once all members can read counts and some log needs them, the leader stores the baselines. If packs may have been
+//!    written without counts since the start of the term, it first takes the baselines again.
+//! 3. From then on, it stores each change of a legacy limit, and of what the records of a limited log wait for.
 
-use crate::log::{Baseline, Baselines, Catalog, Change, LogEntry, SegmentInfo, StoredFeature};
-use crate::service::logs::backend::LogTable;
+use std::collections::BTreeSet;
+
+use crate::log::{
+    Baseline, Baselines, Catalog, Change, LogEntry, SegmentInfo, StoredFeature, Waiting,
+};
+use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::retention::legacy::follow_limit;
 
 /// Provides the baselines to the thread that enforces retention.
@@ -16,11 +21,13 @@ pub(super) struct BaselineKeeper {
     default_limit: Option<u64>,
     /// The baselines of step 1, with their term.
     unstored: Option<(u64, Baselines)>,
+    /// Whether an earlier check has found that some log needs counts.
+    is_late: bool,
 }
 
 impl BaselineKeeper {
     pub(super) const fn new(default_limit: Option<u64>) -> BaselineKeeper {
-        BaselineKeeper { default_limit, unstored: None }
+        BaselineKeeper { default_limit, unstored: None, is_late: false }
     }
 
     /// The baselines for the limits in `catalog`. This server has to lead in `term`.
@@ -32,8 +39,9 @@ impl BaselineKeeper {
     ) -> Baselines {
         if let Some(stored) = &catalog.baselines {
             let baselines = self.follow_limits(stored.clone(), catalog);
+            let baselines = self.follow_waiting(baselines, table, catalog);
             if baselines != *stored {
-                store(table, term, &baselines);
+                store(table, term, baselines.clone());
             }
             return baselines;
         }
@@ -42,22 +50,20 @@ impl BaselineKeeper {
                 self.follow_limits(baselines, catalog)
             }
             _ if table.was_empty_in(term) => Baselines::default(),
-            _ => {
-                let limited = catalog.logs().filter(|log| self.limit_of(log).is_some());
-                take(table, catalog, limited, |log| self.limit_of(log))
-            }
+            _ => take(table, catalog, |log| self.limit_of(log)),
         };
-        let needs_counts = || {
-            // The copies of plain batches are packs, which are larger than their source.
-            catalog.has_plain_batches
-                || !baselines.is_empty()
-                || catalog.logs().any(|log| self.needs_counts(table, catalog, log))
-        };
-        if table.may_write_formats_of(StoredFeature::COUNTS.since) && needs_counts() {
+        // The copies of plain batches are packs, which are larger than their source.
+        let needs_counts =
+            catalog.has_plain_batches || !baselines.is_empty() || self.needs_counts(table, catalog);
+        if needs_counts && table.may_write_formats_of(StoredFeature::COUNTS.since) {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
-            store(table, term, &take(table, catalog, catalog.logs(), legacy_limit));
+            let first =
+                if self.is_late { take(table, catalog, legacy_limit) } else { baselines.clone() };
+            store(table, term, self.follow_waiting(first, table, catalog));
         }
+        self.is_late |= needs_counts;
         self.unstored = Some((term, baselines.clone()));
+        table.backlogs().set_unstored_baselines(baselines.clone());
         baselines
     }
 
@@ -65,13 +71,16 @@ impl BaselineKeeper {
         log.settings.size_limit(self.default_limit)
     }
 
-    /// Whether a log is a reason to store the baselines. A plain log with a limit is one, or that limit would pass for
-    /// a legacy one once the log is packed. But it is no reason to create a catalog, with which the Go original
-    /// can't open the directory, unless a repair is about to write a pack.
-    fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog, log: &LogEntry) -> bool {
-        let has_catalog = catalog.n_named() > 0 || catalog.bucket.is_some();
-        is_packed(table, catalog, log)
-            || (self.limit_of(log).is_some() && (has_catalog || table.has_damaged_node()))
+    /// Whether any log is a reason to store the baselines. A plain log with a limit is one, so that its first packs
+    /// have counts. But it is no reason to create a catalog, with which the Go original can't open the directory,
+    /// unless a repair is about to write a pack.
+    fn needs_counts(&self, table: &dyn LogTable, catalog: &Catalog) -> bool {
+        let may_create =
+            catalog.n_named() > 0 || catalog.bucket.is_some() || table.has_damaged_node();
+        let compresses = table.does_any_member_compress();
+        catalog.logs().any(|log| {
+            is_packed(catalog, log, compresses) || (may_create && self.limit_of(log).is_some())
+        })
     }
 
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {
@@ -86,19 +95,43 @@ impl BaselineKeeper {
         }
         baselines
     }
+
+    /// Notes what the records of each log wait for, from the time when it first has a limit. Forgets deleted logs.
+    fn follow_waiting(
+        &self,
+        mut baselines: Baselines,
+        table: &dyn LogTable,
+        catalog: &Catalog,
+    ) -> Baselines {
+        let by_default = table.does_any_member_compress();
+        for entry in catalog.logs() {
+            let stored = baselines.waiting(entry.id);
+            if stored == Waiting::default() && self.limit_of(entry).is_none() {
+                continue;
+            }
+            let Ok(log) = table.log(entry) else { continue };
+            let compresses = catalog.is_compressed(entry, by_default);
+            let waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
+            if waiting != stored {
+                baselines.put_waiting(entry.id, waiting);
+            }
+        }
+        baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
+        baselines
+    }
 }
 
-/// Takes the baselines of those `logs` that are packed and have records.
-fn take<'a>(
+/// Takes the baselines of the logs that have records in packs or in stored batches.
+fn take(
     table: &dyn LogTable,
     catalog: &Catalog,
-    logs: impl Iterator<Item = &'a LogEntry>,
     legacy_limit: impl Fn(&LogEntry) -> Option<u64>,
 ) -> Baselines {
     let mut baselines = Baselines::default();
-    for entry in logs {
+    let compresses = table.does_any_member_compress();
+    for entry in catalog.logs() {
         let legacy_limit = legacy_limit(entry);
-        let is_packed = is_packed(table, catalog, entry);
+        let is_packed = is_packed(catalog, entry, compresses);
         let Ok(log) = table.log(entry) else {
             // The log keeps its legacy limit for the time when it can be opened again.
             if is_packed {
@@ -110,23 +143,29 @@ fn take<'a>(
             continue;
         };
         let offsets = log.offsets();
-        let segments = log.segments();
-        if !offsets.is_empty() && (is_packed || segments.iter().any(SegmentInfo::is_pack)) {
-            let local_bytes = Baseline::bytes_of(&segments);
-            let n_bytes = if offsets.start < log.first_local() { u64::MAX } else { local_bytes };
+        let is_evicted = offsets.start < log.first_local();
+        // Only the catalog tells of stored batches without reading the log, and the bucket has all records in packs.
+        let may_have_others = is_packed && (catalog.has_stored_batches || is_evicted);
+        if !offsets.is_empty() && (may_have_others || has_packs(&*log)) {
+            let n_bytes = if is_evicted { u64::MAX } else { Baseline::bytes_of(&log.segments()) };
             baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });
         }
     }
     baselines
 }
 
-fn is_packed(table: &dyn LogTable, catalog: &Catalog, log: &LogEntry) -> bool {
-    log.settings.compact || catalog.is_compressed(log, table.compresses())
+fn has_packs(log: &dyn ServedLog) -> bool {
+    log.segments().iter().any(SegmentInfo::may_be_pack)
+        && !log.pack_status().is_ok_and(|status| status.n_packs == 0)
 }
 
-fn store(table: &dyn LogTable, term: u64, baselines: &Baselines) {
+fn is_packed(catalog: &Catalog, log: &LogEntry, compresses: bool) -> bool {
+    log.settings.compact || catalog.is_compressed(log, compresses)
+}
+
+fn store(table: &dyn LogTable, term: u64, baselines: Baselines) {
     // Requests report the causes of a failure, such as a full disk, and the next check tries again.
-    if let Err(error) = table.commit_as_leader(term, Change::SetBaselines(baselines.clone())) {
+    if let Err(error) = table.commit_as_leader(term, Change::SetBaselines(baselines)) {
         tracing::debug!(%error, "the baselines of size limits aren't stored yet");
     }
 }

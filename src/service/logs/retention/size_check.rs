@@ -1,13 +1,18 @@
-//! Applies the size limit of one log on a server, and reports what takes space beyond that limit.
+//! Applies the size limit of one log on a server, and reports what that limit sees.
 
 use std::ops::Range;
 
-use crate::log::{Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize};
+use crate::log::{
+    Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize, SizeLimitStatus, Waiting,
+};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::logs::bucket::retention::WholeLog;
-use crate::service::logs::packer::{KeepFrom, lacks_space, max_dirty_bytes};
-use crate::service::retention::legacy::Legacy;
+use crate::service::logs::packer::{KeepFrom, lacks_space};
+use crate::service::retention::legacy::{Legacy, follow_limit};
 use crate::service::retention::size::{Pending, SizeRule};
+
+/// A backlog is large once it exceeds both this size and half of the limit.
+const MIN_LARGE_BYTES: u64 = 32 << 20;
 
 /// A log as its size limit sees it.
 #[derive(Clone, Copy)]
@@ -26,7 +31,7 @@ pub(super) struct SizeCheck {
     last: Option<(Inputs, Verdict)>,
     compaction: KeepFrom,
     has_warned_of_legacy: bool,
-    /// The size of the backlog that was last reported as large, or 0.
+    /// The size of the backlog that was last reported, or 0.
     backlog_bytes: u64,
 }
 
@@ -43,8 +48,65 @@ struct Inputs {
 #[derive(Clone, Copy, Default)]
 struct Verdict {
     keep_from: Offset,
-    /// The size of the backlog if it is large, and otherwise 0.
+    /// The size of the backlog if it is to be reported, and otherwise 0.
     backlog_bytes: u64,
+}
+
+/// What the size limit of a log sees on this server. `None` if the log has no limit, or can't be read.
+pub(in crate::service::logs) fn size_limit_status(
+    table: &dyn LogTable,
+    entry: &LogEntry,
+) -> Option<SizeLimitStatus> {
+    let limit_bytes = entry.settings.size_limit(table.default_size_limit())?;
+    let catalog = table.catalog().ok()?;
+    let log = table.log(entry).ok()?;
+    let manifest = table.bucket().and_then(|served| served.manifests.loaded());
+    let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
+    let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
+    let baselines =
+        catalog.baselines.clone().unwrap_or_else(|| table.backlogs().unstored_baselines());
+    let mut baseline = baselines.get(entry.id).cloned();
+    if let Some(Baseline { legacy_limit, .. }) = &mut baseline {
+        let follow = |limit| follow_limit(limit, &entry.settings, table.default_size_limit());
+        *legacy_limit = legacy_limit.and_then(follow);
+    }
+    let baseline = baseline.as_ref();
+    let limited = LimitedLog { table, entry, log: &*log, whole: &whole, baseline };
+    let mut rule = SizeRule::of(&catalog, entry, limit_bytes, table.does_any_member_compress());
+    let segments = log.segments();
+    let sizes = if is_plain(&rule, &segments) {
+        whole.sizes(segments.iter().map(SegmentSize::of_plain))
+    } else {
+        limited.complete(&mut rule, &mut KeepFrom::default()).ok()?;
+        whole.sizes(log.segment_sizes().ok()?)
+    };
+    Some(SizeLimitStatus {
+        limit_bytes,
+        counted_bytes: rule.counted_bytes(&sizes),
+        waiting_bytes: rule.waiting_bytes(&sizes),
+        is_old: rule.legacy.is_some_and(|legacy| legacy.baseline.legacy_limit.is_some()),
+    })
+}
+
+/// Whether a log simply counts its files, so that they needn't be read.
+fn is_plain(rule: &SizeRule, segments: &[SegmentInfo]) -> bool {
+    rule.pending == Pending::default() && !segments.iter().any(SegmentInfo::may_be_pack)
+}
+
+impl LimitedLog<'_> {
+    /// Adds the baseline and the minimum lag to the rule of a log that isn't plain.
+    fn complete(self, rule: &mut SizeRule, compaction: &mut KeepFrom) -> Result<(), LogError> {
+        let LimitedLog { table, entry, log, baseline, .. } = self;
+        let segment_bytes = table.segment_bytes(&entry.settings);
+        rule.legacy = baseline.cloned().map(|baseline| Legacy { baseline, segment_bytes });
+        if entry.settings.compact {
+            // Records within the minimum lag count, since nothing else bounds them. Those under a hold keep waiting, or
+            // setting a hold would remove older keys.
+            rule.pending.compacts_before =
+                compaction.lowered_for_lag(log, entry, Offset(u64::MAX))?;
+        }
+        Ok(())
+    }
 }
 
 impl SizeCheck {
@@ -59,39 +121,35 @@ impl SizeCheck {
     }
 
     fn check(&mut self, limited: LimitedLog<'_>, mut rule: SizeRule) -> Result<Verdict, LogError> {
-        let LimitedLog { table, entry, log, whole, baseline } = limited;
+        let LimitedLog { table, entry, log, whole, .. } = limited;
         let segments = log.segments();
         let sizes = whole.sizes(segments.iter().map(SegmentSize::of_plain));
         let n_bytes = sizes.iter().map(|size| size.count).sum();
-        let large_bytes = 2 * max_dirty_bytes(Some(rule.limit_bytes));
-        if n_bytes <= rule.limit_bytes.min(large_bytes) {
+        if n_bytes <= rule.limit_bytes {
             return Ok(Verdict::default());
         }
-        // A pack of one record can't be told from a plain segment without its head.
-        let may_be_pack =
-            |it: &SegmentInfo| it.is_pack() || it.next_offset == it.base_offset.next();
-        if rule.pending == Pending::default() && !segments.iter().any(may_be_pack) {
+        if is_plain(&rule, &segments) {
             return Ok(Verdict { keep_from: rule.keep_from(&sizes), backlog_bytes: 0 });
         }
-        let segment_bytes = table.segment_bytes(&entry.settings);
-        rule.legacy = baseline.cloned().map(|baseline| Legacy { baseline, segment_bytes });
+        limited.complete(&mut rule, &mut self.compaction)?;
         let offsets = log.offsets();
-        if entry.settings.compact {
-            // Records within the minimum lag count, since nothing else bounds them. Those under a hold keep waiting, or
-            // setting a hold would remove older keys.
-            rule.pending.compacts_before =
-                self.compaction.lowered_for_lag(log, entry, Offset(u64::MAX))?;
-        }
         let backlog = table.backlogs().get(entry.id);
-        let is_stuck =
-            backlog.is_stuck && lacks_space(table, log) && table.leading_term().is_some();
+        // The oldest records of a compacted log may be the only ones of their keys, so a full disk removes none.
+        let is_stuck = backlog.is_stuck
+            && !entry.settings.compact
+            && lacks_space(table, log)
+            && table.leading_term().is_some();
         let inputs = Inputs { offsets, n_bytes, n_passes: backlog.n_passes, is_stuck, rule };
         if let Some((_, verdict)) = self.last.as_ref().filter(|(last, _)| *last == inputs) {
             return Ok(*verdict);
         }
         let sizes = whole.sizes(log.segment_sizes()?);
         let waiting_bytes = inputs.rule.waiting_bytes(&sizes);
-        let backlog_bytes = if waiting_bytes > large_bytes { waiting_bytes } else { 0 };
+        let is_packed =
+            entry.settings.compact || inputs.rule.pending.compresses_before == Waiting::NO_END;
+        let is_large = waiting_bytes > MIN_LARGE_BYTES.max(inputs.rule.limit_bytes / 2);
+        let is_reported = backlog.failure.is_some() || (is_packed && is_large);
+        let backlog_bytes = if is_reported { waiting_bytes } else { 0 };
         let verdict = Verdict { keep_from: self.apply(&inputs, &sizes), backlog_bytes };
         self.last = Some((inputs, verdict));
         Ok(verdict)
@@ -113,13 +171,13 @@ impl SizeCheck {
         }
         // This is the one exception to the rule. Without it, one log's backlog could stop all appends forever.
         let mut unpacked = rule.clone();
-        unpacked.pending = Pending::default();
+        unpacked.pending.compresses_before = Offset(0);
         let forced = unpacked.keep_from(sizes);
         if forced > keep_from {
             tracing::error!(
                 before = forced.0,
-                "the disk is full and this log can't be packed, so its size limit counts the records that wait, and \
-                 removes records that might have fitted"
+                "the disk is full and this log can't be compressed, so its size limit counts the records that wait, \
+                 and removes records that might have fitted"
             );
         }
         forced.max(keep_from)
@@ -134,7 +192,7 @@ impl SizeCheck {
         if self.backlog_bytes == 0
             && let Some(text) = table.backlogs().get(entry.id).describe(entry.settings.compact)
         {
-            tracing::warn!("this log has a large backlog: {text}");
+            tracing::warn!("this log has a backlog: {text}");
         }
         self.backlog_bytes = n_bytes;
     }

@@ -38,7 +38,7 @@ fn a_segment_goes_only_above_the_limit_and_if_the_rest_reaches_the_floor() {
 #[test]
 fn records_that_the_minimum_lag_keeps_from_compaction_count_once_they_are_compressed() {
     let mut rule = SizeRule::at_most(80);
-    rule.pending.compresses = true;
+    rule.pending.compresses_before = Offset(u64::MAX);
     rule.pending.compacts_before = Offset(2);
     assert_eq!(rule.keep_from(&sizes(&[500, 500, 50, 50], 3)), Offset(0));
     assert_eq!(rule.keep_from(&sizes(&[500, 500, 50, 50], 4)), Offset(2));

@@ -1,6 +1,6 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
-use crate::log::{
+use crate::log::{SizeLimitStatus, 
     BatchCodec, Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset,
     SettingKey, TopicSummary,
 };
@@ -128,6 +128,10 @@ impl From<LogSummary> for extended::LogSummary {
             purged_to: log.purged_to.0,
             packs_error: log.packs_error,
             backlog: log.backlog,
+            size_limit_bytes: log.size_limit.map(|limit| limit.limit_bytes),
+            counted_bytes: log.size_limit.map_or(0, |limit| limit.counted_bytes),
+            waiting_bytes: log.size_limit.map_or(0, |limit| limit.waiting_bytes),
+            is_size_limit_old: log.size_limit.is_some_and(|limit| limit.is_old),
             replication_factor: log.definition.n_replicas.map(u32::from),
             kafka_settings: log
                 .definition
@@ -163,6 +167,12 @@ impl extended::LogSummary {
             purged_to: Offset(self.purged_to),
             packs_error: self.packs_error,
             backlog: self.backlog,
+            size_limit: self.size_limit_bytes.map(|limit_bytes| SizeLimitStatus {
+                limit_bytes,
+                counted_bytes: self.counted_bytes,
+                waiting_bytes: self.waiting_bytes,
+                is_old: self.is_size_limit_old,
+            }),
             problem: Some(self.problem).filter(|problem| !problem.is_empty()),
         })
     }

@@ -6,11 +6,13 @@ const MINUTE: Duration = Duration::from_secs(60);
 const HOUR: Duration = Duration::from_secs(3600);
 const COMPACT: Policy = Policy {
     compress: false,
+    compress_to: Offset(0),
     compact: true,
     purges: false,
     max_lag: HOUR,
     delay: MINUTE,
     size_limit: None,
+    segment_bytes: 1 << 30,
 };
 const NO_HOLD: u64 = u64::MAX;
 
@@ -54,18 +56,6 @@ fn compaction_waits_for_its_delay_and_then_for_bytes_or_the_maximum_lag() {
     schedule.status.dirty_bytes = MIN_DIRTY_BYTES + 1;
     assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::Wait);
     assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), Step::SealForCompaction);
-}
-
-#[test]
-fn a_log_with_a_size_limit_is_compacted_before_it_has_doubled() {
-    let now = Instant::now();
-    let mut schedule = after_pass(5, 5, 300 << 20, now);
-    schedule.status.clean_bytes = 1 << 30;
-    let steps = [None, Some(2 << 30), Some(1 << 30)].map(|size_limit| {
-        let situation = Situation { next: Offset(9), lacks_space: false, now };
-        schedule.next_step(Policy { size_limit, ..COMPACT }, situation, &mut Ok).expect("a step")
-    });
-    assert_eq!(steps, [Step::Wait, Step::Wait, Step::SealForCompaction]);
 }
 
 #[test]

@@ -10,8 +10,8 @@ use crate::log::bucket::{PackBuilder, PackInfo, PackReader};
 use crate::log::fs::OsFileSystem;
 use crate::log::{
     Append, Baselines, BatchCodec, Catalog, Change, CompressedRecords, Log, LogConfig, LogEntry,
-    LogName, LogSet, LogSettings, NewRecord, Offset, Origin, PackOptions, SettingKey,
-    SettingsChange, SyncPolicy, TopicAction, TopicChange, WriteBuffer,
+    LogName, LogSet, LogSettings, NewRecord, Offset, Origin, PackOptions,
+    SettingsChange, SyncPolicy, TopicAction, TopicChange, Waiting, WriteBuffer,
 };
 use crate::service::retention::size::SizeRule;
 
@@ -68,18 +68,34 @@ impl Partition {
         self.entry().settings.compress == Some(true)
     }
 
-    pub(super) fn restart(self, compresses: bool) -> Partition {
-        let id = self.entry().id;
+    pub(super) fn baselines(&self) -> Baselines {
+        self.catalog.baselines.clone().unwrap()
+    }
+
+    /// Restarts with these settings.
+    pub(super) fn restart(self, settings: LogSettings) -> Partition {
+        let change = SettingsChange::from_fn(|key| {
+            let number = settings.number(key);
+            (number != self.entry().settings.number(key)).then_some(number)
+        });
+        let configure = Change::Configure { name: name(), id: self.entry().id, change };
+        let change = Change::All(vec![configure, Change::SetBaselines(self.baselines())]);
         let Partition { log, dir, evicted, .. } = self;
         drop(log);
-        let mut change = SettingsChange::default();
-        change[SettingKey::Compress] = Some(Some(compresses.into()));
-        open_set(&dir)
-            .catalog()
-            .file
-            .change(Change::Configure { name: name(), id, change })
-            .unwrap();
+        open_set(&dir).catalog().file.change(change).unwrap();
         Partition::open(dir, evicted)
+    }
+
+    /// Applies what the `leader` has stored in the catalog. Both nodes have created their logs with ids of their own.
+    pub(super) fn catch_up_with(mut self, leader: &Partition) -> Partition {
+        self.store(leader.catalog.waiting(leader.entry().id));
+        self.restart(leader.entry().settings)
+    }
+
+    fn store(&mut self, waiting: Waiting) {
+        let mut baselines = self.baselines();
+        baselines.put_waiting(self.entry().id, waiting);
+        Arc::make_mut(&mut self.catalog).baselines = Some(baselines);
     }
 
     pub(super) fn append(&self, key: &[u8], value: &[u8]) {
@@ -115,9 +131,11 @@ impl Partition {
 
     pub(super) fn pack(&self, may_compact: bool) {
         let options = self.entry().settings.pack_options(self.is_compressed(), None, 1 << 20);
-        let compact = options.compact && may_compact;
+        let is_young = self.entry().settings.compact_min_lag.is_some();
+        let compact = options.compact && may_compact && !is_young;
+        let compress_to = self.catalog.waiting(self.entry().id).compress_to;
         let layout = self.catalog.pack_layout(self.entry());
-        self.log.pack(&PackOptions { compact, layout, ..options }).unwrap();
+        self.log.pack(&PackOptions { compact, compress_to, layout, ..options }).unwrap();
     }
 
     pub(super) fn start(&self) -> Offset {
@@ -125,8 +143,14 @@ impl Partition {
     }
 
     pub(super) fn enforce_limit(&mut self) {
-        let limit = self.entry().settings.retain_bytes.unwrap();
-        let rule = SizeRule::of(&self.catalog, self.entry(), limit, false);
+        let settings = self.entry().settings;
+        let stored = self.catalog.waiting(self.entry().id);
+        self.store(stored.follow(&settings, self.is_compressed(), self.log.next_offset()));
+        let limit = settings.retain_bytes.unwrap();
+        let mut rule = SizeRule::of(&self.catalog, self.entry(), limit, false);
+        if settings.compact_min_lag.is_some() {
+            rule.pending.compacts_before = Offset(0);
+        }
         let evicted = self.evicted.iter().map(|(pack, _)| pack.size());
         let keep_from = rule.keep_from(&Vec::from_iter(evicted.chain(self.log.segment_sizes())));
         self.evicted.retain(|(pack, _)| pack.end > keep_from);
@@ -152,7 +176,7 @@ impl Partition {
     pub(super) fn copy(self) -> Partition {
         let dir = new_dir();
         let backup = BackupDir::open_on(Arc::new(OsFileSystem), dir.path(), Offset(0)).unwrap();
-        backup.add_baselines(&Baselines::default()).unwrap();
+        backup.add_baselines(&self.baselines().of_one(self.entry().id)).unwrap();
         backup.create(self.entry(), self.start()).unwrap();
         let mut copy = backup.open_log(self.entry()).unwrap();
         self.send_to(&mut copy);

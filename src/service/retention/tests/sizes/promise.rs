@@ -1,9 +1,10 @@
-//! The promise of a size limit, under random appends, passes and copies.
+//! The promise of a size limit, under random appends, passes, copies, and changes of settings and of the leader.
 //!
 //! The model weighs each batch once, by what the test itself has put into it, and never asks the log for a size.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::time::Duration;
+use std::{fs, mem};
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -49,6 +50,11 @@ enum Step {
     /// Lets the packer finish all its work.
     Rest,
     TurnCompressionOff,
+    TurnCompactionOff,
+    /// Sets a minimum lag that no record outlives.
+    SetMinimumLag,
+    /// Lets the other node lead. It has got all records, but has packed none since it last led.
+    ChangeLeader,
     Restart,
     Evict,
     Copy,
@@ -63,6 +69,9 @@ struct Batch {
 struct Model {
     case: Case,
     batches: Vec<Batch>,
+    /// How many of them a pass may have compacted.
+    n_compacted: usize,
+    follower: Option<Partition>,
     random: fastrand::Rng,
     /// Whether the newest values of all keys have always weighed under half the limit, as the log stores them.
     do_keys_fit: bool,
@@ -78,18 +87,21 @@ impl Model {
         let key = self.case.n_keys.map_or(number, |n_keys| number.min(1 + number % n_keys));
         let mut value = vec![0; noise_bytes as usize];
         self.random.fill(&mut value);
-        let n_bytes = if !partition.is_compressed() {
-            partition.append(format!("{key}-0").as_bytes(), &value);
-            noise_bytes
-        } else if self.case.producer == Producer::Compressing {
-            // A batch that compresses much better than this isn't stored as it came.
-            let keys = (0..self.case.ratio.min(30)).map(|it| format!("{key}-{it}").into_bytes());
-            partition.append_batch(&Vec::from_iter(keys), &value)
-        } else {
+        let mut n_bytes = noise_bytes;
+        let is_compressed = partition.is_compressed();
+        if is_compressed && self.case.producer == Producer::Packed {
             value.resize((noise_bytes * self.case.ratio) as usize, 0);
-            partition.append(format!("{key}-0").as_bytes(), &value);
-            ::zstd::bulk::compress(&value, 1).unwrap().len() as u64
-        };
+            n_bytes = ::zstd::bulk::compress(&value, 1).unwrap().len() as u64;
+        }
+        for node in self.follower.iter().chain([partition]) {
+            if is_compressed && self.case.producer == Producer::Compressing {
+                // A batch that compresses much better than this isn't stored as it came.
+                let keys = (0..self.case.ratio.min(30)).map(|it| format!("{key}-{it}").into_bytes());
+                n_bytes = node.append_batch(&Vec::from_iter(keys), &value);
+            } else {
+                node.append(format!("{key}-0").as_bytes(), &value);
+            }
+        }
         self.batches.push(Batch { first, key, weight: n_bytes + HEADER_BYTES });
         self.do_keys_fit &= self.live().map(|batch| batch.weight).sum::<u64>() < LIMIT / 2;
     }
@@ -130,7 +142,16 @@ impl Model {
         assert!(sizes.iter().sum::<u64>() <= allowed, "ABOVE THE LIMIT: {sizes:?}");
     }
 
+    /// Notes that compaction ends. The batches that wait for it never weigh anything, and all later ones do.
+    fn end_compaction(&mut self, settings: LogSettings) {
+        if is_compacting(settings) {
+            self.batches[self.n_compacted..].iter_mut().for_each(|batch| batch.weight = 0);
+        }
+        self.do_keys_fit = false;
+    }
+
     fn take(&mut self, step: &Step, mut partition: Partition) -> Partition {
+        let settings = partition.entry().settings;
         match *step {
             Step::Append { n_batches, noise_bytes } => {
                 for _ in 0..n_batches {
@@ -143,20 +164,30 @@ impl Model {
             Step::Rest => {
                 partition.log.seal().unwrap();
                 partition.pack(true);
+                self.n_compacted = self.batches.len();
                 self.enforce_and_check(&mut partition);
                 if self.is_original {
                     self.check_disk(&partition);
                 }
             }
             Step::TurnCompressionOff => {
-                // Records that are never compressed would rightly weigh more than the model has noted.
-                partition = self.take(&Step::Rest, partition).restart(false);
-                self.do_keys_fit = false;
+                partition = partition.restart(LogSettings { compress: Some(false), ..settings });
             }
-            Step::Restart => {
-                let compresses = partition.is_compressed();
-                partition = partition.restart(compresses);
+            Step::TurnCompactionOff => {
+                self.end_compaction(settings);
+                partition = partition.restart(LogSettings { compact: false, ..settings });
             }
+            Step::SetMinimumLag => {
+                self.end_compaction(settings);
+                let compact_min_lag = Some(Duration::from_secs(3600));
+                partition = partition.restart(LogSettings { compact_min_lag, ..settings });
+            }
+            Step::ChangeLeader => {
+                let mut other = self.follower.take().unwrap().catch_up_with(&partition);
+                mem::swap(&mut partition, &mut other);
+                self.follower = Some(other);
+            }
+            Step::Restart => partition = partition.restart(settings),
             Step::Evict if self.case.n_keys.is_none() => partition.evict(),
             Step::Evict | Step::Copy => {
                 self.is_original = false;
@@ -166,6 +197,10 @@ impl Model {
         self.enforce_and_check(&mut partition);
         partition
     }
+}
+
+const fn is_compacting(settings: LogSettings) -> bool {
+    settings.compact && settings.compact_min_lag.is_none()
 }
 
 fn run(case: Case, steps: &[Step]) {
@@ -179,6 +214,8 @@ fn run(case: Case, steps: &[Step]) {
     let partition = Partition::create(settings, case.is_kafkas_limit);
     let mut model = Model {
         batches: Vec::new(),
+        n_compacted: 0,
+        follower: Some(Partition::create(settings, case.is_kafkas_limit)),
         random: fastrand::Rng::with_seed(1),
         do_keys_fit: true,
         is_original: !settings.compact,
@@ -208,7 +245,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => Just(Step::Compress),
         6 => Just(Step::Rest),
         1 => Just(Step::TurnCompressionOff),
-        2 => Just(Step::Restart),
+        1 => prop_oneof![Just(Step::TurnCompactionOff), Just(Step::SetMinimumLag)],
+        2 => prop_oneof![Just(Step::ChangeLeader), Just(Step::Restart)],
         2 => Just(Step::Evict),
         3 => Just(Step::Copy),
     ];
