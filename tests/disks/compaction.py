@@ -118,3 +118,23 @@ def check_a_cluster_frees_disks_that_are_full_of_old_values() -> None:
             wait_until(f"{name} has freed its disk", lambda name=name: nodes.used_percent(name) < 90)
         nodes.wait_resumed("small")
         assert n_keys(*servers) == 4
+
+
+def check_a_disk_that_another_program_fills_removes_no_key() -> None:
+    with table_on_disk(20, 20, 50) as server:
+        run("-d", "a/data", "logs", "set", "table", "--retain-bytes=2MiB")
+        run("-d", "a/data", "--log", "table", "append", "--format", "json", lines=updates(100, 1))
+        start(server, "--compact-delay=1h")
+        target = "--server", server.address("a", "grpc")
+        wait_until("the log fits its limit", lambda: table_bytes(server) < 2 * MIB)
+        run("--log", "table", "cursors", "set", "reader", "120", "--hold", *target)
+        for _ in range(10):
+            run("--log", "table", "append", "--format", "json", *target, lines=updates(10, 1))
+        server.take_bytes("a")
+        wait_until("appends are rejected", lambda: "rejected" in run("--log", "table", "info", *target))
+        run("--log", "table", "cursors", "delete", "reader", *target)
+        wait_until("info says why", lambda: "packing fails" in run("--log", "table", "info", *target))
+        assert n_keys(*target) == 20, "keys are LOST"
+        os.remove("a/other-data")
+        wait_until("the log fits its limit", lambda: table_bytes(server) < 2 * MIB)
+        assert n_keys(*target) == 20, "keys are LOST"
