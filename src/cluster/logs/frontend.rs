@@ -93,7 +93,8 @@ impl Frontend {
         let max_age_ms =
             retention.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let max_bytes = retention.max_bytes;
-        let _ = self.state.retention.set(peers::Retention { max_age_ms, max_bytes, compress: None });
+        let _ =
+            self.state.retention.set(peers::Retention { max_age_ms, max_bytes, compress: None });
         if let Some(max_bytes) = max_bytes {
             self.member.consensus.replica().set_size_limit(max_bytes);
         }

@@ -166,7 +166,11 @@ impl NodeState {
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
             started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
-        let disk = Arc::new(Disk::new(self.config.dir.clone(), self.config.watermarks, consensus.replica()));
+        let disk = Arc::new(Disk::new(
+            self.config.dir.clone(),
+            self.config.watermarks,
+            consensus.replica(),
+        ));
         // The leader's first entries may come before the monitor's first measurement.
         let measured = Arc::clone(&disk);
         spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;

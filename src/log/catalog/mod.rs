@@ -50,8 +50,6 @@ mod version;
 mod waiting;
 
 pub(crate) use baseline::{Baseline, Baselines};
-pub(crate) use status::SizeLimitStatus;
-pub(crate) use waiting::Waiting;
 pub(crate) use bucket::{BucketState, Eviction, ObjectId};
 pub(crate) use change::{Change, Edit, GroupChange, OffsetUpdate};
 pub(crate) use checkpoint::{Checkpoint, Extent, StoredLog};
@@ -74,8 +72,10 @@ pub use settings::LogSettings;
 pub(crate) use settings::{SettingKey, SettingsChange, max_segment_bytes};
 pub use state::Catalog;
 pub(crate) use state::DEFAULT_MAX_LOGS;
+pub(crate) use status::SizeLimitStatus;
 pub use status::{CursorStatus, LogSummary};
 pub(crate) use topic::{MAX_PARTITIONS, TopicAction, TopicChange, count_partitions, describe_hole};
 #[cfg(feature = "directory")]
 pub use topic_summary::TopicSummary;
 pub(crate) use transaction::{PendingCursor, ProducerEpoch, TransactionChange, TransactionState};
+pub(crate) use waiting::Waiting;

@@ -279,7 +279,8 @@ impl<'a> PackPass<'a> {
             limit <= last.segment.next(),
             "a record would be removed for a successor that isn't synced"
         );
-        let retain_deletes = if self.damaged.is_some() { None } else { self.options.retain_deletes };
+        let retain_deletes =
+            if self.damaged.is_some() { None } else { self.options.retain_deletes };
         let limits = Compaction::new(inputs, (clean_to, limit), retain_deletes, self.now_us);
         Ok(Some(Filter { keys, limits, outcomes }))
     }

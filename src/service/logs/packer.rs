@@ -140,7 +140,8 @@ pub(crate) fn start_packer(
     background: &Background,
 ) -> io::Result<()> {
     let next_checkpoint = Instant::now();
-    let mut packer = Packer { table, config, hold_bytes, temporary, next_checkpoint, has_counts: false };
+    let mut packer =
+        Packer { table, config, hold_bytes, temporary, next_checkpoint, has_counts: false };
     let mut states = BTreeMap::new();
     let mut merger = ChunkMerger::default();
     background.start("proglog-pack", TICK, move || {
@@ -232,7 +233,13 @@ impl Packer {
     }
 
     /// Reports a failure, and pauses the log's passes.
-    fn note_failure(&self, entry: &LogEntry, policy: Policy, error: &LogError, state: &mut LogState) {
+    fn note_failure(
+        &self,
+        entry: &LogEntry,
+        policy: Policy,
+        error: &LogError,
+        state: &mut LogState,
+    ) {
         if matches!(error, LogError::Closed | LogError::Catalog(CatalogError::NoSuchLog { .. })) {
             return;
         }
@@ -272,7 +279,8 @@ impl Packer {
         policy: Policy,
         state: &mut LogState,
     ) -> Result<(), LogError> {
-        let LogState { schedule, urgency, keep_from, has_met_damage, n_ticks_without_counts } = state;
+        let LogState { schedule, urgency, keep_from, has_met_damage, n_ticks_without_counts } =
+            state;
         let lacks_space = run::lacks_space(&*self.table, log);
         if schedule.lacked_space && !lacks_space {
             self.table.backlogs().update(entry.id, |backlog| backlog.is_stuck = false);
@@ -303,7 +311,9 @@ impl Packer {
             keep_from.estimate(log, entry, limit.min(compactable_to(log)), self.hold_bytes)
         };
         let segments = log.segments();
-        if let Some(due) = urgency.next_pass(policy, &schedule.status, &segments, &mut lower_limit)? {
+        if let Some(due) =
+            urgency.next_pass(policy, &schedule.status, &segments, &mut lower_limit)?
+        {
             if segments.last().is_some_and(|active| active.base_offset < due.end) {
                 log.seal_to_pack()?;
             }

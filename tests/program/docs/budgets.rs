@@ -50,13 +50,13 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
     ("reliability.md", 1950),
-    // Raised from 700 for the warnings about timestamps and wrong clocks.
-    ("retention.md", 900),
+    ("retention.md", 700),
     ("retries.md", 900),
     // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
     ("search.md", 1850),
     ("security.md", 2200),
     ("test-against.md", 800),
+    ("timestamps.md", 350),
     ("topics.md", 2400),
     ("transactions.md", 1100),
     ("tutorial.md", 700),

@@ -1,8 +1,8 @@
 //! Conversions between logs and cursors and their gRPC messages.
 
-use crate::log::{SizeLimitStatus, 
+use crate::log::{
     BatchCodec, Cursor, CursorStatus, Definition, LogId, LogName, LogSettings, LogSummary, Offset,
-    SettingKey, TopicSummary,
+    SettingKey, SizeLimitStatus, TopicSummary,
 };
 use crate::wire::{extended, v1};
 

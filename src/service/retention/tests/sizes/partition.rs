@@ -10,8 +10,8 @@ use crate::log::bucket::{PackBuilder, PackInfo, PackReader};
 use crate::log::fs::OsFileSystem;
 use crate::log::{
     Append, Baselines, BatchCodec, Catalog, Change, CompressedRecords, Log, LogConfig, LogEntry,
-    LogName, LogSet, LogSettings, NewRecord, Offset, Origin, PackOptions,
-    SettingsChange, SyncPolicy, TopicAction, TopicChange, Waiting, WriteBuffer,
+    LogName, LogSet, LogSettings, NewRecord, Offset, Origin, PackOptions, SettingsChange,
+    SyncPolicy, TopicAction, TopicChange, Waiting, WriteBuffer,
 };
 use crate::service::retention::size::SizeRule;
 

@@ -96,7 +96,8 @@ impl Model {
         for node in self.follower.iter().chain([partition]) {
             if is_compressed && self.case.producer == Producer::Compressing {
                 // A batch that compresses much better than this isn't stored as it came.
-                let keys = (0..self.case.ratio.min(30)).map(|it| format!("{key}-{it}").into_bytes());
+                let keys =
+                    (0..self.case.ratio.min(30)).map(|it| format!("{key}-{it}").into_bytes());
                 n_bytes = node.append_batch(&Vec::from_iter(keys), &value);
             } else {
                 node.append(format!("{key}-0").as_bytes(), &value);
