@@ -28,11 +28,13 @@ enum Method {
 #[derive(Debug)]
 pub(crate) struct Bucket {
     pub(crate) url: String,
-    store: Box<dyn Store>,
+    pub(super) store: Box<dyn Store>,
     n_requests: [AtomicU64; 4],
     n_failures: AtomicU64,
     /// Whether `If-Match` has to be without quotes, as for Ceph. The check of conditions finds that out.
     pub(super) strips_quotes: AtomicBool,
+    /// Whether the check of conditions pauses between its writes.
+    pub(super) paces_checks: AtomicBool,
 }
 
 /// A root, and the version that a compare-and-swap has to name.
@@ -53,6 +55,16 @@ impl Bucket {
         Ok(Arc::new(Bucket::new(url.to_string(), Box::new(store))))
     }
 
+    /// Like [`Bucket::open`], for a command. It retries for minutes while the store is unavailable.
+    pub(crate) fn open_patiently(
+        url: &BucketUrl,
+        environment: impl Iterator<Item = (String, String)>,
+        may_use_instance_role: bool,
+    ) -> Result<Arc<Bucket>, String> {
+        let store = S3::new(url, environment, may_use_instance_role)?.patient();
+        Ok(Arc::new(Bucket::new(url.to_string(), Box::new(store))))
+    }
+
     pub(super) fn new(url: String, store: Box<dyn Store>) -> Bucket {
         Bucket {
             url,
@@ -60,6 +72,7 @@ impl Bucket {
             n_requests: Default::default(),
             n_failures: AtomicU64::new(0),
             strips_quotes: AtomicBool::new(false),
+            paces_checks: AtomicBool::new(false),
         }
     }
 

@@ -33,6 +33,7 @@ impl Bucket {
             Err(LogError::BucketDamaged { .. }) => return Ok(()),
             manifest => manifest?.cut_us,
         };
+        self.pace_checks();
         self.check_conditions(id.cycle).await?;
         let current = Committed { id, cut_us, saved_us: 0 };
         let mut root = Root { current, saved: Vec::new() };

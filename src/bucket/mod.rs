@@ -2,7 +2,7 @@
 //! and `service/logs/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
-//! - `transport`: when a request times out, and when it is repeated
+//! - `transport`, `patience`: when a request times out, and when it is repeated
 //! - `memory`: a store in memory that fails on request, for tests
 //! - `client`: those requests for roots, manifests and packs
 //! - `conditions`: the check that a store supports compare-and-swap
@@ -26,6 +26,7 @@ mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]
 #[cfg_attr(not(feature = "simulation"), allow(unreachable_pub, reason = "a simulation exports it"))]
 pub(crate) mod memory;
+mod patience;
 mod piece_cache;
 mod piece_file;
 mod restore;

@@ -77,6 +77,7 @@ impl Restore {
         if scope == Scope::TakeOver {
             purpose = states::Purpose::TakeOver;
             // These checks may take seconds, in which the old writer may commit.
+            bucket.pace_checks();
             bucket.check_conditions(root.root.current.id.cycle + 1).await?;
             inventory = Some(Inventory::list(&bucket, root.root.current.id.cycle).await?);
             root = download::root(&bucket).await?;

@@ -16,7 +16,9 @@ use object_store::{
     BackoffConfig, ClientOptions, Error, GetOptions, GetResult, ObjectStore, PutMode, RetryConfig,
     UpdateVersion,
 };
+use tokio::time::{Instant, sleep};
 
+use super::patience::Patience;
 use super::store::{Condition, Object, Response, Store};
 use super::transport::Connector;
 use super::url::BucketUrl;
@@ -35,6 +37,8 @@ pub(super) struct S3 {
     prefix: Path,
     /// The values that are removed from errors.
     secrets: Vec<String>,
+    /// Set if requests are repeated beyond the crate's own short retries.
+    patience: Option<Patience>,
 }
 
 impl S3 {
@@ -96,16 +100,82 @@ impl S3 {
             }
             format!("the AWS_* variables can't be used: {cause}")
         })?;
-        Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets })
+        Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets, patience: None })
+    }
+
+    /// The same client, which waits out an outage of the store.
+    pub(super) fn patient(self) -> S3 {
+        S3 { patience: Some(Patience::default()), ..self }
     }
 
     fn path(&self, name: &str) -> Path {
         Path::from(format!("{}/{name}", self.prefix))
     }
 
-    /// Waits for a request, and describes its failure.
-    async fn send<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, String> {
-        request.await.map_err(|error| describe(&error, &self.secrets))
+    /// Sends a request, and describes its failure. A patient client repeats it while that failure may pass.
+    async fn send<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        request: impl Fn() -> F,
+    ) -> Result<T, String> {
+        let begun = Instant::now();
+        loop {
+            let error = match request().await {
+                Ok(response) => {
+                    self.patience.iter().for_each(Patience::note_success);
+                    return Ok(response);
+                }
+                Err(error) => error,
+            };
+            let cause = describe(&error, &self.secrets);
+            let pause = self.patience.as_ref().and_then(|it| it.pause_after(&error, begun));
+            let Some(pause) = pause else { return Err(cause) };
+            tracing::warn!(
+                "a request to the bucket has failed, and is retried in {} s: {cause}",
+                pause.as_secs()
+            );
+            sleep(pause).await;
+        }
+    }
+
+    async fn find(&self, path: &Path, range: Option<Range<u64>>) -> Result<Option<Object>, Error> {
+        match self.download(path, range).await {
+            Err(error) if is_missing(&error) => Ok(None),
+            downloaded => downloaded.map(Some),
+        }
+    }
+
+    /// Returns whether the condition of `mode` held.
+    async fn upload(&self, path: &Path, bytes: Bytes, mode: PutMode) -> Result<bool, Error> {
+        let is_conditional = mode != PutMode::Overwrite;
+        match self.client.put_opts(path, bytes.into(), mode.into()).await {
+            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) if is_conditional => {
+                Ok(false)
+            }
+            written => written.map(|_| true),
+        }
+    }
+
+    async fn list_all(&self) -> Result<Vec<(String, u64)>, Error> {
+        // The crate requests one page after the other.
+        let mut objects = self.client.list(Some(&self.prefix));
+        let mut listed = Vec::new();
+        while let Some(object) = objects.try_next().await? {
+            let name =
+                object.location.as_ref().strip_prefix(self.prefix.as_ref()).unwrap_or_default();
+            listed.push((name.trim_start_matches('/').to_owned(), object.size));
+        }
+        Ok(listed)
+    }
+
+    async fn delete_all(&self, names: &[String]) -> Result<(), Error> {
+        let paths = Vec::from_iter(names.iter().map(|name| Ok(self.path(name))));
+        let mut deleted = self.client.delete_stream(stream::iter(paths).boxed());
+        while let Some(result) = deleted.next().await {
+            if !result.as_ref().is_err_and(is_missing) {
+                result?;
+            }
+        }
+        Ok(())
     }
 
     /// Downloads an object or a range of it. A download that breaks off continues for as long as it makes progress.
@@ -218,12 +288,8 @@ fn describe(error: &Error, secrets: &[String]) -> String {
 
 impl Store for S3 {
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>> {
-        Box::pin(self.send(async move {
-            match self.download(&self.path(&name), range).await {
-                Err(error) if is_missing(&error) => Ok(None),
-                downloaded => downloaded.map(Some),
-            }
-        }))
+        let path = self.path(&name);
+        Box::pin(async move { self.send(|| self.find(&path, range.clone())).await })
     }
 
     fn put(&self, name: String, bytes: Bytes, condition: Condition) -> Response<'_, bool> {
@@ -236,42 +302,21 @@ impl Store for S3 {
                 PutMode::Update(UpdateVersion { e_tag, version: None })
             }
         };
-        let is_conditional = mode != PutMode::Overwrite;
-        Box::pin(self.send(async move {
-            match self.client.put_opts(&self.path(&name), bytes.into(), mode.into()).await {
-                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) if is_conditional => {
-                    Ok(false)
-                }
-                written => written.map(|_| true),
-            }
-        }))
+        let path = self.path(&name);
+        Box::pin(async move { self.send(|| self.upload(&path, bytes.clone(), mode.clone())).await })
     }
 
     fn list(&self) -> Response<'_, Vec<(String, u64)>> {
-        Box::pin(async move {
-            // The crate requests one page after the other.
-            let mut objects = self.client.list(Some(&self.prefix));
-            let mut listed = Vec::new();
-            while let Some(object) = self.send(objects.try_next()).await? {
-                let name =
-                    object.location.as_ref().strip_prefix(self.prefix.as_ref()).unwrap_or_default();
-                listed.push((name.trim_start_matches('/').to_owned(), object.size));
-            }
-            Ok(listed)
-        })
+        Box::pin(async move { self.send(|| self.list_all()).await })
     }
 
     fn delete(&self, names: Vec<String>) -> Response<'_, ()> {
-        let paths = Vec::from_iter(names.iter().map(|name| Ok(self.path(name))));
-        let mut deleted = self.client.delete_stream(stream::iter(paths).boxed());
-        Box::pin(self.send(async move {
-            while let Some(result) = deleted.next().await {
-                if !result.as_ref().is_err_and(is_missing) {
-                    result?;
-                }
-            }
-            Ok(())
-        }))
+        Box::pin(async move { self.send(|| self.delete_all(&names)).await })
+    }
+
+    /// Cloudflare's R2 rejects a second write of a key within a second.
+    fn write_interval(&self) -> Duration {
+        Duration::from_millis(1100)
     }
 }
 

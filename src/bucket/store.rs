@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -40,4 +41,9 @@ pub(crate) trait Store: Debug + Send + Sync {
 
     /// Deletes up to 1,000 objects. One that is missing is no failure.
     fn delete(&self, names: Vec<String>) -> Response<'_, ()>;
+
+    /// The time that the store may demand between two writes of one object.
+    fn write_interval(&self) -> Duration {
+        Duration::ZERO
+    }
 }

@@ -20,9 +20,17 @@ impl CredentialArgs {
     /// A client for a URL. It sends no request. The URL is parsed here, because clap would repeat one that has a key.
     pub(crate) fn open(&self, url: &str) -> Result<Arc<Bucket>, Failure> {
         let url = BucketUrl::parse(url).map_err(Failure::usage)?;
-        let variables = env::vars_os().filter_map(|(name, value)| {
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        });
-        Bucket::open(&url, variables, self.bucket_instance_role).map_err(Failure::usage)
+        Bucket::open(&url, variables(), self.bucket_instance_role).map_err(Failure::usage)
     }
+
+    /// Like [`CredentialArgs::open`], for a command that has to wait out an outage of the store.
+    pub(crate) fn open_patiently(&self, url: &str) -> Result<Arc<Bucket>, Failure> {
+        let url = BucketUrl::parse(url).map_err(Failure::usage)?;
+        Bucket::open_patiently(&url, variables(), self.bucket_instance_role).map_err(Failure::usage)
+    }
+}
+
+fn variables() -> impl Iterator<Item = (String, String)> {
+    env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
 }

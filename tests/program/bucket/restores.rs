@@ -1,11 +1,15 @@
 //! `restore` from a bucket, and `bucket verify`.
 
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
 use proglog::log::CatalogReader;
 
 use super::support::{
     ALL, EVICTED, Server, assert_fails, command_in, documents, exit, lines, printed,
 };
 use crate::kafka::{Transactional, code};
+use crate::s3::Fault;
 
 #[test]
 fn a_drill_restores_all_logs_or_one_and_writes_nothing_to_the_bucket() {
@@ -210,4 +214,36 @@ fn a_restore_that_lacks_records_of_a_log_says_so_in_its_exit_code_and_json() {
         let problems = documents(&restored.stdout)[0]["problems"].to_string();
         assert!(problems.contains("lacks records of @default"), "{problems}");
     }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_restore_and_a_verification_wait_out_an_outage_and_say_so() {
+    let server = Server::stopped_with_evicted();
+    for words in ["--dir new restore", "bucket verify"] {
+        // That is more than the attempts which the S3 library makes by itself.
+        let mut failures = 0..8;
+        server.s3.set_faults(move |_, name| {
+            (name.ends_with("/root") && failures.next().is_some()).then_some(Fault::Status(503))
+        });
+        let run = server.run(&format!("{words} {}", server.url));
+        assert!(run.stderr.contains("is retried in"), "{}", run.stderr);
+        run.success();
+    }
+    assert_eq!(server.run("--dir new --log t read").success(), lines(ALL));
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_takeover_writes_no_object_twice_within_a_second() {
+    let server = Server::stopped_with_evicted();
+    let mut written = HashMap::new();
+    server.s3.set_faults(move |method, name| {
+        if method != "PUT" {
+            return None;
+        }
+        let previous = written.insert(name.to_owned(), Instant::now())?;
+        (previous.elapsed() < Duration::from_secs(1)).then_some(Fault::Status(403))
+    });
+    server.run(&format!("--dir new restore {} --take-over --yes", server.url)).success();
 }

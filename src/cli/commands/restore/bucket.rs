@@ -96,7 +96,7 @@ impl BucketArgs {
         if self.take_over && !self.yes {
             return Err(self.unconfirmed(url).into());
         }
-        let bucket = self.credentials.open(url)?;
+        let bucket = self.credentials.open_patiently(url)?;
         let dir = &context.root;
         backup::prepare_restore(dir)?;
         local_time::note(context, self.at);

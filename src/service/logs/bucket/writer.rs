@@ -146,6 +146,9 @@ impl<'a> Writer<'a> {
         // 2. Read the root, and stop if this server is fenced.
         let base = self.read_base(goal).await?;
         if !self.has_committed {
+            if goal == Goal::TakeOver {
+                context.served.bucket.pace_checks();
+            }
             context.served.bucket.check_conditions(base.next_cycle()).await?;
             base.announce(context).await?;
         }
