@@ -85,6 +85,13 @@ pub(crate) enum BackupError {
     )]
     Overtaken { log: LogName },
 
+    /// The copy of a compacted log has to reach the source's compaction, and comes no closer to it.
+    #[error(
+        "the producers of {log} are faster than its copy, which therefore can't get the newest value of every key. \
+         The backup keeps what it had of that log"
+    )]
+    Outpaced { log: LogName },
+
     #[error(
         "the source deletes records of {log} as fast as they are copied, so the backup lacks some that one of its \
          cursors has yet to read"
@@ -175,6 +182,7 @@ impl BackupError {
             | BackupError::MissedDeletes { .. }
             | BackupError::LostEnd { .. } => (ErrorClass::NotInLog, "backup_gap"),
             BackupError::Overtaken { .. }
+            | BackupError::Outpaced { .. }
             | BackupError::PassedCursor { .. }
             | BackupError::MissingKeys { .. }
             | BackupError::LeftUnfinished { .. } => (ErrorClass::Damaged, "incomplete_copy"),
@@ -205,6 +213,7 @@ impl BackupError {
             | BackupError::LostEnd { log, .. }
             | BackupError::Unlisted { log }
             | BackupError::Overtaken { log }
+            | BackupError::Outpaced { log }
             | BackupError::PassedCursor { log }
             | BackupError::MissingKeys { log, .. }
             | BackupError::LeftUnfinished { log, .. }
@@ -248,6 +257,13 @@ impl BackupError {
     /// Whether the backup can't be continued from this source, because the two have different histories.
     pub(super) fn is_mismatch(&self) -> bool {
         self.code() == "backup_mismatch"
+    }
+
+    /// Whether the source has damaged records, past which no later run could copy either.
+    pub(super) fn is_lasting_damage(&self) -> bool {
+        self.class() == ErrorClass::Damaged
+            && self.code() != "incomplete_copy"
+            && !self.has_lost_outcomes()
     }
 
     /// Whether the source no longer has a requested record on its disk.

@@ -12,6 +12,7 @@ mod copy;
 mod cut;
 mod deletion;
 mod history;
+mod notes;
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -23,8 +24,9 @@ use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
 use super::session::{Options, RECREATED, Session, open_backup};
 use super::source::{self, Bounds, Cut, Source};
+use crate::locks::Mutex;
 use crate::log::backup::BackupDir;
-use crate::log::{Catalog, LogEntry, LogError, LogName, Offset};
+use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.
 const MAX_ATTEMPTS: usize = 20;
@@ -37,6 +39,8 @@ pub(crate) struct BackupPass<'a> {
     options: &'a Options,
     observer: &'a dyn Observer,
     stop: &'a Stop,
+    /// The logs whose copies the present pass has created. While one is empty, it may begin later without a gap.
+    created: Mutex<BTreeSet<LogId>>,
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
@@ -51,6 +55,8 @@ pub(crate) struct Finished {
     needs_packing: bool,
     /// Whether the copy lacks records that a cursor of the cut has yet to read, since they were deleted after the cut.
     has_passed_cursor: bool,
+    /// Whether the copy has got all that the source can deliver.
+    is_complete: bool,
 }
 
 impl Finished {
@@ -63,6 +69,7 @@ impl Finished {
             has_stopped: false,
             needs_packing: false,
             has_passed_cursor: false,
+            is_complete: false,
         }
     }
 }
@@ -145,9 +152,10 @@ pub(crate) fn open_destination(
 }
 
 impl<'a> BackupPass<'a> {
-    pub(crate) const fn new(session: Session<'a>, source: &'a dyn Source) -> BackupPass<'a> {
+    pub(crate) fn new(session: Session<'a>, source: &'a dyn Source) -> BackupPass<'a> {
         let Session { backup, path, options, observer, stop } = session;
-        BackupPass { source, backup, path, options, observer, stop }
+        let created = Mutex::new(BTreeSet::from_iter(backup.is_new.then(LogId::default)));
+        BackupPass { source, backup, path, options, observer, stop, created }
     }
 
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
@@ -164,6 +172,7 @@ impl<'a> BackupPass<'a> {
             }
             break;
         }
+        self.created.lock().clear();
         Ok(())
     }
 
@@ -195,6 +204,7 @@ impl<'a> BackupPass<'a> {
         if has_transactions && shows_notes {
             self.note_left_out(&excluded);
         }
+        let names = Vec::from_iter(logs.iter().map(|log| log.name.clone()));
         let checked = self.prepare(logs, cut.as_ref(), &catalog, shows_notes, outcome)?;
         if let Some(baselines) = cut.as_ref().and_then(|cut| cut.baselines.as_ref()) {
             self.own(self.backup.add_baselines(baselines))?;
@@ -216,6 +226,7 @@ impl<'a> BackupPass<'a> {
             return Ok(Some(log.entry.name.clone()));
         }
         self.write_cut(cut, &finished)?;
+        self.mark_finished(&names, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);
@@ -237,15 +248,16 @@ impl<'a> BackupPass<'a> {
         is_first: bool,
         outcome: &mut Outcome,
     ) -> Result<Vec<Checked>, BackupError> {
-        // Copy the default log first. Its copy was created at the source's lowest offset when the backup was opened, so
-        // there would be a gap if the source's retention removed records before they are copied.
+        // Copy the default log first, because its copy was created when the backup was opened.
         logs.sort_by_key(|log| !log.name.is_default());
         outcome.n_logs = logs.len();
         let mut checked = Vec::new();
+        let mut starts = Vec::new();
         for log in &logs {
             self.stop.check()?;
             let entry = cut.map_or_else(|| self.source.with_cursors(log), |cut| Ok(cut.entry(log)));
             let result = entry.and_then(|entry| self.check(&entry, catalog));
+            starts.extend(notes::source_start(&result).map(|start| (log.id, start)));
             checked.extend(self.tolerate(log, result, outcome)?);
         }
         let deleted = self.check_source(catalog, &logs, outcome)?;
@@ -257,6 +269,9 @@ impl<'a> BackupPass<'a> {
         // Pruning comes first, since it may have to free a full disk.
         self.prune_logs(deleted, is_first, outcome)?;
         self.set_aside(replaced, &mut checked, outcome)?;
+        if !self.options.is_restore {
+            self.own(self.backup.note_source_starts(&starts))?;
+        }
         Ok(checked)
     }
 
@@ -329,7 +344,11 @@ impl<'a> BackupPass<'a> {
             }
         }
         let mismatch = outcome.find_mismatch();
-        if (mismatch.is_some() || !lacking.is_empty()) && !self.recognizes_source(catalog)? {
+        let is_doubtful = mismatch.is_some() || !lacking.is_empty();
+        if is_doubtful
+            && !self.recognizes_source(catalog)?
+            && (mismatch.is_some() || !self.has_restored(&lacking, listed, catalog))
+        {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),
                 None => self.nothing_in_common(&lacking, catalog),

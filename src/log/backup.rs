@@ -6,6 +6,7 @@
 //!   [`BackupDir::mark_complete`].
 //! - An existing backup is marked in the same way while a compacted log in it isn't *whole*. A copy is whole once it
 //!   has reached the successors of all records that its source had removed. `receiver` explains this.
+//! - A new log is marked until its whole topic is copied. `unfinished` explains this.
 //! - A log with transactions is marked as a backup's in its file `outcomes`. `outcomes` explains that file.
 
 #[cfg(feature = "program")]
@@ -18,8 +19,10 @@ pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
 pub(crate) mod outcomes;
 pub(crate) mod set_aside;
+pub(crate) mod source_starts;
 #[cfg(test)]
 pub(crate) mod test_source;
+mod unfinished;
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -30,6 +33,7 @@ use self::kept_ids::KeptIds;
 use crate::log::catalog::{Baselines, Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::format::frame::{self, Stamp};
+use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::log::Log;
 use crate::log::log_set::LogSet;
@@ -63,6 +67,8 @@ pub(crate) struct BackupDir {
     logs: LogSet,
     /// Whether logs without a setting of their own are compressed.
     pub(crate) compresses: bool,
+    /// Whether opening the backup has created its default log.
+    pub(crate) is_new: bool,
 }
 
 /// A log of a backup, open for writing.
@@ -75,6 +81,10 @@ pub(crate) struct LogCopy {
     /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
     /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can truncate the log.
     marked_at: Option<Offset>,
+    /// The log's end before the first compacted pack since it was opened, even if the backup was incomplete then.
+    packed_from: Option<Offset>,
+    /// Whether [`LogCopy::finish`] has to truncate the log to `packed_from`, too, unless it is whole.
+    has_given_up: bool,
     /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
     last_tag: Option<u64>,
     /// The base offset of the source's segment whose frames have last gone into a pack. Each run adds
@@ -117,7 +127,8 @@ impl BackupDir {
         let lock = WriterLock::take(&dir)?;
         // Check again, because the directory may have become a cluster node while this process waited for the lock.
         RaftDir::reject_member(&dir)?;
-        if dir.list()?.segments.is_empty() {
+        let is_new = dir.list()?.segments.is_empty();
+        if is_new {
             dir.mark_incomplete()?;
         }
         let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
@@ -126,7 +137,7 @@ impl BackupDir {
         if default.next_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
         }
-        Ok(BackupDir { default, logs, compresses: false })
+        Ok(BackupDir { default, logs, compresses: false, is_new })
     }
 
     /// Leaves the id out of a catalog that is created from now on. A backup needs none, because a restore gets a new
@@ -247,6 +258,8 @@ impl BackupDir {
             root: self.default.dir().clone(),
             is_default,
             marked_at: None,
+            packed_from: None,
+            has_given_up: false,
             last_tag: None,
             merge_from: None,
             outcomes,
@@ -387,9 +400,27 @@ impl LogCopy {
             self.root.mark_incomplete()?;
             self.marked_at = Some(self.receiver.next());
         }
+        if frames.compacted_to > Offset(0) {
+            self.packed_from.get_or_insert(self.receiver.next());
+        }
         self.last_tag = frames.last_tag();
         self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
         self.receiver.append(frames)
+    }
+
+    /// Drops what this run has copied of a compacted log that can't become whole. The log then doesn't keep a first
+    /// backup of the others incomplete.
+    pub(crate) const fn give_up(&mut self) {
+        self.has_given_up = true;
+    }
+
+    /// Lets a copy without records begin at a later offset. After a crash it may begin with a gap instead.
+    pub(crate) fn begin_at(&mut self, start: Offset) -> Result<(), LogError> {
+        let log = self.log();
+        let mut gap = log.begin_pack(false, ONLY_GAPS, Default::default())?;
+        gap.put_copied(&Frames { next: start, ..Frames::default() }, true)?;
+        log.append_pack(gap)?;
+        self.prune(start)
     }
 
     /// Appends tombstones up to `end`, as a repair does for lost records.
@@ -471,15 +502,18 @@ impl LogCopy {
         // The default log is only synced and stays open, because it holds the lock on the backup's directory.
         if self.is_default { log.sync().map(drop) } else { log.close() }?;
         let mut offsets = self.offsets();
-        let Some(marked_at) = self.marked_at else { return Ok(offsets) };
+        let whole_end = if self.has_given_up { self.packed_from } else { self.marked_at };
+        let Some(whole_end) = whole_end else { return Ok(offsets) };
         if !self.is_whole() {
             if self.is_default {
                 return Ok(offsets);
             }
-            remove_segments_from(log.dir(), marked_at)?;
-            offsets.end = marked_at;
+            remove_segments_from(log.dir(), whole_end)?;
+            offsets.end = whole_end;
         }
-        self.root.mark_complete()?;
+        if self.marked_at.is_some() {
+            self.root.mark_complete()?;
+        }
         Ok(offsets)
     }
 }

@@ -130,8 +130,28 @@ impl<'a> KafkaPass<'a> {
             self.save_progress()?;
         }
         self.unfinished.finish(&session, &partitions)?;
+        if listing.is_refreshed {
+            self.note_copied_topics(&partitions)?;
+        }
         report(partitions, outcome);
         self.finish(listing, outcome)
+    }
+
+    /// Marks the topics as finished that have all their records and their groups' offsets, and notes where Kafka's
+    /// partitions begin.
+    fn note_copied_topics(&self, partitions: &[Partition]) -> Result<(), BackupError> {
+        let session = self.session;
+        for of_topic in partitions.chunk_by(|one, next| one.id.topic == next.id.topic) {
+            if self.source.groups_error.is_none() && of_topic.iter().all(|it| it.failure.is_none())
+            {
+                for partition in of_topic {
+                    session.own(session.backup.mark_finished(&partition.entry))?;
+                }
+            }
+        }
+        let with_older = partitions.iter().filter(|it| it.copied().start < it.log_start());
+        let starts = Vec::from_iter(with_older.map(|it| (it.entry.id, it.log_start())));
+        session.own(session.backup.note_source_starts(&starts))
     }
 
     /// Handles the copies of topics that were created again. A topic whose name stays taken counts as failed.

@@ -8,7 +8,7 @@ use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
-use crate::log::{Catalog, Frames, LogEntry, Offset};
+use crate::log::{Catalog, Frames, LogEntry, LogName, Offset};
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
@@ -55,7 +55,9 @@ impl BackupPass<'_> {
         if lowest < copy.deleted_to() {
             return Err(mismatch::undeleted(&log.name, &(lowest..copy.deleted_to())));
         }
-        self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?..lowest)?;
+        if !self.is_unbegun(log, &copy) {
+            self.check_gap(log, self.end_of_deleted(log, copied.end..lowest)?..lowest)?;
+        }
         let is_compacted = !log.name.is_default() && copy.whole_at() > Offset(0);
         if is_compacted && lowest < copied.end {
             self.check_last_record(log, &copy, Offset(copied.end.0 - 1))?;
@@ -95,6 +97,30 @@ impl BackupPass<'_> {
             |log| self.check(log, catalog).is_ok_and(|log| log.compared > Compared::Nothing);
         Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
             || default.iter().any(has_common_record))
+    }
+
+    /// Whether the logs that the source is `lacking` have all come back under new ids, as `topics restore` gives them.
+    /// The newest record that one of them shares with its old copy shows that.
+    pub(super) fn has_restored(
+        &self,
+        lacking: &[LogName],
+        listed: &[LogEntry],
+        catalog: &Catalog,
+    ) -> bool {
+        let has_common_record = |log: &LogEntry| -> Result<bool, BackupError> {
+            let Ok(own) = catalog.get(&log.name) else { return Ok(false) };
+            let copy = self.own(self.backup.open_log(own))?;
+            let end = copy.offsets().end.min(self.source.bounds_to_copy(log, Offset(0))?.offsets.end);
+            self.follows(log, &copy, end, &self.source.frames(log, end..end)?)
+        };
+        let restored = Vec::from_iter(listed.iter().filter(|log| lacking.contains(&log.name)));
+        restored.len() == lacking.len()
+            && restored.into_iter().any(|log| has_common_record(log).unwrap_or(false))
+    }
+
+    /// Whether this pass has created the copy, and it has no record yet. It then begins wherever the source does.
+    pub(super) fn is_unbegun(&self, log: &LogEntry, copy: &LogCopy) -> bool {
+        copy.offsets().is_empty() && self.created.lock().contains(&log.id)
     }
 
     /// Fails if the source has removed the offsets `lost` before they were copied, unless `--accept-loss` covers them.

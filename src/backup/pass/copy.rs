@@ -12,6 +12,30 @@ use crate::log::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 
+/// The copy of a compacted log fails once it has been extended this often without coming closer to being whole.
+const MAX_FRUITLESS_EXTENSIONS: usize = 3;
+
+/// How the copy of a compacted log fares in its race with the source's compaction.
+#[derive(Default)]
+struct Race {
+    /// The lowest number of offsets that the copy has lacked to be whole.
+    least_missing: Option<u64>,
+    n_fruitless: usize,
+}
+
+impl Race {
+    /// Notes how many offsets the copy lacks now, and returns whether going on is hopeless.
+    fn is_lost(&mut self, n_missing: u64) -> bool {
+        if self.least_missing.is_none_or(|least| n_missing < least) {
+            self.least_missing = Some(n_missing);
+            self.n_fruitless = 0;
+        } else {
+            self.n_fruitless += 1;
+        }
+        self.n_fruitless == MAX_FRUITLESS_EXTENSIONS
+    }
+}
+
 impl BackupPass<'_> {
     /// Copies a log's new records, and syncs them. Returns `None` if its copy couldn't be opened or created.
     pub(crate) fn copy(
@@ -43,7 +67,9 @@ impl BackupPass<'_> {
                 let end = bounds.offsets.end;
                 let mut result = self.catch_up(&entry, &mut copy, end, &mut report);
                 finished.has_stopped = result.is_ok() && copy.offsets().end < end;
-                if copy.whole_at() > compacted_to {
+                if matches!(result, Err(BackupError::Outpaced { .. })) {
+                    copy.give_up();
+                } else if copy.whole_at() > compacted_to {
                     finished.compacted_to = copy.whole_at();
                 }
                 finished.entry.numbers = copy.numbers().clone();
@@ -64,10 +90,14 @@ impl BackupPass<'_> {
                 (offsets, result)
             }
         };
-        self.tolerate(&entry, result.and(bounds.damage.map_or(Ok(()), Err)), outcome)?;
+        let result = result.and(bounds.damage.map_or(Ok(()), Err));
+        finished.is_complete = result.as_ref().err().is_none_or(BackupError::is_lasting_damage);
+        self.tolerate(&entry, result, outcome)?;
         self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
         report.may_lack_deletes &= had_records;
-        report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
+        if had_records {
+            report.n_pruned = copied.map_or(0, |Range { start, .. }| offsets.start.since(start));
+        }
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
         finished.entry = finished.entry.with_cursors(cursors);
         let offsets = finished.entry.without_deleted(offsets);
@@ -117,7 +147,12 @@ impl BackupPass<'_> {
         let catalog = self.own(self.backup.catalog())?;
         if catalog.find(&log.name, Some(log.id)).is_err() {
             let lowest = self.read_source(log, Offset(0), false)?.0.offsets.start;
+            // A restore marks its whole directory instead.
+            if !self.options.is_restore {
+                self.own(self.backup.mark_unfinished(log))?;
+            }
             self.own(self.backup.create(log, lowest))?;
+            self.created.lock().insert(log.id);
         }
         self.own(self.backup.update_codec(log))?;
         self.own(self.backup.open_log(log))
@@ -135,9 +170,9 @@ impl BackupPass<'_> {
     ) -> Result<(), BackupError> {
         let (mut bounds, mut outcomes) = self.read_source(log, end, copy.has_transactions())?;
         let mut extended_at = None;
+        let mut race = Race::default();
         loop {
-            let next = self.end_of_deleted(log, copy.offsets().end..bounds.offsets.start)?;
-            self.check_gap(log, next..bounds.offsets.start)?;
+            let next = self.admit_start(log, copy, bounds.offsets.start)?;
             self.own(self.backup.skip_deleted(&log.name, copy, next))?;
             self.merge_outcomes(log, copy, &outcomes)?;
             self.own(copy.mark_lost(bounds.offsets.start))?;
@@ -154,6 +189,9 @@ impl BackupPass<'_> {
                         let backup = self.path.to_owned();
                         return Err(BackupError::MissingKeys { log: log.name.clone(), backup });
                     }
+                    if race.is_lost(end.since(copy.offsets().end)) {
+                        return Err(BackupError::Outpaced { log: log.name.clone() });
+                    }
                     continue;
                 }
                 result => break result?,
@@ -169,6 +207,29 @@ impl BackupPass<'_> {
             self.own(copy.prune(bounds.offsets.start))?;
         }
         Ok(())
+    }
+
+    /// Fails unless the copy may continue although the source begins at `start`. Returns the offset from which the
+    /// records below `start` have to be marked as lost.
+    fn admit_start(
+        &self,
+        log: &LogEntry,
+        copy: &mut LogCopy,
+        start: Offset,
+    ) -> Result<Offset, BackupError> {
+        let next = self.end_of_deleted(log, copy.offsets().end..start)?;
+        if next >= start {
+            return Ok(next);
+        }
+        if self.is_unbegun(log, copy) {
+            self.own(copy.begin_at(start))?;
+            return Ok(start);
+        }
+        self.check_gap(log, next..start)?;
+        if log.may_be_compacted() || copy.whole_at() > ONLY_GAPS {
+            self.own(self.backup.note_gap(log.id, next..start))?;
+        }
+        Ok(next)
     }
 
     /// Copies the frames up to `end`, or up to the first one of the transaction `next_number` or a later one. A second

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "program")]
 mod bucket;
+pub(super) mod removed;
 pub(super) mod source;
 
 use std::io::Write;
@@ -50,8 +51,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     include_deleted: bool,
 
-    /// Succeed although --include-deleted could bring back deleted keys or aborted records, a log wasn't uploaded whole
-    /// to the bucket, or --take-over finds that packs are lost
+    /// Succeed although deleted keys or aborted records could return, a log wasn't uploaded whole to the bucket, or
+    /// --take-over finds that packs are lost
     #[arg(long)]
     accept_loss: bool,
 
@@ -92,10 +93,6 @@ pub(crate) fn run(
             .hint("`proglog -d BACKUP backup DIR --log NAME` copies one log of a directory")
             .into());
     }
-    if args.accept_loss && !args.include_deleted {
-        let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";
-        return Err(Failure::usage(message).into());
-    }
     let from = &home::directory(from);
     let choice = source::Choice {
         topics: &[],
@@ -103,7 +100,11 @@ pub(crate) fn run(
         includes_deleted: args.include_deleted,
         accepts_loss: args.accept_loss,
     };
-    let open = || source::open(from, &choice, context).map(|(target, _)| target);
+    let open = || -> Result<_, Failure> {
+        let (target, _) = source::open(from, &choice, context)?;
+        removed::check_all(&target, from, args.accept_loss)?;
+        Ok(target)
+    };
     backup::restore(from, open, args.compress, context, out).map_err(|error| {
         match error.downcast() {
             Ok(failure) => explain(failure, from, &context.root).into(),

@@ -53,7 +53,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::streams;
-use crate::cli::system::{file_limit, log_dir};
+use crate::cli::system::{file_limit, log_dir, unfinished_copy};
 use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
 use crate::log::{LogConfig, SyncPolicy};
 use crate::platform;
@@ -126,6 +126,7 @@ fn start(
         return check_config::run(&args.log, &args.settings, context, out);
     }
     log_dir::check_complete(&context.dir)?;
+    unfinished_copy::check_all(&context.dir)?;
     let notifier = if embedding.is_some() { Notifier::default() } else { Notifier::from_env() };
     let n_waiting =
         if args.security.has_custom_model() { config.max_connections * n_interfaces } else { 0 };

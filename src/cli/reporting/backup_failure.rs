@@ -108,6 +108,10 @@ fn hint(error: &BackupError) -> Option<String> {
         ),
         BackupError::LostEnd { log, backup } => copy_anew(log, backup),
         BackupError::Overtaken { .. } => "run the command again, or raise the log's --compact-min-lag".into(),
+        BackupError::Outpaced { .. } => {
+            "back up over a faster link, or set the log's --compact-min-lag to more than the time that its copy takes"
+                .into()
+        }
         BackupError::PassedCursor { .. } => "run the command again, or delete records less often".into(),
         BackupError::MissingKeys { log, backup } => format!(
             "finish the copy from a source that has the whole log. To accept the copy as it is instead, run \

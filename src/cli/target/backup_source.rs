@@ -93,7 +93,12 @@ impl Source for Target {
         let end = bounds.append_offset;
         // Evicted records aren't removed, so a copy must neither skip nor prune them.
         let start = entry.eviction.log_start(bounds.offsets.start.max(trimmed_to).min(end));
-        let damage = bounds.damage.map(BackupError::from);
+        let unfinished = match self {
+            Target::Directory(dir) => dir.check_copied(log, end).err(),
+            #[cfg(feature = "program")]
+            Target::Server(_) => None,
+        };
+        let damage = unfinished.or(bounds.damage).map(BackupError::from);
         let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
         Ok(Bounds { offsets: start..end, damage })
     }

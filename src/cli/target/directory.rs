@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::log_dir;
+use crate::cli::system::{log_dir, unfinished_copy};
 use crate::locks::Mutex;
 use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset};
 
@@ -17,6 +17,8 @@ pub(crate) struct Directory {
     pub(super) max_readers: usize,
     /// The logs whose deleted records a restore brings back, each with the offset at which they begin.
     pub(super) undeleted: BTreeMap<LogId, Offset>,
+    /// Whether the directory is the source of a restore.
+    is_restored: bool,
 }
 
 impl Directory {
@@ -27,6 +29,7 @@ impl Directory {
             readers: Mutex::default(),
             max_readers: 1,
             undeleted: BTreeMap::new(),
+            is_restored: false,
         }
     }
 
@@ -35,7 +38,17 @@ impl Directory {
         reader: CatalogReader,
         undeleted: BTreeMap<LogId, Offset>,
     ) -> Directory {
-        Directory { catalog: reader.into(), undeleted, ..Directory::new(root) }
+        Directory { catalog: reader.into(), undeleted, is_restored: true, ..Directory::new(root) }
+    }
+
+    /// Fails if the directory is a backup that lacks a part of this log's topic. The log ends at `end`.
+    pub(super) fn check_copied(&self, log: &LogEntry, end: Offset) -> Result<(), Failure> {
+        let reader = self.catalog()?;
+        unfinished_copy::check(reader, &self.root, log)?;
+        if self.is_restored {
+            unfinished_copy::check_end(reader, &self.root, log, end)?;
+        }
+        Ok(())
     }
 
     pub(crate) fn catalog(&self) -> Result<&CatalogReader, LogError> {

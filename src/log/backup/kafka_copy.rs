@@ -56,6 +56,10 @@ impl BackupDir {
         self.vacate_folders(&Vec::from_iter(logs.iter().map(|(log, _)| log)))?;
         let directories = logs.iter().map(|(log, start)| ((&log.name, log.id), *start));
         self.logs.create_directories(directories.collect())?;
+        // A backup of Kafka takes only whole topics, so one mark for each is enough.
+        for of_topic in logs.chunk_by(|one, next| one.0.name.topic() == next.0.name.topic()) {
+            self.mark_unfinished(&of_topic[0].0)?;
+        }
         file.update(|catalog| logs.iter().for_each(|(log, _)| catalog.put_entry(log.clone())))
     }
 

@@ -13,7 +13,7 @@ use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
 use super::{lost_start, repair_outcomes, rewrite};
-use crate::log::catalog::OutcomeWatch;
+use crate::log::catalog::{LogsFolder, OutcomeWatch};
 use crate::log::opening::bounds::Bounds;
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::raft::RaftDir;
@@ -56,8 +56,17 @@ pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
     let mut steps = check(&dir)?.steps;
     let lost = lost_start::find(&dir, &mut OutcomeWatch::new(&dir, None))?;
     steps.extend(lost.map(|offsets| RepairStep::AcceptLostStart { offsets }));
-    steps.extend(dir.list()?.is_incomplete.then_some(RepairStep::AcceptIncompleteCopy));
+    if !incomplete_copies(&dir)?.is_empty() {
+        steps.push(RepairStep::AcceptIncompleteCopy);
+    }
     Ok(Plan { steps })
+}
+
+/// The directories that are marked as unfinished copies: those of the named logs, and then `dir` itself.
+fn incomplete_copies(dir: &LogDir) -> Result<Vec<LogDir>, LogError> {
+    let named = LogsFolder::of(dir).list()?.into_iter();
+    let named = named.map(|(_, path)| LogDir { path, ..dir.clone() });
+    Ok(named.chain([dir.clone()]).filter(LogDir::is_marked_incomplete).collect())
 }
 
 /// Repairs a log by the steps that `consent` allows. Files with damage are first copied to a numbered folder in
@@ -112,11 +121,12 @@ fn carry_out(
             }
         }
     }
-    if dir.list()?.is_incomplete {
+    let incomplete = incomplete_copies(&dir)?;
+    if !incomplete.is_empty() {
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptIncompleteCopy),
             Consent::AcceptLoss => {
-                dir.mark_complete()?;
+                incomplete.iter().try_for_each(LogDir::mark_complete)?;
                 repaired.done.push(RepairStep::AcceptIncompleteCopy);
             }
         }

@@ -162,13 +162,12 @@ pub(in crate::log) fn verify_in(
 
 /// The finding for every log of a copy that hasn't finished.
 fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
-    let root = dir.root();
+    let marked = [dir.root(), dir.clone()].into_iter().find(LogDir::is_marked_incomplete)?;
     let message = format!(
         "the copy into {} hasn't finished: records, logs and cursors may be missing",
-        root.path.display()
+        marked.path.display()
     );
-    root.is_in_incomplete_copy()
-        .then(|| Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
+    Some(Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
 }
 
 /// The directory of the node that applies entries to this log, and the log's id.

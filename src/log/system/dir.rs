@@ -27,7 +27,8 @@ pub(in crate::log) const LOGS_DIR: &str = "logs";
 /// The folder with the WAL of a cluster node.
 const WAL_DIR: &str = "wal";
 
-/// An empty file that exists while a backup or a restore into this directory is unfinished.
+/// An empty file that exists while a backup or a restore into this directory is unfinished. In the folder of a named
+/// log, it concerns the first copy of that log's topic.
 const INCOMPLETE_FILE: &str = "incomplete";
 
 /// The file with a backup's random id, which distinguishes it from other backups.
@@ -322,6 +323,11 @@ impl LogDir {
     pub(in crate::log) fn mark_complete(&self) -> Result<(), LogError> {
         self.remove_if_there(&self.path.join(INCOMPLETE_FILE))?;
         self.sync()
+    }
+
+    /// Whether this very directory is marked as an unfinished copy. Unlike a listing, this takes one system call.
+    pub(in crate::log) fn is_marked_incomplete(&self) -> bool {
+        self.fs.is_dir(&self.path.join(INCOMPLETE_FILE)).is_ok_and(|is_dir| !is_dir)
     }
 
     /// Whether the directory that this log belongs to is marked as an unfinished copy.

@@ -11,7 +11,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{print_json, quoted};
-use crate::cli::system::log_dir;
+use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::log::{LogError, Offset};
 
@@ -50,6 +50,7 @@ pub(super) fn run(
 ) -> anyhow::Result<Exit> {
     let InitArgs { node_name: name, first_offset } = args;
     log_dir::check_complete(&context.dir)?;
+    unfinished_copy::check_all(&context.dir)?;
     let created = match StoppedServer::create(&context.dir, name, Offset(*first_offset)) {
         Err(LogError::HasRecords { .. }) if *first_offset == 0 => {
             StoppedServer::convert(&context.dir, name)

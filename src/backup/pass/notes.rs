@@ -1,0 +1,38 @@
+//! What a pass leaves for a later restore: which topics are copied completely, and where the source's logs begin.
+
+use std::collections::BTreeSet;
+
+use super::{BackupPass, Checked, Finished};
+use crate::backup::error::BackupError;
+use crate::log::{LogName, Offset};
+
+impl BackupPass<'_> {
+    /// Removes the marks of the topics whose `listed` logs are all complete. The backup must have the pass's cut.
+    pub(super) fn mark_finished(
+        &self,
+        listed: &[LogName],
+        finished: &[Finished],
+    ) -> Result<(), BackupError> {
+        let complete = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
+        let complete = BTreeSet::from_iter(complete);
+        let lacking = listed.iter().filter(|name| !complete.contains(name));
+        let unfinished = BTreeSet::from_iter(lacking.map(|name| name.topic()));
+        for log in finished.iter().filter(|log| !unfinished.contains(log.entry.name.topic())) {
+            self.own(self.backup.mark_finished(&log.entry))?;
+        }
+        Ok(())
+    }
+}
+
+/// The start offset to note for a log after its check, or 0 if the copy has no older records. `None` if the check has
+/// failed without telling it.
+pub(super) fn source_start(checked: &Result<Checked, BackupError>) -> Option<Offset> {
+    match checked {
+        Ok(Checked { bounds, copied: Some(copied), .. }) => {
+            let start = bounds.offsets.start;
+            Some(if copied.start < start { start } else { Offset(0) })
+        }
+        Err(BackupError::Gap { lost, .. }) => Some(lost.end),
+        _ => None,
+    }
+}

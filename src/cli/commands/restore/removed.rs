@@ -1,0 +1,74 @@
+//! Tells of the records that a restore brings back although the source of the backup had removed them.
+
+use std::ops::Range;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::backup::Source;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::target::Target;
+use crate::log::backup::source_starts::SourceStart;
+use crate::log::{CatalogReader, LogEntry, LogName, Offset};
+use crate::text::words::{counted, named, offset_range};
+
+/// The restored offsets of one log that lie below the start of its source.
+pub(crate) struct Removed {
+    log: LogName,
+    offsets: Range<Offset>,
+    may_revive_keys: bool,
+}
+
+impl Removed {
+    /// `None` if the source still had all of the `restored` offsets.
+    pub(crate) fn among(log: &LogName, restored: Range<Offset>, start: &SourceStart) -> Option<Removed> {
+        let offsets = restored.start..restored.end.min(start.offset);
+        let may_revive_keys = restored.start < start.gap_start;
+        (!offsets.is_empty()).then(|| Removed { log: log.clone(), offsets, may_revive_keys })
+    }
+
+    pub(crate) fn to_json(&self) -> Value {
+        let Range { start, end } = self.offsets;
+        json!({"log": self.log.as_str(), "first_offset": start.0, "end_offset": end.0})
+    }
+}
+
+/// Like [`check`], for a restore of all logs.
+pub(super) fn check_all(source: &Target, from: &Path, accepts_loss: bool) -> Result<(), Failure> {
+    let starts = CatalogReader::open(from)?.source_starts()?;
+    let find = |log: &LogEntry| {
+        let start = starts.get(&log.id)?;
+        // The restore itself reports a log that can't be opened.
+        let restored = source.bounds_to_copy(log, Offset(0)).ok()?.offsets;
+        Removed::among(&log.name, restored, start)
+    };
+    check(&Vec::from_iter(source.logs(None)?.iter().filter_map(find)), accepts_loss)
+}
+
+/// Warns of removed records, and fails if deleted keys could return with them.
+pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failure> {
+    let risky = removed.iter().filter(|it| it.may_revive_keys).map(|it| it.log.as_str());
+    if let Some(logs) = named("log", &Vec::from_iter(risky)) {
+        let risk = format!(
+            "{logs}: the source has removed records that the backup never got, so deleted keys could return"
+        );
+        if !accepts_loss {
+            let failure = Failure::new(Exit::Precondition, "deleted_keys", risk);
+            return Err(failure.hint("add --accept-loss to restore the older records even so"));
+        }
+        tracing::warn!("{risk}");
+    }
+    let names = Vec::from_iter(removed.iter().map(|it| it.log.as_str()));
+    if let Some((logs, first)) = named("log", &names).zip(removed.first()) {
+        let n_offsets = removed.iter().map(|it| it.offsets.end.since(it.offsets.start)).sum();
+        tracing::warn!(
+            "{logs}: the restore brings back {} that the backup's source had removed, beginning \
+             with {} of {}. If that was on purpose, truncate them again",
+            counted(n_offsets, "offset"),
+            offset_range(&first.offsets),
+            first.log
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! The failures for a backup that lacks a part of a topic, although its directory is complete.
+
+use std::path::Path;
+
+use super::log_dir::finish_copy;
+use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::quoted;
+use crate::log::{CatalogReader, LogEntry, Offset};
+
+/// Fails if a directory has a topic whose first copy hasn't finished. Other problems are left to whoever opens it.
+#[cfg(feature = "program")]
+pub(crate) fn check_all(dir: &Path) -> Result<(), Failure> {
+    let Ok(reader) = CatalogReader::open(dir) else { return Ok(()) };
+    let Ok(catalog) = reader.load() else { return Ok(()) };
+    catalog.logs().try_for_each(|log| check(&reader, dir, log))
+}
+
+/// Fails if the first copy of this log's topic hasn't finished.
+pub(crate) fn check(reader: &CatalogReader, dir: &Path, log: &LogEntry) -> Result<(), Failure> {
+    if !reader.is_unfinished(log) {
+        return Ok(());
+    }
+    let topic = log.name.topic();
+    let message = format!(
+        "the copy of topic {topic} in {} is unfinished: partitions, records and cursors may be missing",
+        dir.display()
+    );
+    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .hint(finish_copy(dir))
+        .field("topic", topic))
+}
+
+/// Fails if the catalog of a backup shows that a log, which ends at `end`, has had further records.
+pub(crate) fn check_end(
+    reader: &CatalogReader,
+    dir: &Path,
+    log: &LogEntry,
+    end: Offset,
+) -> Result<(), Failure> {
+    let end = end.max(log.deleted_to);
+    let Some(cursor) = log.cursors().find(|cursor| cursor.offset > end) else { return Ok(()) };
+    // A server accepts such offsets from Kafka's clients, so they prove nothing in its own directory.
+    if !reader.is_backup() {
+        return Ok(());
+    }
+    let message = format!(
+        "the copy of {} is incomplete: it ends at offset {end}, but its cursor {:?} is at {}",
+        log.name, cursor.name, cursor.offset
+    );
+    let hint = format!(
+        "use an intact copy of the backup. To accept this one as it is, run `proglog -d {} --log {} cursors set NAME \
+         end` for each such cursor",
+        quoted(dir.as_os_str()),
+        log.name
+    );
+    Err(Failure::new(Exit::Damaged, "incomplete_copy", message)
+        .hint(hint)
+        .field("topic", log.name.topic()))
+}

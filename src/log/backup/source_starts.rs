@@ -1,0 +1,98 @@
+//! The file `logs/source-starts`, in which a backup notes where its source's logs begin, if it still has older records.
+//!
+//! The file only informs a restore. Nothing is hidden or removed because of it, so a damaged line is skipped, and the
+//! next run writes it again. Older versions ignore the file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::BackupDir;
+use crate::log::catalog::LogsFolder;
+use crate::log::catalog_reader::CatalogReader;
+use crate::log::system::fs::{self, Access};
+use crate::log::types::{LogError, LogId, Offset};
+
+const FILE: &str = "source-starts";
+
+/// Enough for a million logs. A longer file is damaged, and only this much of it is read.
+const MAX_BYTES: u64 = 64 << 20;
+
+/// What the source of one log has removed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SourceStart {
+    /// The source's log start offset.
+    pub(crate) offset: Offset,
+    /// In a compacted log: where the last gap in the copy begins, or else 0. The missing records may have deleted keys
+    /// that the copy has below this offset.
+    pub(crate) gap_start: Offset,
+}
+
+type SourceStarts = BTreeMap<LogId, SourceStart>;
+
+fn parse_line(line: &str) -> Option<(LogId, SourceStart)> {
+    let mut words = line.split(' ');
+    let id = LogId::parse(words.next()?)?;
+    let offset = words.next()?.parse().ok()?;
+    let gap_start = words.next()?.parse().ok()?;
+    Some((id, SourceStart { offset, gap_start }))
+}
+
+fn load(folder: &LogsFolder) -> Result<SourceStarts, LogError> {
+    if !folder.exists()? {
+        return Ok(SourceStarts::new());
+    }
+    let path = folder.dir.path.join(FILE);
+    let file = match folder.dir.open_file(&path, Access::Read) {
+        Err(error) if error.is_not_found() => return Ok(SourceStarts::new()),
+        opened => opened?,
+    };
+    let failed = |error| LogError::io("read", &path, error);
+    let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_BYTES) as usize];
+    fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+    Ok(String::from_utf8_lossy(&bytes).lines().filter_map(parse_line).collect())
+}
+
+impl BackupDir {
+    /// Notes the start offsets of the source's logs. An offset of 0 removes the note of its log.
+    pub(crate) fn note_source_starts(&self, starts: &[(LogId, Offset)]) -> Result<(), LogError> {
+        self.change_source_starts(|noted| {
+            for (id, offset) in starts {
+                noted.entry(*id).or_default().offset = *offset;
+            }
+        })
+    }
+
+    /// Notes that the copy of a compacted log goes on after a gap, before it does so.
+    pub(crate) fn note_gap(&self, id: LogId, gap: Range<Offset>) -> Result<(), LogError> {
+        self.change_source_starts(|noted| {
+            noted.insert(id, SourceStart { offset: gap.end, gap_start: gap.start });
+        })
+    }
+
+    /// Replaces the file atomically and durably, unless nothing changes.
+    fn change_source_starts(&self, change: impl FnOnce(&mut SourceStarts)) -> Result<(), LogError> {
+        let folder = &self.logs.catalog().file.folder;
+        let old = load(folder)?;
+        let mut new = old.clone();
+        change(&mut new);
+        new.retain(|_, start| start.offset > Offset(0));
+        if new == old {
+            return Ok(());
+        }
+        folder.create(&folder.dir)?;
+        // A log that was set aside still has its folder, and keeps its note.
+        let kept = BTreeSet::from_iter(folder.list()?.into_iter().map(|(id, _)| id));
+        new.retain(|id, _| *id == LogId::default() || kept.contains(id));
+        let lines = new.iter().map(|(id, it)| format!("{id} {} {}\n", it.offset, it.gap_start));
+        let text = String::from_iter(lines);
+        let path = folder.dir.path.join(FILE);
+        folder.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
+    }
+}
+
+impl CatalogReader {
+    /// The notes of a backup, by the ids of its logs.
+    pub(crate) fn source_starts(&self) -> Result<BTreeMap<LogId, SourceStart>, LogError> {
+        load(&self.file.folder)
+    }
+}

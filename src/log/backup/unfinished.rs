@@ -1,0 +1,45 @@
+//! Tells a topic that a backup has copied completely from one that it hasn't.
+//!
+//! A new log gets the file `incomplete` in its folder before the catalog lists it. The file stays until the backup has
+//! all partitions of the log's topic, with their cursors. A copy that an older version has made has no such file, and
+//! counts as complete.
+
+use super::BackupDir;
+use crate::log::catalog::LogEntry;
+use crate::log::catalog_reader::CatalogReader;
+use crate::log::system::dir::BACKUP_ID_FILE;
+use crate::log::types::LogError;
+
+impl BackupDir {
+    /// Marks a named log that is about to be created, durably.
+    pub(crate) fn mark_unfinished(&self, log: &LogEntry) -> Result<(), LogError> {
+        let file = &self.logs.catalog().file;
+        // The catalog is written first, so that a log's directory without a catalog always means damage.
+        file.create()?;
+        let dir = file.folder.log_dir(&log.name, log.id);
+        file.folder.create(&dir)?;
+        dir.mark_incomplete()
+    }
+
+    /// Removes the mark of a log, if it has one. The records and the cursors of its whole topic have to be durable.
+    pub(crate) fn mark_finished(&self, log: &LogEntry) -> Result<(), LogError> {
+        let reader = self.logs.catalog();
+        if !reader.is_unfinished(log) {
+            return Ok(());
+        }
+        reader.file.folder.log_dir(&log.name, log.id).mark_complete()
+    }
+}
+
+impl CatalogReader {
+    /// Whether a backup has begun to copy the topic of this log, and hasn't finished.
+    pub(crate) fn is_unfinished(&self, log: &LogEntry) -> bool {
+        !log.name.is_default() && self.file.folder.log_dir(&log.name, log.id).is_marked_incomplete()
+    }
+
+    /// Whether `backup` has written this directory. It stores no cursor beyond the end of its log.
+    pub(crate) fn is_backup(&self) -> bool {
+        let root = &self.file.folder.root;
+        root.fs.is_dir(&root.path.join(BACKUP_ID_FILE)).is_ok()
+    }
+}
