@@ -57,6 +57,10 @@ pub(crate) struct Cli {
 
     #[arg(skip)]
     pub(crate) typed: TypedFlags,
+
+    /// Whether the command is one such as `topics list` or `groups describe`.
+    #[arg(skip)]
+    pub(crate) only_shows: bool,
 }
 
 /// Flags that may stand before or after any subcommand.
@@ -124,6 +128,23 @@ pub(crate) enum Command {
 }
 
 impl Cli {
+    /// Whether the command prints what a directory holds. `verify` judges the directory by itself.
+    pub(crate) fn shows_directory(&mut self) -> bool {
+        let server = match &mut self.command {
+            Command::DumpIndex(_) => return true,
+            Command::Read(args) => &args.server,
+            Command::Info(args) => &args.server,
+            _ if !self.only_shows => return false,
+            Command::Logs(args) => &*args.server_mut(),
+            Command::Topics(args) => &*args.server_mut(),
+            Command::Cursors(args) => &*args.server_mut(),
+            Command::Groups(args) => &*args.server_mut(),
+            Command::Transactions(args) => &*args.server_mut(),
+            _ => return false,
+        };
+        server.server.is_none()
+    }
+
     /// Reports typed flags that the command doesn't use. The commands report those that depend on their own flags.
     pub(crate) fn note_unused_flags(&mut self, context: &Context) {
         let server = match &mut self.command {

@@ -120,7 +120,7 @@ impl CatalogReader {
     /// records, or only some of them. 0 in any other directory.
     pub(crate) fn trimmed_to(&self, log: &LogEntry) -> Result<Offset, LogError> {
         let raft = RaftDir::of(&self.file.folder.root);
-        if !raft.has_checkpoint()? {
+        if self.file.shows_other() || !raft.has_checkpoint()? {
             return Ok(Offset(0));
         }
         let checkpoint = crate::log::catalog::Checkpoint::load(&raft)?;

@@ -22,6 +22,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
+use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
 use crate::log::{CatalogReader, LogName, backup};
@@ -127,6 +128,7 @@ pub(crate) fn run(
         is_final: args.kafka.is_final,
     };
     make_files_private();
+    let mut reads_directory = false;
     let mut back_up = || {
         destination::check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
@@ -140,25 +142,38 @@ pub(crate) fn run(
         } else {
             check_node(&context.root, context, args.prune)?;
             destination::check_apart(&context.root, path)?;
+            reads_directory = true;
         }
-        let source = &args.server.lasting_target(
+        let source = &mut args.server.lasting_target(
             &context.root,
             &LogName::default(),
             args.follow,
             &run.signals,
         )?;
+        // An existing backup would lose its settings and cursors.
+        if !backup::has_files(path) && !args.follow {
+            source.ignore_damaged_catalog();
+        }
         let backup =
-            &open_destination(path, source, options, run).map_err(|error| run.failure(&error))?;
+            &open_destination(path, &*source, options, run).map_err(|error| run.failure(&error))?;
         let session = run.session(backup, path, options);
-        let pass = BackupPass::new(session, source);
+        let pass = BackupPass::new(session, &*source);
         run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), args.follow, out)
     };
-    let Err(error) = back_up() else { return Ok(Exit::Done) };
+    back_up().or_else(|error| explain_end(error, args))?;
+    if reads_directory {
+        rescue::check_intact(&context.root)?;
+    }
+    Ok(Exit::Done)
+}
+
+/// Judges the error that has ended a run.
+fn explain_end(error: anyhow::Error, args: &BackupArgs) -> anyhow::Result<()> {
     // A signal is the regular end of `--follow`, but only once there is a whole copy.
     let path = &home::directory(&args.destination);
     let is_whole = backup::has_files(path) && !backup::is_incomplete(path);
     match error.downcast::<Failure>()? {
-        failure if args.follow && is_whole && is_signal(&failure) => Ok(Exit::Done),
+        failure if args.follow && is_whole && is_signal(&failure) => Ok(()),
         failure if failure.code == "upgrade_needed" => Err(failure.hint(OLD_SERVER).into()),
         failure => Err(failure.into()),
     }

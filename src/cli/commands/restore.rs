@@ -19,6 +19,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::retention_notes::note_restored_retention;
+use crate::cli::system::rescue;
 use crate::log::LogName;
 use crate::log::backup::is_incomplete;
 
@@ -112,6 +113,7 @@ pub(crate) fn run(
         }
     })?;
     note_restored_retention(context);
+    rescue::check_intact(from)?;
     context.note(&format!(
         "`proglog -d {} serve` serves it; add your other flags, such as --kafka-addr",
         quoted(context.root.as_os_str())

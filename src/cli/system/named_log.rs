@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::log_files;
+use super::{log_files, rescue};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
 use crate::cli::reporting::topic_notes::note_holes;
@@ -26,6 +26,17 @@ pub(crate) fn locate_for_repair(context: &mut Context) -> anyhow::Result<()> {
         context.dir = catalog.locate_for_repair(&entry)?;
     }
     Ok(())
+}
+
+/// Like [`locate`], but also finds the log of a damaged catalog, for a command that only prints records.
+pub(crate) fn locate_to_print(context: &mut Context) -> anyhow::Result<()> {
+    locate(context).or_else(|error| {
+        let find = |reader: CatalogReader| {
+            reader.locate(reader.load().ok()?.get(&context.log).ok()?).ok()
+        };
+        context.dir = rescue::by_folders(&context.root).and_then(find).ok_or(error)?;
+        Ok(())
+    })
 }
 
 /// A context for each partition of a topic, in their order.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use crate::cli::reporting::failure::Failure;
-use crate::cli::system::{log_dir, unfinished_copy};
+use crate::cli::system::{log_dir, rescue, unfinished_copy};
 use crate::locks::Mutex;
 use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset};
 
@@ -39,6 +39,13 @@ impl Directory {
         undeleted: BTreeMap<LogId, Offset>,
     ) -> Directory {
         Directory { catalog: reader.into(), undeleted, is_restored: true, ..Directory::new(root) }
+    }
+
+    /// Finds the logs by their folders if the catalog is damaged.
+    pub(super) fn ignore_damaged_catalog(&mut self) {
+        if let Some(reader) = rescue::by_folders(&self.root) {
+            self.catalog = reader.into();
+        }
     }
 
     /// Fails if the directory is a backup that lacks a part of this log's topic. The log ends at `end`.

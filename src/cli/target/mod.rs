@@ -57,6 +57,15 @@ impl Target {
         self
     }
 
+    /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings and no cursors then.
+    pub(crate) fn ignore_damaged_catalog(&mut self) {
+        match self {
+            Target::Directory(dir) => dir.ignore_damaged_catalog(),
+            #[cfg(feature = "program")]
+            Target::Server(_) => {}
+        }
+    }
+
     /// The target as a result names it.
     pub(crate) fn place(&self) -> Place {
         match self {

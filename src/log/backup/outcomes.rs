@@ -66,7 +66,8 @@ impl SourceOutcomes {
     ) -> Result<SourceOutcomes, LogError> {
         let folder = &reader.file.folder;
         let raft = RaftDir::of(&folder.root);
-        let checkpoint = raft.has_checkpoint()?.then(|| Checkpoint::load(&raft)).transpose()?;
+        let has_checkpoint = !reader.file.shows_other() && raft.has_checkpoint()?;
+        let checkpoint = has_checkpoint.then(|| Checkpoint::load(&raft)).transpose()?;
         let catalog =
             checkpoint.as_ref().map_or_else(|| reader.load(), |it| Ok(it.catalog.clone()))?;
         let numbers = &catalog.find(&log.name, Some(log.id))?.numbers;

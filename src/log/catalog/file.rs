@@ -85,6 +85,11 @@ impl CatalogFile {
         CatalogFile { shown: Some(Arc::new(catalog)), ..CatalogFile::new(self.folder.clone()) }
     }
 
+    /// Whether this shows another catalog than the directory's own, so that a node's checkpoint doesn't count.
+    pub(in crate::log) const fn shows_other(&self) -> bool {
+        self.shown.is_some()
+    }
+
     /// Reads a catalog from another file, if that exists.
     pub(in crate::log) fn read_at(
         dir: &LogDir,

@@ -69,6 +69,11 @@ impl MemberLog {
         }
     }
 
+    /// Fails if a stopped node with a WAL has lost data that it had acknowledged. Takes no lock.
+    pub(in crate::log) fn check_stopped(root: &LogDir) -> Result<(), LogError> {
+        check(root).map(drop)
+    }
+
     /// Turns the directory of a node without entries into one that belongs to no cluster. Returns `false`, and changes
     /// nothing, if there are entries: the cluster has been bootstrapped.
     ///

@@ -139,17 +139,18 @@ async fn info_calls_a_named_log_of_a_stopped_node_damaged_only_if_it_has_lost_re
     servers.end(0, Signal::TERM);
     let dir = servers.log_dir(0);
     let command = ["-d", dir.to_str().expect("text"), "--log=orders", "--output=json", "info"];
-    let info = async || {
-        let printed = proglog(&command).await.expect("a report");
-        serde_json::from_str::<serde_json::Value>(&printed).expect("JSON")
+    let info = |exit| {
+        let output = std::process::Command::new(crate::servers::program()).args(command).output().expect("a run");
+        assert_eq!(output.status.code(), Some(exit));
+        serde_json::from_slice::<serde_json::Value>(&output.stdout).expect("JSON")
     };
-    let intact = info().await;
+    let intact = info(0);
     assert_eq!(intact["damaged"], 0, "{intact}");
     for file in ["0.store", "0.index"] {
         let log_dir = Path::new(intact["dir"].as_str().expect("a path"));
         fs::write(log_dir.join(file), "").expect("an emptied file");
     }
-    assert_eq!(info().await["state"], "damaged");
+    assert_eq!(info(3)["state"], "damaged");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

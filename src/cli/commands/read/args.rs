@@ -151,6 +151,11 @@ pub(crate) struct ReadArgs {
 }
 
 impl ReadArgs {
+    /// Whether the read needs no cursor and ends by itself, so that it can do without the catalog.
+    pub(crate) const fn only_prints(&self) -> bool {
+        !self.commits() && !self.follow
+    }
+
     /// Whether the read begins at stored offsets, and moves them.
     pub(super) const fn commits(&self) -> bool {
         self.cursor.is_some() || self.group.is_some()

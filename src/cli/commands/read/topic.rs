@@ -58,7 +58,10 @@ pub(super) fn with_merge(
     }
     let stop = &if args.follow { Stop::watch()? } else { Stop::default() };
     let target =
-        &args.server.lasting_target(&context.root, name, args.follow, stop)?.keeping_readers();
+        &mut args.server.lasting_target(&context.root, name, args.follow, stop)?.keeping_readers();
+    if args.only_prints() {
+        target.ignore_damaged_catalog();
+    }
     let render = |record: &RecordRef<'_>, partition: u32, text: &mut Vec<u8>| {
         render(args, format, record, Some(partition), text)
     };
