@@ -73,6 +73,7 @@ const ADDED_FIELDS: &[(&str, &str)] = &[
     ("ConsumeBatchResponse", "next_offset"),
     ("Filter", "inverted_grep"),
     ("ServerHealth", "n_repaired_segments"),
+    ("GetHealthResponse", "restores"),
 ];
 
 /// The messages that contain one of those, so that `wire::extended` needs its own version of them, too.
@@ -88,7 +89,6 @@ const CONTAINERS: &[&str] = &[
     "CreateTopicRequest",
     "ConfigureTopicRequest",
     "ListTopicsResponse",
-    "GetHealthResponse",
 ];
 
 /// The methods of services that were released without them. A new method breaks a program that implements the
@@ -106,6 +106,7 @@ const ADDED_METHODS: &[&str] = &[
     "BeginRestore",
     "AppendToRestore",
     "PublishRestore",
+    "CheckRestore",
     "ListGroups",
     "GetGroup",
     "ResetGroup",

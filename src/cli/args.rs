@@ -328,7 +328,7 @@ mod tests {
                         .contains(&long);
                 // These flags of `topics restore` describe one run, and the variables of the limits are a server's.
                 let is_of_restore = command.get_name() == "restore"
-                    && (["from", "as", "id", "skip-offsets"].contains(&long)
+                    && (["from", "append-from", "as", "id", "skip-offsets"].contains(&long)
                         || long.starts_with("retain-"));
                 // A new user mustn't get the password with which the caller logs in.
                 let is_new_password = long == "password-file"

@@ -1,4 +1,4 @@
-//! The three steps of restoring topics, which `log/restore` explains. Each can safely be retried.
+//! The check and the three steps of restoring topics, which `log/restore` explains. Each can safely be retried.
 
 use tonic::{Code, Status};
 
@@ -12,6 +12,21 @@ use crate::wire::status::with_code;
 use crate::wire::v1;
 
 impl Client {
+    /// Makes the checks of [`Client::begin_restore`] as if the topics' names were free, and changes nothing.
+    pub(crate) async fn check_restore(
+        &self,
+        logs: &[RestoredLog],
+        accept_loss: bool,
+    ) -> Result<v1::CheckRestoreResponse, ClientError> {
+        let request = &v1::RestoreRequest { accept_loss, ..v1::RestoreRequest::of(logs) };
+        let too_old = "the server can't check a restore beforehand, which needs version 0.1.6";
+        let call = |mut connection: Connection| async move {
+            let checked = connection.logs.check_restore(request.clone()).await;
+            checked.map_err(|status| explain_with(status, too_old))
+        };
+        self.unbound().call_with_retries(call).await
+    }
+
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
     pub(crate) async fn begin_restore(
         &self,
@@ -61,9 +76,12 @@ impl Client {
 
 /// Says what it means if a server lacks these methods.
 fn explain(status: Status) -> Status {
+    explain_with(status, "the server can't restore topics, which needs version 0.1.5")
+}
+
+fn explain_with(status: Status, message: &str) -> Status {
     if status.code() != Code::Unimplemented {
         return status;
     }
-    let message = "the server can't restore topics, which needs version 0.1.5";
     with_code(Code::FailedPrecondition, UPGRADE_NEEDED, message, "upgrade it")
 }

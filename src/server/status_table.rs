@@ -212,7 +212,9 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         // Error `topic_restoring`: The topic's restore is unfinished. Kafka's clients get `UNKNOWN_TOPIC_OR_PARTITION`.
         // See docs/undo.md.
         // Error `beyond_retention`: A partition of a restored topic exceeds the topic's or the server's limit of age or
-        // size, so retention could remove its records at once. See docs/undo.md#limits-of-topics-restore.
+        // size, so retention could remove its records at once. See docs/undo.md#before-you-begin.
+        // Error `restore_too_large`: A restore would fill a disk beyond `--disk-low`, or to within five points of
+        // `--disk-high`. See docs/undo.md#limits-of-topics-restore.
         // Error `partitioner_mismatch`: The topic's keys were placed by another partitioner. See docs/topics.md.
         // Error `group_active`: The group has members or an open transaction, whose commit would undo the change.
         // `topics restore` gets this error if a member of any group subscribes to the topic.
@@ -225,6 +227,7 @@ const fn catalog_row(error: &CatalogError) -> StatusRow {
         | CatalogError::TopicHasHole { .. }
         | CatalogError::TopicRestoring { .. }
         | CatalogError::BeyondRetention { .. }
+        | CatalogError::RestoreTooLarge { .. }
         | CatalogError::PartitionerMismatch { .. }
         | CatalogError::GroupActive { .. }
         | CatalogError::Transaction(_)

@@ -41,6 +41,14 @@ impl DiskUse {
         Usage { used: self.used_bytes, available: self.available_bytes }
     }
 
+    /// The bytes that a restore may still write; negative if the disk is too full for one. A restore stops at the low
+    /// watermark, and at least five points below the high one, so that the other logs go on.
+    pub(crate) fn room_for_restore(&self, watermarks: Option<Watermarks>) -> i64 {
+        let percent = watermarks.map_or(99, |marks| marks.low.min(marks.high.saturating_sub(5)));
+        let limit = i128::from(self.bytes().total()) * i128::from(percent) / 100;
+        (limit - i128::from(self.used_bytes)).clamp(i64::MIN.into(), i64::MAX.into()) as i64
+    }
+
     /// The usage as it will be once a file of this size is removed.
     fn without(self, n_bytes: u64) -> DiskUse {
         let n_bytes = n_bytes.min(self.used_bytes);
@@ -135,6 +143,7 @@ impl Watermarks {
 pub(crate) struct DiskLevel {
     pub(crate) usage: Option<DiskUse>,
     pub(crate) inodes: Option<Usage>,
+    pub(crate) watermarks: Option<Watermarks>,
     /// Why appends are rejected before they reach a log, if they are: the disk is nearly full.
     pub(crate) rejection: Option<ServiceError>,
 }
@@ -155,6 +164,7 @@ impl DiskLevel {
         let was_over = self.rejection.is_some();
         self.usage = Some(usage);
         self.inodes = inodes;
+        self.watermarks = watermarks;
         let used_percent = self.used_percent().unwrap_or_default();
         let over = watermarks.filter(|watermarks| watermarks.is_over(was_over, used_percent));
         self.rejection = over.map(|watermarks| watermarks.rejection(used_percent));

@@ -55,6 +55,7 @@ impl ErrorClass {
             | "topic_has_hole"
             | "topic_restoring"
             | "beyond_retention"
+            | "restore_too_large"
             | "too_many_partitions"
             | "catalog_full"
             | "no_such_cursor"

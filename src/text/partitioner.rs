@@ -38,7 +38,7 @@ impl Partitioner {
         }
     }
 
-    fn partition_of(self, key: &[u8], n_partitions: u32) -> u32 {
+    pub(crate) fn partition_of(self, key: &[u8], n_partitions: u32) -> u32 {
         let hash = match self {
             // Java has no unsigned numbers, so its client clears the sign.
             Partitioner::Murmur2 => murmur2(key) & 0x7FFF_FFFF,

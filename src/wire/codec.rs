@@ -271,6 +271,7 @@ impl MessageLimits for v1::DeleteGroupOffsetsRequest {}
 impl MessageLimits for v1::ListTransactionsRequest {}
 impl MessageLimits for v1::ListTransactionsResponse {}
 impl MessageLimits for v1::BeginRestoreResponse {}
+impl MessageLimits for v1::CheckRestoreResponse {}
 impl MessageLimits for v1::RestoreChunk {}
 impl MessageLimits for v1::RestoreResponse {}
 impl MessageLimits for v1::AbortTransactionRequest {}

@@ -162,7 +162,7 @@ fn status(
     let cluster = server.call(server.client.cluster())?;
     // A node before version 0.1.4 doesn't say.
     let rollback = server.block_on(server.client.rollback_status()).ok();
-    let reports = Reports(server.block_on(server.client.health_report()).unwrap_or_default().nodes);
+    let reports = Reports(server.block_on(server.client.health_report()).unwrap_or_default());
     if context.is_json() {
         print_json(out, &to_json(&cluster, &reports, rollback.as_ref()))?;
     } else {

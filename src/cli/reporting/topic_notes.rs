@@ -64,6 +64,17 @@ pub(crate) fn note_holes<'a>(logs: impl IntoIterator<Item = &'a LogName>, contex
     }
 }
 
+/// Describes a hidden topic for the status of a server or a cluster.
+#[cfg(feature = "program")]
+pub(crate) fn describe_restore(restore: &crate::wire::v1::UnfinishedRestore) -> String {
+    let topic = &restore.topic;
+    format!(
+        "the restore of topic {topic} is unfinished, and takes {}. If it was abandoned, repeat it, or drop it with \
+         `proglog topics delete {topic} --yes`",
+        super::output::binary_bytes(restore.size_bytes)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,6 @@ use crate::cli::reporting::output::quoted;
 use crate::log::{CatalogReader, LogEntry, Offset};
 
 /// Fails if a directory has a topic whose first copy hasn't finished. Other problems are left to whoever opens it.
-#[cfg(feature = "program")]
 pub(crate) fn check_all(dir: &Path) -> Result<(), Failure> {
     let Ok(reader) = CatalogReader::open(dir) else { return Ok(()) };
     let Ok(catalog) = reader.load() else { return Ok(()) };

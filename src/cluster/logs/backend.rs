@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use super::cluster_log::ClusterLog;
 use super::frontend::Frontend;
@@ -25,13 +25,11 @@ use crate::service::{
 };
 use crate::wire::extended::ServerHealth;
 use crate::wire::peers;
-
-/// The longest pause after a restored pack. It matters if the pack has waited for something else, such as an election.
-const MAX_PAUSE_AFTER_PACK: Duration = Duration::from_millis(100);
+use crate::wire::v1::RestoreDisk;
 
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
-    async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
+    pub(super) async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
         let request = Arc::new(request);
         match self.route(Arc::clone(&request)).await? {
             Outcome::Changed(cursors) => {
@@ -40,20 +38,6 @@ impl Frontend {
             }
             other => Err(other.into_error()),
         }
-    }
-
-    /// Submits a step of a restore. The applier syncs a pack while all other changes wait. If there are any, the
-    /// response is delayed by as long as the pack has taken, so that their clients catch up before the next one.
-    async fn submit_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
-        let is_pack = matches!(&step, RestoreStep::Append(.., chunk) if !chunk.is_plain());
-        let consensus = &self.member.consensus;
-        let end_if_alone = consensus.committed_end() + 1;
-        let begun = Instant::now();
-        self.submit_change(Request::Restore(step)).await?;
-        if is_pack && (consensus.has_uncommitted() || consensus.committed_end() > end_if_alone) {
-            sleep(begun.elapsed().min(MAX_PAUSE_AFTER_PACK)).await;
-        }
-        Ok(())
     }
 
     async fn route(&self, request: Arc<Request>) -> Result<Outcome, ServiceError> {
@@ -85,7 +69,8 @@ impl Backend for Frontend {
 
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
-        Limits { max_record_bytes, max_logs: self.state.limits.max_logs }
+        Limits {
+ max_record_bytes, max_logs: self.state.limits.max_logs, hold_bytes: self.state.limits.hold_bytes }
     }
 
     fn default_retention(&self) -> Retention {
@@ -124,6 +109,10 @@ impl Backend for Frontend {
 
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
         Box::pin(self.submit_restore_step(step))
+    }
+
+    fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
+        Box::pin(async { Ok(self.disks_of_nodes()) })
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
@@ -33,6 +34,8 @@ pub(in crate::cluster) struct Frontend {
     pub(super) broker_state: watch::Sender<BrokerState>,
     pub(super) table: Arc<NodeLogs>,
     pub(super) coordinator: Arc<TransactionCoordinator>,
+    /// The restored bytes that this node has submitted, and that the nodes' reports of their disks may not show yet.
+    pub(super) restored_bytes: AtomicU64,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
@@ -82,6 +85,7 @@ impl Frontend {
             broker_state,
             table,
             coordinator,
+            restored_bytes: AtomicU64::new(0),
             read_index,
             router,
             tasks,

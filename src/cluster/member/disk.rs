@@ -176,6 +176,12 @@ impl Disk {
         self.state.lock().level.usage
     }
 
+    /// See [`DiskUse::room_for_restore`].
+    pub(crate) fn room_for_restore(&self) -> Option<i64> {
+        let state = self.state.lock();
+        Some(state.level.usage?.room_for_restore(state.level.watermarks))
+    }
+
     /// The used share of the bytes or of the inodes, whichever is higher.
     pub(crate) fn used_percent(&self) -> Option<u8> {
         self.state.lock().level.used_percent()

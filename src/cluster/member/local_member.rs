@@ -24,6 +24,7 @@ use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, LeaderCause, change_request::Change};
+use crate::wire::v1::RestoreDisk;
 
 impl From<ClusterChange> for Change {
     fn from(change: ClusterChange) -> Change {
@@ -50,6 +51,15 @@ pub(crate) struct Member {
 impl Member {
     pub(crate) const fn id(&self) -> u64 {
         self.links.from
+    }
+
+    /// What a restore may write to this node's disk, as of its last measurement. The node's name is left empty.
+    pub(crate) fn restore_disk(&self) -> Option<RestoreDisk> {
+        Some(RestoreDisk {
+            node: String::new(),
+            room_bytes: self.disk.room_for_restore()?,
+            wal_room_bytes: self.consensus.replica().wal_room_bytes(),
+        })
     }
 
     /// The address at which this node calls a peer.

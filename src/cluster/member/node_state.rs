@@ -258,6 +258,7 @@ impl NodeState {
             disk_percent,
             disk_low_percent,
             disk_used_percent: member.disk.used_percent().map(u32::from),
+            restore_disk: member.restore_disk(),
             is_receiving: self.inbound.is_receiving(),
             is_copying_snapshot: member.receiving.is_copying(),
             snapshot_status: member.receiving.status(visible.next_index).unwrap_or_default(),

@@ -75,6 +75,11 @@ impl Replica {
                 && (self.producer_budget.is_exceeded() || has_new_format() || is_behind())
     }
 
+    /// By how much the WAL may grow before it is purged.
+    pub(crate) fn wal_room_bytes(&self) -> u64 {
+        self.config.wal_bytes.saturating_sub(self.wal.records().size_bytes())
+    }
+
     /// Makes the applied state durable, and then removes the files of what was trimmed or deleted. If this fails
     /// because the disk is full, it can be called again.
     pub(crate) fn checkpoint(&self) -> Result<(), LogError> {

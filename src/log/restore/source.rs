@@ -15,13 +15,14 @@ use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::reader::LogReader;
 use crate::log::reading::frames::Frames;
 use crate::log::reading::segment_size::share;
+use crate::log::reading::view::SegmentInfo;
 use crate::log::system::fs::DirLock;
 use crate::log::system::writer_lock::{WriterLock, exclude_writers};
 use crate::log::transactions::Fate;
 use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// A chunk has at most this many bytes of frames, or one record. Every server accepts a message of that size.
-const MAX_CHUNK_BYTES: u64 = 3 << 20;
+pub(super) const MAX_CHUNK_BYTES: u64 = 3 << 20;
 
 /// How a restored topic differs from its source.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +40,10 @@ pub(crate) struct SourceLog {
     pub(crate) restored: RestoredLog,
     /// Where the source ends, before any skipped offsets.
     pub(crate) end: Offset,
+    /// About how much disk space the restored records take.
+    pub(crate) stored_bytes: u64,
+    /// Whether all chunks are stored compressed, even those of plain frames.
+    pub(super) compresses: bool,
     baseline: Option<Baseline>,
     /// The segments that count nothing since a change of the source's settings.
     left_over: Vec<Range<Offset>>,
@@ -46,7 +51,7 @@ pub(crate) struct SourceLog {
 
 /// The open files of a [`SourceLog`].
 pub(crate) struct ChunkReader<'a> {
-    log: &'a SourceLog,
+    pub(super) log: &'a SourceLog,
     reader: LogReader,
     outcomes: SourceOutcomes,
     /// Whether all chunks get a count, even those of plain frames.
@@ -62,6 +67,8 @@ pub(crate) struct Tally {
     /// The records of open transactions, which were left out.
     pub(crate) n_undecided: u64,
     oldest_us: Option<u64>,
+    /// The timestamp of the last record, or 0.
+    pub(crate) newest_us: u64,
     end: Offset,
 }
 
@@ -106,14 +113,34 @@ impl SourceLog {
         let waiting = catalog.waiting(entry.id);
         let left_over = reader.segment_sizes().into_iter().filter(|it| waiting.is_left_over(it));
         let left_over = left_over.map(|segment| segment.offsets).collect();
-        let mut log =
-            SourceLog { entry: entry.clone(), restored, end: stored_end, baseline, left_over };
+        let mut log = SourceLog {
+            entry: entry.clone(),
+            restored,
+            end: stored_end,
+            stored_bytes: 0,
+            compresses: false,
+            baseline,
+            left_over,
+        };
+        log.stored_bytes = log.size_in(&reader);
         let sizes = reader.segment_sizes().into_iter().filter(|size| size.offsets.end > start);
         log.restored.count = sizes.map(|size| log.count_of(&size.offsets, size.count)).sum();
-        let chunks =
+        let mut chunks =
             ChunkReader { log: &log, reader, outcomes, counts_all: false, tally: Tally::default() };
-        log.restored.oldest_us = chunks.find_oldest()?;
+        let oldest_us = chunks.first_time_from(start)?;
+        log.restored.oldest_us = oldest_us;
         Ok(log)
+    }
+
+    /// The size that the offsets to restore have in the source. A part of a segment takes its share of the offsets.
+    pub(super) fn size_in(&self, reader: &LogReader) -> u64 {
+        let start = self.restored.offsets.start;
+        let size = |segment: &SegmentInfo| {
+            let SegmentInfo { base_offset, next_offset, store_bytes, index_bytes } = *segment;
+            let n_restored = next_offset.since(start.max(base_offset).min(next_offset));
+            share(store_bytes + index_bytes, n_restored, next_offset.since(base_offset))
+        };
+        reader.segments().iter().map(size).sum()
     }
 
     /// Opens the log for a server whose own size limit is `server_limit`.
@@ -201,9 +228,10 @@ impl ChunkReader<'_> {
         }
     }
 
-    /// The timestamp of the first record. The reads begin small, since a topic may have thousands of logs.
-    fn find_oldest(mut self) -> Result<Option<u64>, LogError> {
-        let first = self.log.restored.offsets.start;
+    /// The timestamp of the first record from an offset on. The reads begin small, since a topic may have thousands of
+    /// logs. This discards the tally.
+    pub(super) fn first_time_from(&mut self, first: Offset) -> Result<Option<u64>, LogError> {
+        self.tally = Tally::default();
         let mut start = first;
         while start < self.log.end && self.tally.oldest_us.is_none() {
             let end = start.plus(start.since(first) + 1).min(self.log.end);
@@ -213,9 +241,9 @@ impl ChunkReader<'_> {
     }
 
     /// Reads the first chunk of a range.
-    fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
+    pub(super) fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
         let frames = self.reader.frames(range.clone())?;
-        let is_compressed = frames.is_compressed || frames.has_batches;
+        let is_compressed = self.log.compresses || frames.is_compressed || frames.has_batches;
         let mut head = ChunkHead {
             start: range.start,
             end: frames.end(),
@@ -264,7 +292,7 @@ impl ChunkReader<'_> {
                 head.end = record.offset;
                 break;
             } else if self.admit(&record) {
-                encode_bare(&record, bytes);
+                encode_bare(&record, record.offset, record.timestamp_us, bytes);
                 kept_bytes += record.frame_bytes;
             }
         }
@@ -288,6 +316,7 @@ impl ChunkReader<'_> {
             Fate::Committed => {
                 tally.n_records += 1;
                 tally.oldest_us = tally.oldest_us.or(record.timestamp_us);
+                tally.newest_us = record.timestamp_us.unwrap_or(0);
             }
             Fate::Undecided => tally.n_undecided += 1,
             Fate::Aborted => {}
@@ -297,13 +326,13 @@ impl ChunkReader<'_> {
 }
 
 /// Appends the frame of a record without its transaction, producer and batch.
-fn encode_bare(record: &RecordRef<'_>, bytes: &mut Vec<u8>) {
-    let stamp = Stamp {
-        offset: record.offset,
-        timestamp_us: record.timestamp_us,
-        unsynced: UNSYNCED,
-        ..Stamp::default()
-    };
+pub(super) fn encode_bare(
+    record: &RecordRef<'_>,
+    offset: Offset,
+    timestamp_us: Option<u64>,
+    bytes: &mut Vec<u8>,
+) {
+    let stamp = Stamp { offset, timestamp_us, unsynced: UNSYNCED, ..Stamp::default() };
     let start = bytes.len();
     bytes.resize(start + (record.frame_bytes + MAX_OVERHEAD_BYTES) as usize, 0);
     let n_bytes = frame::encode_again(&mut bytes[start..], record, &stamp);

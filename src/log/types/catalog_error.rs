@@ -220,6 +220,12 @@ pub enum CatalogError {
         /// The limit that the records exceed, as a clause.
         reason: String,
     },
+    /// A restore would fill a disk so far that other topics could soon be affected.
+    #[error("the restore doesn't fit: {reason}")]
+    RestoreTooLarge {
+        /// The disk and its free space, as a clause.
+        reason: String,
+    },
 }
 
 fn obstacle(n_members: u64) -> String {
@@ -286,6 +292,7 @@ impl CatalogError {
             CatalogError::TopicRestoring { .. } => "topic_restoring",
             CatalogError::BadRestore { .. } => "bad_restore",
             CatalogError::BeyondRetention { .. } => "beyond_retention",
+            CatalogError::RestoreTooLarge { .. } => "restore_too_large",
             CatalogError::Transaction(error) => error.code(),
         }
     }

@@ -10,7 +10,7 @@ use crate::security::AccessError;
 use crate::server::admission::{Access, Action};
 
 /// The access to each method, by its path.
-pub(super) const METHODS: [(&str, Access); 55] = [
+pub(super) const METHODS: [(&str, Access); 56] = [
     ("/log.v1.Log/Produce", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceBatch", Access::Needs(Action::Produce)),
     ("/log.v1.Log/ProduceStream", Access::Needs(Action::Produce)),
@@ -46,6 +46,7 @@ pub(super) const METHODS: [(&str, Access); 55] = [
     ("/log.v1.Logs/BeginRestore", Access::PerLog),
     ("/log.v1.Logs/AppendToRestore", Access::PerLog),
     ("/log.v1.Logs/PublishRestore", Access::PerLog),
+    ("/log.v1.Logs/CheckRestore", Access::PerLog),
     ("/log.v1.Logs/ListGroups", Access::PerLog),
     ("/log.v1.Logs/GetGroup", Access::PerLog),
     ("/log.v1.Logs/ResetGroup", Access::PerLog),

@@ -271,6 +271,13 @@ impl extended::logs_server::Logs for LogService {
         restore::publish(self.set()?, &self.admission, request).await.map(Response::new)
     }
 
+    async fn check_restore(
+        &self,
+        request: Request<extended::RestoreRequest>,
+    ) -> Responded<extended::CheckRestoreResponse> {
+        restore::check(self.set()?, &self.admission, request).await.map(Response::new)
+    }
+
     async fn set_cursors(
         &self,
         request: Request<extended::SetCursorsRequest>,
@@ -419,7 +426,14 @@ impl extended::logs_server::Logs for LogService {
         request: Request<extended::GetHealthRequest>,
     ) -> Responded<extended::GetHealthResponse> {
         let caller = target::caller(&request);
+        let mut restores = self.set()?.unfinished_restores().await;
+        restores.retain(|(topic, _)| caller.may_see(topic));
+        let restore = |(topic, size_bytes): (LogName, u64)| extended::UnfinishedRestore {
+            topic: topic.to_string(),
+            size_bytes,
+        };
         Ok(Response::new(extended::GetHealthResponse {
+            restores: restores.into_iter().map(restore).collect(),
             nodes: self.set()?.backend.health_of_nodes(),
             server: self.logs.vitals.report(0),
             damage: self.logs.vitals.damage(|name| caller.may_see(name)),

@@ -26,6 +26,15 @@ pub(super) async fn begin(
     })
 }
 
+pub(super) async fn check(
+    set: &Logs,
+    admission: &Admission,
+    request: Request<v1::RestoreRequest>,
+) -> Result<v1::CheckRestoreResponse, Status> {
+    let logs = permitted_logs(admission, &request)?;
+    set.check_restore(logs, request.get_ref().accept_loss).await.map_err(|error| status(&error))
+}
+
 /// A server without named logs has no `set`. Only a caller with the permissions learns that.
 pub(super) async fn append(
     set: Result<&Logs, Status>,

@@ -107,6 +107,9 @@ const fn catalog_hint(error: &CatalogError) -> &'static str {
         CatalogError::BeyondRetention { .. } => {
             "raise the limit with --retain-age or --retain-bytes, which take `unlimited`, or add --accept-loss"
         }
+        CatalogError::RestoreTooLarge { .. } => {
+            "free some disk space, or restore only the newest records with --retain-bytes and --accept-loss"
+        }
         CatalogError::Transaction(error) => transaction_hint(error),
         CatalogError::GroupActive { n_members: 0, .. } => {
             "wait until that transaction has ended, or abort it: `proglog transactions list` shows the open ones"

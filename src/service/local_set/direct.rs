@@ -20,6 +20,7 @@ use crate::service::{
     Backend, BucketAction, BucketStatus, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply,
     Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
 };
+use crate::wire::v1::RestoreDisk;
 
 /// The most requests about the catalog that take a blocking thread at a time, so that reads always get one.
 const MAX_BLOCKING: usize = 64;
@@ -136,7 +137,7 @@ impl Backend for Direct {
     fn limits(&self) -> Limits {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
-        Limits { max_record_bytes, max_logs: directory.config.max_logs }
+        Limits { max_record_bytes, max_logs: directory.config.max_logs, hold_bytes: directory.config.hold_bytes }
     }
 
     fn default_retention(&self) -> Retention {
@@ -186,6 +187,11 @@ impl Backend for Direct {
 
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()> {
         Box::pin(self.take_restore_step(step))
+    }
+
+    fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
+        let level = self.storage.disk.borrow().clone();
+        Box::pin(self.with_slots(move |slots| Ok(Vec::from_iter(restore::disk(slots, &level)))))
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {

@@ -21,6 +21,7 @@ use crate::service::{
 };
 use crate::text::bucket_status::BucketStatus;
 use crate::wire::extended::ServerHealth;
+use crate::wire::v1::RestoreDisk;
 
 pub(crate) type Reply<'a, T> = BoxFuture<'a, Result<T, ServiceError>>;
 
@@ -70,6 +71,11 @@ pub(crate) trait Backend: Send + Sync {
 
     /// Takes one step of a restore. A chunk may not be durable before its log is published.
     fn restore(&self, step: RestoreStep) -> Reply<'_, ()>;
+
+    /// The disks that a restore has to fit on, as far as they are known.
+    fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
     /// Stores a group, or cursors, which may point beyond their logs. Fails with `no_leader` unless this server still
     /// leads in `term`, so a deposed coordinator never overwrites what its successor has stored.
@@ -141,6 +147,7 @@ pub(crate) trait Backend: Send + Sync {
 pub(crate) struct Limits {
     pub(crate) max_record_bytes: u64,
     pub(crate) max_logs: u64,
+    pub(crate) hold_bytes: u64,
 }
 
 /// This server's copies of the logs. Its methods may block. Unlike a [`Backend`] it owns no thread, so background

@@ -1,15 +1,69 @@
 //! The calls of `Logs` that restore topics, which `log/restore` explains.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::backend::LogTable;
 use super::service::Logs;
 use crate::log::restore::{RestoreStep, RestoredLog};
-use crate::log::{CatalogError, LogError, LogId};
+use crate::log::{
+    Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
+};
 use crate::service::{Retention, ServiceError};
 use crate::text::time::now_us;
 use crate::wire::v1;
 
 impl Logs {
+    /// Makes the checks of [`Logs::begin_restore`] as if the topics' names were free, and tells what a client has to
+    /// know before it sends records.
+    pub(crate) async fn check_restore(
+        &self,
+        logs: Vec<RestoredLog>,
+        accepts_loss: bool,
+    ) -> Result<v1::CheckRestoreResponse, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        if !self.backend.may_store(StoredFeature::STAGED_LOGS) {
+            return Err(LogError::UpgradeNeeded.into());
+        }
+        let limits = self.backend.limits();
+        let retention = self.backend.default_retention();
+        let of_server = v1::CheckRestoreResponse {
+            retain_age_ms: retention.max_age.map(LogSettings::age_to_ms),
+            retain_bytes: retention.max_bytes,
+            hold_bytes: limits.hold_bytes,
+            max_record_bytes: limits.max_record_bytes,
+            compresses: self.backend.table().does_any_member_compress(),
+            time_us: now_us(),
+            disks: self.backend.restore_disks().await?,
+            ..v1::CheckRestoreResponse::default()
+        };
+        self.with_table(move |table| {
+            let existing = catalog.check_staging(&RestoredLog::entries(&logs), limits.max_logs)?;
+            if !accepts_loss {
+                logs.iter().try_for_each(|log| check_retention(log, retention))?;
+            }
+            let published = existing.iter().filter(|log| !catalog.is_restoring(&log.name));
+            let mut topics = Vec::from_iter(published.map(|log| log.name.topic().to_owned()));
+            topics.dedup();
+            Ok(v1::CheckRestoreResponse {
+                existing_topics: topics,
+                existing_bytes: existing.iter().map(|log| size_of_log(table, log)).sum(),
+                ..of_server
+            })
+        })
+        .await
+    }
+
+    /// The hidden topics with their sizes, as far as this server knows. Needs no leader.
+    pub(crate) async fn unfinished_restores(&self) -> Vec<(LogName, u64)> {
+        let Some(catalog) = self.backend.cached_catalog() else { return Vec::new() };
+        if catalog.staged_logs().next().is_none() {
+            return Vec::new();
+        }
+        let sizes = self.with_table(move |table| Ok(staged_sizes(table, &catalog))).await;
+        Vec::from_iter(sizes.unwrap_or_default())
+    }
+
     /// Stages empty logs, and returns their ids.
     pub(crate) async fn begin_restore(
         &self,
@@ -37,6 +91,20 @@ impl Logs {
         let step = self.with_table(move |_| Ok(chunk.parse()?)).await?;
         self.backend.restore(step).await
     }
+}
+
+/// The size of each topic whose restore hasn't finished.
+pub(super) fn staged_sizes(table: &dyn LogTable, catalog: &Catalog) -> BTreeMap<LogName, u64> {
+    let mut sizes = BTreeMap::new();
+    for log in catalog.staged_logs() {
+        *sizes.entry(log.name.topic_name()).or_default() += size_of_log(table, log);
+    }
+    sizes
+}
+
+fn size_of_log(table: &dyn LogTable, log: &LogEntry) -> u64 {
+    let segments = table.log(log).map(|log| log.segments()).unwrap_or_default();
+    segments.iter().map(|segment| segment.store_bytes + segment.index_bytes).sum()
 }
 
 /// Fails if a log has records beyond its own retention, or beyond that of the server.

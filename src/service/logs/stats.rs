@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::backend::{LogTable, ServedLog};
+use super::restore::staged_sizes;
 use super::transactions::coordinator::TransactionCoordinator;
 use crate::log::{Catalog, Cursor, GroupReader, LogEntry};
 use crate::telemetry::{
@@ -75,7 +76,9 @@ fn stats(table: &dyn LogTable, coordinator: &TransactionCoordinator) -> LogSetSt
     };
     let named = catalog.logs().filter(|entry| !entry.name.is_default());
     let logs = named.take(MAX_LABELLED).map(of_log).collect();
+    let restores = staged_sizes(table, &catalog).into_iter().take(MAX_LABELLED);
     LogSetStats {
+        restores: restores.map(|(topic, n_bytes)| (topic.to_string(), n_bytes)).collect(),
         n_logs: catalog.n_named(),
         n_open,
         is_catalog_damaged: false,

@@ -24,6 +24,8 @@ pub(crate) struct LogSetStats {
     pub(crate) logs: Vec<NamedLogStats>,
     pub(crate) cursors: Vec<CursorStats>,
     pub(crate) groups: Vec<GroupStats>,
+    /// The names and sizes of the topics whose restore hasn't finished.
+    pub(crate) restores: Vec<(String, u64)>,
     /// `None` if the catalog is damaged.
     pub(crate) transactions: Option<TransactionStats>,
 }
@@ -231,6 +233,7 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
         let help = "The limit on the size of the catalog";
         gauge(encoder, "proglog_catalog_limit_bytes", help, max_bytes as f64)?;
     }
+    encode_restores(encoder, &set.restores)?;
     encode_transactions(encoder, set)?;
     encode_groups(encoder, &set.groups)?;
     let labels = set.cursors.iter().map(|cursor| {
@@ -246,6 +249,15 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
             MetricType::Gauge,
         )
     })
+}
+
+fn encode_restores(encoder: &mut DescriptorEncoder<'_>, restores: &[(String, u64)]) -> fmt::Result {
+    let labels = restores.iter().map(|(topic, _)| vec![("topic", &**topic)]);
+    let labels: Vec<Labels<'_>> = labels.collect();
+    let series = labels.iter().zip(restores.iter().map(|(_, n_bytes)| *n_bytes));
+    let help = "The size of a topic that is hidden until `topics restore` has finished. If that command no longer \
+        runs, repeat it, or free the space with `topics delete`";
+    family(encoder, ("proglog_unfinished_restore_bytes", help), series, MetricType::Gauge)
 }
 
 fn encode_transactions(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {

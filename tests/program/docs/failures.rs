@@ -38,6 +38,7 @@ fn of_logs_and_producers() -> impl Iterator<Item = ServiceError> {
         CatalogError::TopicRestoring { name: name() },
         CatalogError::BadRestore { reason: name() },
         CatalogError::BeyondRetention { name: name(), reason: name() },
+        CatalogError::RestoreTooLarge { reason: name() },
         CatalogError::TopicHasHole { name: name(), partition: 1 },
         CatalogError::BadPartitions { requested: 0, min: 1, max: 2 },
         CatalogError::TooManyPartitions { requested: 2, free: 1 },

@@ -112,7 +112,7 @@ const ELSEWHERE: [(&str, &str, Permission); 3] = [
 ];
 
 /// All gRPC methods.
-const METHODS: [(&str, Permission); 55] = [
+const METHODS: [(&str, Permission); 56] = [
     ("/log.v1.Log/Produce", Permission::Produce),
     ("/log.v1.Log/ProduceBatch", Permission::Produce),
     ("/log.v1.Log/ProduceStream", Permission::Produce),
@@ -147,6 +147,7 @@ const METHODS: [(&str, Permission); 55] = [
     // These messages name no log; tests/program/restoring has those that do.
     ("/log.v1.Logs/BeginRestore", Permission::Authenticated),
     ("/log.v1.Logs/PublishRestore", Permission::Authenticated),
+    ("/log.v1.Logs/CheckRestore", Permission::Authenticated),
     // The message names no cursor, and so no log; tests/program/cli has those that do.
     ("/log.v1.Logs/SetCursors", Permission::Authenticated),
     ("/log.v1.Logs/ListGroups", Permission::Authenticated),

@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: "The catalog of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           description: "From 90 % on it rejects new groups and cursors. Remove unused ones with `proglog groups delete`, or set --group-retention."
+      - alert: ProglogRestoreAbandoned
+        expr: changes(proglog_unfinished_restore_bytes[10m]) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restore of topic {{ $labels.topic }} has stopped, and takes disk space on {{ $labels.instance }}"
+          description: "Repeat `proglog topics restore`, or drop the hidden topic with `proglog topics delete`."
       - alert: ProglogTransactionOpenLong
         expr: proglog_oldest_transaction_age_seconds > 15 * 60
         labels: {severity: warning}

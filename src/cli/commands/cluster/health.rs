@@ -1,16 +1,17 @@
 //! What the nodes report about their scrubs, repairs and safeguards. A node before version 0.1.5 reports nothing.
 
+use crate::cli::reporting::topic_notes::describe_restore;
 use crate::service::{ClusterInfo, ServerInfo};
 use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::now_us;
-use crate::wire::extended::ServerHealth;
+use crate::wire::extended::{GetHealthResponse, ServerHealth};
 
 #[derive(Debug, Default)]
-pub(super) struct Reports(pub(super) Vec<ServerHealth>);
+pub(super) struct Reports(pub(super) GetHealthResponse);
 
 impl Reports {
     fn of(&self, server: &ServerInfo) -> Option<&ServerHealth> {
-        self.0.iter().find(|report| report.node_id == server.id)
+        self.0.nodes.iter().find(|report| report.node_id == server.id)
     }
 
     pub(super) fn scrub(&self, server: &ServerInfo) -> Option<ScrubStatus> {
@@ -35,7 +36,8 @@ impl Reports {
     /// What the operator should know, although it doesn't count as a problem for `--check`.
     pub(super) fn notes(&self, cluster: &ClusterInfo) -> Vec<String> {
         let repairs = cluster.servers.iter().filter_map(|server| self.note_of_repairs(server));
-        repairs.chain(self.notes_of_safeguards(cluster)).collect()
+        let restores = self.0.restores.iter().map(describe_restore);
+        repairs.chain(self.notes_of_safeguards(cluster)).chain(restores).collect()
     }
 
     fn note_of_repairs(&self, server: &ServerInfo) -> Option<String> {
@@ -55,7 +57,7 @@ impl Reports {
     fn notes_of_safeguards(&self, cluster: &ClusterInfo) -> Vec<String> {
         let note = |server: &ServerInfo| {
             let own = self.of(server)?;
-            let lacks = |has: fn(&ServerHealth) -> bool| !has(own) && self.0.iter().any(has);
+            let lacks = |has: fn(&ServerHealth) -> bool| !has(own) && self.0.nodes.iter().any(has);
             let lacking = [
                 lacks(|node| node.has_tls).then_some("TLS"),
                 lacks(|node| node.has_logins).then_some("logins"),

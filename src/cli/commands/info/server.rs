@@ -3,6 +3,7 @@
 use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::topic_notes::describe_restore;
 use crate::client::FullStatus;
 use crate::log::{Checksums, LogName};
 use crate::service::{NO_LEADER, TAKES_NO_PART};
@@ -64,6 +65,7 @@ impl Info {
         }
         if let Some(serving) = &mut self.serving {
             serving.scrub = health.server.as_ref().map(Into::into);
+            serving.restores = health.restores.iter().map(describe_restore).collect();
             serving.damage = health.damage.into_iter().map(|file| file.message).collect();
         }
         self
@@ -103,6 +105,7 @@ impl Info {
                 unconfirmed,
                 scrub: None,
                 damage: Vec::new(),
+                restores: Vec::new(),
             }),
         }
     }

@@ -67,7 +67,7 @@ pub(super) fn with_merge(
     };
     let now_us = now_us();
     let mut merge = Merge {
-        target,
+        target: &*target,
         context,
         stop,
         render: &render,

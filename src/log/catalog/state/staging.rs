@@ -106,6 +106,26 @@ impl Catalog {
             .collect())
     }
 
+    /// Fails as [`Catalog::plan_staging`] would once the topics of these logs are deleted. Returns the logs that those
+    /// topics have now, be they published or staged.
+    pub(crate) fn check_staging(
+        &self,
+        logs: &[&LogEntry],
+        max_logs: u64,
+    ) -> Result<Vec<LogEntry>, CatalogError> {
+        let mut existing = Vec::new();
+        let mut without = self.clone();
+        for topic in topics_of(logs) {
+            for log in self.logs_of_topic(&topic) {
+                without.remove_log(&log.name);
+                existing.push(log.clone());
+            }
+            existing.extend(self.staged_topic(&topic).into_iter().cloned());
+        }
+        without.plan_staging(logs, max_logs)?;
+        Ok(existing)
+    }
+
     /// The ids of these logs, if their run has staged them already.
     pub(crate) fn staged_by_same_run(&self, logs: &[&LogEntry]) -> Option<Vec<LogId>> {
         let id_of = |log: &&LogEntry| {

@@ -110,6 +110,7 @@ fn largest(method: &str) -> (Vec<u8>, Size) {
         | "BeginRestore"
         | "AppendToRestore"
         | "PublishRestore"
+        | "CheckRestore"
         | "GetBucket"
         | "FlushBucket"
         | "TakeOverBucket"

@@ -6,7 +6,8 @@ use super::Direct;
 use crate::log::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
 use crate::service::local_set::slots::Slots;
-use crate::service::{Backend, ServiceError};
+use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};
+use crate::wire::v1::RestoreDisk;
 
 impl Direct {
     pub(super) async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
@@ -16,13 +17,27 @@ impl Direct {
         if !matches!(step, RestoreStep::Publish(_)) {
             self.check_disk()?;
         }
+        let level = self.storage.disk.borrow().clone();
         self.alter(move |slots| match step {
             RestoreStep::Begin(logs) => begin(slots, &logs),
-            RestoreStep::Append(name, id, chunk) => append(slots, &name, id, chunk),
+            RestoreStep::Append(name, id, chunk) => {
+                let n_bytes = chunk.frames().len() as u64;
+                disk(slots, &level).map_or(Ok(()), |disk| disk.check(n_bytes))?;
+                append(slots, &name, id, chunk)
+            }
             RestoreStep::Publish(logs) => publish(slots, &logs),
         })
         .await
     }
+}
+
+/// Measures the disk anew, since a restore can write much between two checks of its `level`. `None` if the server doesn't
+/// watch its disk.
+pub(super) fn disk(slots: &Slots, level: &DiskLevel) -> Option<RestoreDisk> {
+    let last = level.usage?;
+    let dir = slots.default.if_open(|log| log.path().to_owned())?;
+    let room_bytes = DiskUse::measure(&dir).unwrap_or(last).room_for_restore(level.watermarks);
+    Some(RestoreDisk { room_bytes, ..RestoreDisk::default() })
 }
 
 fn begin(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {

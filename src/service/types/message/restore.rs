@@ -1,5 +1,7 @@
 //! The steps of a restore as messages, for clients and for nodes that forward them.
 
+use bytesize::ByteSize;
+
 use crate::log::restore::{Chunk, ChunkHead, RestoreStep, RestoredLog};
 use crate::log::{CatalogError, LogId, LogName, Offset};
 use crate::wire::v1;
@@ -63,5 +65,27 @@ impl v1::RestoreChunk {
             is_compressed: self.compressed,
         };
         Ok(RestoreStep::Append(LogName::new(&self.log)?, id, Chunk::new(head, self.frames.into())?))
+    }
+}
+
+impl v1::RestoreDisk {
+    /// Fails unless there is room for this many bytes of records, and on a node for their copy in its WAL.
+    pub(crate) fn check(&self, n_bytes: u64) -> Result<(), CatalogError> {
+        let needed = n_bytes.saturating_add(n_bytes.min(self.wal_room_bytes));
+        let room = self.room_bytes.max(0).cast_unsigned();
+        if needed <= room {
+            return Ok(());
+        }
+        let owner = if self.node.is_empty() {
+            "the server".to_owned()
+        } else {
+            format!("node {}", self.node)
+        };
+        let reason = format!(
+            "it needs {} more, and the disk of {owner} can spare {} without putting other topics at risk",
+            ByteSize(needed),
+            ByteSize(room)
+        );
+        Err(CatalogError::RestoreTooLarge { reason })
     }
 }

@@ -10,6 +10,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
 use crate::log::restore::source::Alterations;
 use crate::log::{LogId, LogName, SettingKey, SettingsChange};
+use crate::text::partitioner::Partitioner;
 
 const DETAILS: &str = "\
 The topics appear together, with their offsets, timestamps, settings, cursors and groups' offsets.
@@ -17,10 +18,13 @@ Until then they are hidden, and the server's other topics go on. Their names hav
 their consumers stopped. If the command is interrupted, run it again, or cancel the restore with
 `proglog topics delete`. Transactions that are open in the directory count as aborted.
 
-With --output json, each entry of `topics` has `name`, `partitions`, `records`, `undecided_records`,
-`lost_offsets`, `groups` and `logs`. `deleted_records` has the offsets that the source hides.
+With --output json, each entry of `topics` has `name`, `partitions`, `records`, `newer_records`,
+`undecided_records`, `lost_offsets`, `groups` and `logs`. `deleted_records` has the offsets that the
+backup hides, `revived_records` those that come back although its source had removed them, and
+`left_out` those that retention would remove at once. A dry run lists the `existing_topics`.
 
 Examples:
+  proglog topics restore orders --from /backup/proglog --dry-run --server log-a:8400
   proglog topics restore orders payments --from /backup/proglog --server log-a:8400
   proglog topics restore orders --as orders-old --from /backup/proglog --server log-a:8400";
 
@@ -35,6 +39,24 @@ pub(crate) struct RestoreArgs {
     /// The directory of a backup, or of a stopped standalone server
     #[arg(long, value_name = "DIR")]
     pub(super) from: PathBuf,
+
+    /// Make every check and read every record, but change nothing; the topics may still exist
+    #[arg(long)]
+    pub(super) dry_run: bool,
+
+    /// Append the records that this directory has under the same topic names, before the topics appear
+    ///
+    /// They get new offsets. If a topic has another number of partitions there, their keys choose their partitions.
+    #[arg(long, value_name = "DIR")]
+    pub(super) append_from: Option<PathBuf>,
+
+    /// With --append-from: how a key chooses its partition [default: murmur2, but fail if the keys fit only another]
+    #[arg(long, env = "PROGLOG_PARTITIONER", value_enum)]
+    pub(super) partitioner: Option<Partitioner>,
+
+    /// With --append-from: keep each record in its partition, for producers that name the partitions themselves
+    #[arg(long, requires = "append_from")]
+    pub(super) keep_partitions: bool,
 
     /// Give the topic this name on the server; its groups' offsets and its holds come along
     #[arg(long = "as", value_name = "NAME", value_parser = LogName::parse_topic)]
@@ -62,7 +84,13 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "SIZE", allow_negative_numbers = true, value_parser = retained_bytes)]
     retain_bytes: Option<Setting>,
 
+    /// Turn the topics' compaction off, so that their retention applies instead
+    #[arg(long)]
+    no_compact: bool,
+
     /// Go on although retention could remove records at once, or deleted keys or aborted records could return
+    ///
+    /// The records that are beyond the retention aren't sent, unless a hold keeps them.
     #[arg(long)]
     pub(super) accept_loss: bool,
 
@@ -75,6 +103,7 @@ impl RestoreArgs {
         let mut settings = SettingsChange::default();
         settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
         settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);
+        settings[SettingKey::Compact] = self.no_compact.then_some(Some(0));
         Alterations { new_name: self.new_name.clone(), settings, n_skipped: self.skip_offsets }
     }
 

@@ -1,0 +1,149 @@
+//! What a restore settles with the server before it sends anything: permissions, retention and disk space.
+
+use std::ops::Range;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::RestoreArgs;
+use super::directory::{SourceDir, restored};
+use super::hints::explain_server;
+use crate::cli::reporting::failure::Failure;
+use crate::cli::system::blocking_client::BlockingClient;
+use crate::log::restore::RestoredLog;
+use crate::log::restore::retained::ServerRetention;
+use crate::log::restore::source::SourceLog;
+use crate::log::{CatalogError, LogError, LogName, Offset};
+use crate::service::{Retention, ServiceError, UPGRADE_NEEDED};
+use crate::text::time::now_us;
+use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
+
+/// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free the
+/// space of a topic that has just been deleted.
+const ROOM_WAIT: Duration = Duration::from_secs(8);
+const ROOM_PAUSE: Duration = Duration::from_millis(500);
+
+/// The offsets of a log that aren't sent, because retention would remove their records at once.
+pub(super) type LeftOut = (LogName, Range<Offset>);
+
+pub(super) struct Plan<'a> {
+    pub(super) server: &'a BlockingClient,
+    args: &'a RestoreArgs,
+    /// `None` if the server is too old to check a restore. It then makes its own checks when the restore begins.
+    checked: Option<CheckRestoreResponse>,
+    /// Whether the server has found records beyond its retention, and the user accepts their loss.
+    loses_records: bool,
+}
+
+impl<'a> Plan<'a> {
+    /// Asks the server whether it would take these logs.
+    pub(super) fn check(
+        server: &'a BlockingClient,
+        sources: &[SourceLog],
+        args: &'a RestoreArgs,
+    ) -> Result<Plan<'a>, Failure> {
+        let mut plan = Plan { server, args, checked: None, loses_records: false };
+        let logs = restored(sources);
+        let check = |accepts_loss| server.call(server.client.check_restore(&logs, accepts_loss));
+        plan.checked = match plan.with_consent(check) {
+            Err(failure) if failure.code == UPGRADE_NEEDED && !args.dry_run => None,
+            checked => Some(checked?),
+        };
+        match plan.existing_topics().first() {
+            Some(name) if !args.dry_run => {
+                let exists = LogError::from(CatalogError::TopicExists { name: name.clone() });
+                Err(explain_server(exists.into()))
+            }
+            _ => Ok(plan),
+        }
+    }
+
+    pub(super) fn existing_topics(&self) -> &[String] {
+        self.checked.as_ref().map(|checked| &checked.existing_topics[..]).unwrap_or_default()
+    }
+
+    /// What a dry run has to know of the server. `None` in a real run.
+    pub(super) fn of_dry_run(&self) -> Option<&CheckRestoreResponse> {
+        if self.args.dry_run { self.checked.as_ref() } else { None }
+    }
+
+    /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
+    pub(super) fn begin(&mut self, logs: &mut [RestoredLog]) -> Result<Option<u64>, Failure> {
+        let server = self.server;
+        self.with_consent(|accepts_loss| {
+            server.call(server.client.begin_restore(&mut *logs, accepts_loss))
+        })
+    }
+
+    /// Makes a call that fails for records beyond the server's retention, unless it is told that their loss is accepted.
+    fn with_consent<T>(
+        &mut self,
+        mut call: impl FnMut(bool) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        match call(self.loses_records) {
+            // The flag may have been given for another reason, so the loss is never silent.
+            Err(failure) if self.args.accept_loss && failure.code == "beyond_retention" => {
+                tracing::warn!("{}; other partitions may lose records, too", failure.message);
+                self.loses_records = true;
+                call(true).map_err(explain_server)
+            }
+            result => result.map_err(explain_server),
+        }
+    }
+
+    /// Lets each log begin after the records that the server would remove at once, if their loss is accepted.
+    pub(super) fn leave_out_expired(
+        &self,
+        backup: &SourceDir,
+        sources: &mut [SourceLog],
+    ) -> Result<Vec<LeftOut>, Failure> {
+        let mut left_out = Vec::new();
+        let Some(checked) = &self.checked else { return Ok(left_out) };
+        if !self.loses_records {
+            return Ok(left_out);
+        }
+        let of_server = Retention {
+            max_age: checked.retain_age_ms.map(Duration::from_millis),
+            max_bytes: checked.retain_bytes,
+        };
+        for source in sources {
+            let Retention { max_age, max_bytes } = of_server.with(&source.restored.entry.settings);
+            let retention = ServerRetention {
+                // A clock that is ahead on only one of the two machines costs no records.
+                now_us: checked.time_us.min(now_us()),
+                max_age_us: max_age.map(|age| age.as_micros().try_into().unwrap_or(u64::MAX)),
+                max_bytes,
+                hold_bytes: checked.hold_bytes,
+                compresses: checked.compresses,
+            };
+            let offsets = backup.read(|dir| source.leave_out_expired(dir, &retention))?;
+            if !offsets.is_empty() {
+                left_out.push((source.restored.entry.name.clone(), offsets));
+            }
+        }
+        Ok(left_out)
+    }
+
+    /// Fails unless the logs and the newer records fit on every disk, in place of the topics that have their names.
+    pub(super) fn check_room(&self, sources: &[SourceLog], newer_bytes: u64) -> Result<(), Failure> {
+        let Some(checked) = &self.checked else { return Ok(()) };
+        let n_bytes = newer_bytes + sources.iter().map(|log| log.stored_bytes).sum::<u64>();
+        let deadline = Instant::now() + ROOM_WAIT;
+        let mut fits = check_disks(checked, n_bytes);
+        while fits.is_err() && !self.args.dry_run && Instant::now() < deadline {
+            thread::sleep(ROOM_PAUSE);
+            let checked = self.server.call(self.server.client.check_restore(&restored(sources), true));
+            fits = check_disks(&checked.map_err(explain_server)?, n_bytes);
+        }
+        fits.map_err(|error| {
+            let error = LogError::from(error);
+            Failure::from(&error).hint(ServiceError::from(error).hint())
+        })
+    }
+}
+
+fn check_disks(checked: &CheckRestoreResponse, n_bytes: u64) -> Result<(), CatalogError> {
+    checked.disks.iter().try_for_each(|disk| {
+        let room_bytes = disk.room_bytes.saturating_add_unsigned(checked.existing_bytes);
+        RestoreDisk { room_bytes, ..disk.clone() }.check(n_bytes)
+    })
+}
