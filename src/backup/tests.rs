@@ -4,6 +4,7 @@
 mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
+mod races;
 mod set_aside;
 mod transactions;
 

@@ -110,7 +110,8 @@ impl BackupPass<'_> {
         let has_common_record = |log: &LogEntry| -> Result<bool, BackupError> {
             let Ok(own) = catalog.get(&log.name) else { return Ok(false) };
             let copy = self.own(self.backup.open_log(own))?;
-            let end = copy.offsets().end.min(self.source.bounds_to_copy(log, Offset(0))?.offsets.end);
+            let end =
+                copy.offsets().end.min(self.source.bounds_to_copy(log, Offset(0))?.offsets.end);
             self.follows(log, &copy, end, &self.source.frames(log, end..end)?)
         };
         let restored = Vec::from_iter(listed.iter().filter(|log| lacking.contains(&log.name)));

@@ -31,9 +31,8 @@ pub(crate) fn locate_for_repair(context: &mut Context) -> anyhow::Result<()> {
 /// Like [`locate`], but also finds the log of a damaged catalog, for a command that only prints records.
 pub(crate) fn locate_to_print(context: &mut Context) -> anyhow::Result<()> {
     locate(context).or_else(|error| {
-        let find = |reader: CatalogReader| {
-            reader.locate(reader.load().ok()?.get(&context.log).ok()?).ok()
-        };
+        let find =
+            |reader: CatalogReader| reader.locate(reader.load().ok()?.get(&context.log).ok()?).ok();
         context.dir = rescue::by_folders(&context.root).and_then(find).ok_or(error)?;
         Ok(())
     })

@@ -29,7 +29,10 @@ use crate::wire::v1::RestoreDisk;
 
 impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
-    pub(super) async fn submit_change(&self, request: Request) -> Result<Vec<CursorStatus>, ServiceError> {
+    pub(super) async fn submit_change(
+        &self,
+        request: Request,
+    ) -> Result<Vec<CursorStatus>, ServiceError> {
         let request = Arc::new(request);
         match self.route(Arc::clone(&request)).await? {
             Outcome::Changed(cursors) => {
@@ -70,7 +73,10 @@ impl Backend for Frontend {
     fn limits(&self) -> Limits {
         let max_record_bytes = self.state.config.log.max_record_bytes;
         Limits {
- max_record_bytes, max_logs: self.state.limits.max_logs, hold_bytes: self.state.limits.hold_bytes }
+            max_record_bytes,
+            max_logs: self.state.limits.max_logs,
+            hold_bytes: self.state.limits.hold_bytes,
+        }
     }
 
     fn default_retention(&self) -> Retention {

@@ -49,7 +49,11 @@ pub(crate) type Place<'a> = dyn Fn(u32, Option<&[u8]>) -> Result<u32, CatalogErr
 impl Tail {
     /// A partition that ends at `end`, and whose last record has the timestamp `newest_us`.
     pub(crate) fn new(end: Offset, newest_us: u64) -> Tail {
-        Tail { head: ChunkHead { start: end, end, ..ChunkHead::default() }, newest_us, ..Tail::default() }
+        Tail {
+            head: ChunkHead { start: end, end, ..ChunkHead::default() },
+            newest_us,
+            ..Tail::default()
+        }
     }
 
     pub(crate) const fn end(&self) -> Offset {

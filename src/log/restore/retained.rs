@@ -62,7 +62,8 @@ impl SourceLog {
         let max_bytes = if entry.settings.compact { None } else { server.max_bytes };
         let kept_bytes = max_bytes.map(with_one_segment).filter(|kept| self.restored.count > *kept);
         let hold = entry.hold();
-        self.compresses = kept_bytes.is_some() && dir.load()?.is_compressed(&self.entry, server.compresses);
+        self.compresses =
+            kept_bytes.is_some() && dir.load()?.is_compressed(&self.entry, server.compresses);
 
         let mut reader = self.open(dir, None)?;
         let mut start = reader.end_of_expired(first, server)?;
@@ -86,7 +87,11 @@ impl SourceLog {
 
 impl ChunkReader<'_> {
     /// The offset after the last record from `first` on that is too old for the server.
-    fn end_of_expired(&mut self, first: Offset, server: &ServerRetention) -> Result<Offset, LogError> {
+    fn end_of_expired(
+        &mut self,
+        first: Offset,
+        server: &ServerRetention,
+    ) -> Result<Offset, LogError> {
         let Some(max_age_us) = server.max_age_us else { return Ok(first) };
         let oldest_us = server.now_us.saturating_sub(max_age_us);
         if self.log.restored.oldest_us.is_none_or(|first_us| first_us >= oldest_us) {

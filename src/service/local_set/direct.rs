@@ -137,7 +137,11 @@ impl Backend for Direct {
     fn limits(&self) -> Limits {
         let directory = &self.slots.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
-        Limits { max_record_bytes, max_logs: directory.config.max_logs, hold_bytes: directory.config.hold_bytes }
+        Limits {
+            max_record_bytes,
+            max_logs: directory.config.max_logs,
+            hold_bytes: directory.config.hold_bytes,
+        }
     }
 
     fn default_retention(&self) -> Retention {

@@ -140,7 +140,10 @@ async fn info_calls_a_named_log_of_a_stopped_node_damaged_only_if_it_has_lost_re
     let dir = servers.log_dir(0);
     let command = ["-d", dir.to_str().expect("text"), "--log=orders", "--output=json", "info"];
     let info = |exit| {
-        let output = std::process::Command::new(crate::servers::program()).args(command).output().expect("a run");
+        let output = std::process::Command::new(crate::servers::program())
+            .args(command)
+            .output()
+            .expect("a run");
         assert_eq!(output.status.code(), Some(exit));
         serde_json::from_slice::<serde_json::Value>(&output.stdout).expect("JSON")
     };

@@ -4,11 +4,20 @@
 //! - `staging`: nobody can use an unfinished restore, which can be repeated or cancelled
 //! - `requests`: delayed, repeated and malformed requests
 //! - `rejections`: bad sources, retention, permissions and older versions
+//! - `dry_runs`, `space`: what a restore checks first, and what it does to spare the disk
+//! - `newer`: `--append-from`
+//! - `backups`: backups that are unfinished, or have more than their source
+//! - `rescue`: reading a directory that has lost records or its catalog
 //!
 //! `support` has the source directory and the servers.
 
+mod backups;
+mod dry_runs;
+mod newer;
 mod records;
 mod rejections;
 mod requests;
+mod rescue;
+pub(crate) mod space;
 mod staging;
 pub(crate) mod support;

@@ -239,3 +239,12 @@ fn the_packs_of_many_chunks_are_merged() {
 fn nodes_merge_only_the_packs_that_their_checkpoint_covers() {
     assert_packs_are_merged(Scene::cluster());
 }
+
+/// The command checks the disks first, but other clients may fill them meanwhile.
+#[test]
+fn a_chunk_is_rejected_well_before_the_high_watermark() {
+    let flags = super::space::tight_watermarks();
+    let scene = Scene::standalone(&[&flags[0], &flags[1]]);
+    assert_eq!(Run::begin(&scene, 1).append(0..1), "restore_too_large");
+    scene.run_at(0, "append", "others go on").success();
+}

@@ -125,7 +125,7 @@ pub(crate) fn fill(source: &Place, log: &str, numbers: Range<u64>) {
         .success();
 }
 
-fn folder_of(source: &Place, log: &str) -> PathBuf {
+pub(super) fn folder_of(source: &Place, log: &str) -> PathBuf {
     let reader = CatalogReader::open(&source.log()).expect("a directory");
     reader.path_of(
         reader.load().expect("a catalog").get(&LogName::new(log).expect("a name")).expect("a log"),

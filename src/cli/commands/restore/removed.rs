@@ -22,7 +22,11 @@ pub(crate) struct Removed {
 
 impl Removed {
     /// `None` if the source still had all of the `restored` offsets.
-    pub(crate) fn among(log: &LogName, restored: Range<Offset>, start: &SourceStart) -> Option<Removed> {
+    pub(crate) fn among(
+        log: &LogName,
+        restored: Range<Offset>,
+        start: &SourceStart,
+    ) -> Option<Removed> {
         let offsets = restored.start..restored.end.min(start.offset);
         let may_revive_keys = restored.start < start.gap_start;
         (!offsets.is_empty()).then(|| Removed { log: log.clone(), offsets, may_revive_keys })

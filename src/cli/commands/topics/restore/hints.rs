@@ -11,8 +11,10 @@ const STAYS_HIDDEN: &str =
 
 /// Adds what becomes of the topics if a run ends after it has begun.
 pub(super) fn stays_hidden(failure: Failure) -> Failure {
-    let hint =
-        failure.hint.as_ref().map_or(STAYS_HIDDEN.to_owned(), |hint| format!("{hint}; {STAYS_HIDDEN}"));
+    let hint = failure
+        .hint
+        .as_ref()
+        .map_or(STAYS_HIDDEN.to_owned(), |hint| format!("{hint}; {STAYS_HIDDEN}"));
     failure.hint(hint)
 }
 

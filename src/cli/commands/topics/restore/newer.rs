@@ -85,7 +85,11 @@ pub(super) fn is_of(topic: &LogName, log: &SourceLog) -> bool {
 }
 
 /// Fails if the newest keys of the restored topic fit only another partitioner.
-fn check_partitioner(router: &Router, backup: &SourceDir, old: &[&SourceLog]) -> Result<(), Failure> {
+fn check_partitioner(
+    router: &Router,
+    backup: &SourceDir,
+    old: &[&SourceLog],
+) -> Result<(), Failure> {
     let mut check = KeyCheck::new(router);
     for (partition, log) in (0..).zip(old) {
         if check.is_done() {

@@ -124,14 +124,19 @@ impl<'a> Plan<'a> {
     }
 
     /// Fails unless the logs and the newer records fit on every disk, in place of the topics that have their names.
-    pub(super) fn check_room(&self, sources: &[SourceLog], newer_bytes: u64) -> Result<(), Failure> {
+    pub(super) fn check_room(
+        &self,
+        sources: &[SourceLog],
+        newer_bytes: u64,
+    ) -> Result<(), Failure> {
         let Some(checked) = &self.checked else { return Ok(()) };
         let n_bytes = newer_bytes + sources.iter().map(|log| log.stored_bytes).sum::<u64>();
         let deadline = Instant::now() + ROOM_WAIT;
         let mut fits = check_disks(checked, n_bytes);
         while fits.is_err() && !self.args.dry_run && Instant::now() < deadline {
             thread::sleep(ROOM_PAUSE);
-            let checked = self.server.call(self.server.client.check_restore(&restored(sources), true));
+            let checked =
+                self.server.call(self.server.client.check_restore(&restored(sources), true));
             fits = check_disks(&checked.map_err(explain_server)?, n_bytes);
         }
         fits.map_err(|error| {

@@ -15,8 +15,7 @@ use crate::cli::reporting::place::Place;
 use crate::text::settings_json::Settings;
 use crate::text::words::{counted, named, offset_range};
 
-const COMPACTS_AGAIN: &str =
-    "the server will compact these records; if compaction was turned on by mistake, add --no-compact";
+const COMPACTS_AGAIN: &str = "the server will compact these records; if compaction was turned on by mistake, add --no-compact";
 
 /// What a run has restored, or what a dry run would.
 pub(super) struct Report<'a> {
@@ -36,7 +35,8 @@ impl Report<'_> {
         out: &mut impl Write,
     ) -> io::Result<()> {
         self.warn_of_left_out();
-        let topics = Vec::from_iter(self.logs.chunk_by(|one, next| topic_of(one) == topic_of(next)));
+        let topics =
+            Vec::from_iter(self.logs.chunk_by(|one, next| topic_of(one) == topic_of(next)));
         let (sentences, documents): (Vec<_>, Vec<_>) =
             topics.iter().map(|logs| describe_topic(logs)).unzip();
         let left_out = self.left_out.iter().map(|(log, offsets)| {

@@ -54,7 +54,10 @@ impl From<LogError> for AppendError {
 }
 
 impl<'a> Transfer<'a> {
-    pub(super) fn begin(plan: &mut Plan<'a>, sources: &[SourceLog]) -> Result<Transfer<'a>, Failure> {
+    pub(super) fn begin(
+        plan: &mut Plan<'a>,
+        sources: &[SourceLog],
+    ) -> Result<Transfer<'a>, Failure> {
         let mut logs = restored(sources);
         let (destination, server_limit) = match plan.of_dry_run() {
             Some(checked) => {
@@ -167,7 +170,10 @@ impl Destination<'_> {
         let mut readers = readers.map_err(|failure| self.explain_read(failure))?;
         let tails = logs.iter().map(|sent| Tail::new(sent.log.offsets.end, sent.tally.newest_us));
         let mut tails = Vec::from_iter(tails);
-        let mut deliver = |number: usize, head: ChunkHead, frames: Vec<u8>| -> Result<(), AppendError> {
+        let mut deliver = |number: usize,
+                           head: ChunkHead,
+                           frames: Vec<u8>|
+         -> Result<(), AppendError> {
             let delivered = self.deliver(&mut *logs[number], head, frames, || ());
             let (end, ()) = delivered.map_err(AppendError::Delivery)?;
             if end == head.end {

@@ -1,0 +1,130 @@
+//! Restoring a backup that lacks a part of a topic, or has records that its source has removed.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::support::{Scene, assert_rejected, document, fill, folder_of};
+use crate::cli::support::Place;
+
+/// A scene whose source is a backup of another directory, which is returned, too.
+fn with_original(create: &str) -> (Scene, Place) {
+    let original = Place::new();
+    original.run(create).success();
+    (Scene::standalone(&[]), original)
+}
+
+fn back_up(original: &Place, scene: &Scene, flags: &str) -> Option<i32> {
+    original.run(&format!("backup {}{flags}", scene.source.log().display())).exit
+}
+
+#[test]
+fn every_way_to_restore_rejects_a_half_copied_topic_until_it_is_finished_or_accepted() {
+    let (scene, original) = with_original("topics create other");
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    original.run("topics create t --partitions 2").success();
+    fill(&original, "t~1", 0..3);
+    let folder = folder_of(&original, "t~1");
+    let away = original.log().with_file_name("away");
+    fs::rename(&folder, &away).expect("moved");
+    assert_eq!(back_up(&original, &scene, ""), Some(3));
+
+    assert_rejected(&scene.restore("t --accept-loss"), "incomplete_copy");
+    for words in [
+        "--dir new restore log",
+        "--dir log backup second --log t",
+        "--dir second cluster init --node-name a",
+        "--dir log serve --http-addr 127.0.0.1:0 --grpc-addr 127.0.0.1:0",
+    ] {
+        assert_rejected(
+            &scene.source.run_bare(&format!("{words} --output json")),
+            "incomplete_copy",
+        );
+    }
+    assert_eq!(scene.source.run("verify").exit, Some(3));
+    scene.restore("other").success();
+    scene.source.run_bare("--dir second repair --yes --accept-loss").success();
+    scene.source.run_bare("--dir accepted restore second").success();
+
+    fs::rename(&away, &folder).expect("moved back");
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    assert_eq!(document(scene.restore("t"))["topics"][0]["records"], 3);
+}
+
+#[test]
+fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
+    let (scene, original) = with_original("topics create t");
+    fill(&original, "t", 0..3);
+    original.run("--log t cursors set mailer 3").success();
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    for file in ["0.store", "0.index"] {
+        fs::write(folder_of(&scene.source, "t").join(file), "").expect("emptied");
+    }
+    assert_rejected(&scene.restore("t"), "incomplete_copy");
+    assert_rejected(
+        &scene.source.run_bare("--dir new restore log --output json"),
+        "incomplete_copy",
+    );
+    scene.source.run("--log t cursors set mailer end").success();
+    scene.restore("t").success();
+}
+
+#[test]
+fn a_restore_says_that_it_brings_back_truncated_records() {
+    let (scene, original) = with_original("topics create t");
+    fill(&original, "t", 0..5);
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    assert_eq!(scene.restore("t --dry-run").stderr, "");
+    original.run("truncate --topic t --before end").success();
+    fill(&original, "t", 5..6);
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+
+    let restored = document(scene.restore("t"));
+    assert_eq!(
+        restored["revived_records"],
+        json!([{"log": "t", "first_offset": 0, "end_offset": 5}])
+    );
+    assert_eq!(restored["topics"][0]["records"], 6);
+    let whole = scene.source.run_bare("--dir new restore log");
+    assert!(whole.stderr.contains("offsets 0 to 4 of t"), "{}", whole.stderr);
+    whole.success();
+    let id =
+        document(scene.source.run("topics describe t --output json"))["logs"][0]["log_id"].clone();
+    let noted = fs::read_to_string(scene.source.log().join("logs/source-starts")).expect("a file");
+    assert_eq!(noted, format!("{} 5 0\n", id.as_str().expect("an id")));
+}
+
+#[test]
+fn a_gap_still_fails_the_backup_and_could_bring_deleted_keys_back() {
+    let (scene, original) = with_original("topics create t --compact");
+    fill(&original, "t", 0..5);
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    original.run_with("append --log t -K : -Z", b"k0:").success();
+    original.run("truncate --topic t --before end").success();
+    assert_eq!(back_up(&original, &scene, ""), Some(4));
+    assert_eq!(document(scene.restore("t --dry-run"))["revived_records"][0]["end_offset"], 5);
+
+    assert_eq!(back_up(&original, &scene, " --accept-loss"), Some(0));
+    assert_rejected(&scene.restore("t"), "deleted_keys");
+    assert_rejected(&scene.source.run_bare("--dir new restore log --output json"), "deleted_keys");
+    scene.restore("t --accept-loss").success();
+    scene.source.run_bare("--dir new restore log --accept-loss").success();
+}
+
+#[test]
+fn a_backup_goes_on_once_all_its_deleted_topics_are_restored() {
+    let scene = Scene::standalone(&[]);
+    for topic in ["t", "u"] {
+        scene.run(&format!("topics create {topic}")).success();
+        scene.run_at(0, &format!("append --log {topic}"), "record").success();
+    }
+    scene.run("backup log").success();
+    for topic in ["t", "u"] {
+        scene.run(&format!("topics delete {topic} --yes")).success();
+    }
+    scene.restore("t").success();
+    // The server could be a new one, onto which the topics are restored one by one.
+    assert_rejected(&scene.run("backup log --prune --output json"), "backup_mismatch");
+    scene.restore("u").success();
+    scene.run("backup log").success();
+}
