@@ -56,9 +56,10 @@ class Drill:
 
     def make_mistake(self, mistake: str) -> None:
         if mistake == "emptied":
+            # Partition 1 keeps some of its records, which must not come back twice.
             admin = admin_client(bootstrap_servers=self.brokers)
-            for partition in range(N_PARTITIONS):
-                result(admin.delete_records([ck.TopicPartition(self.topic, partition, ck.OFFSET_END)]))
+            for partition, offset in enumerate([ck.OFFSET_END, N_READ + 1]):
+                result(admin.delete_records([ck.TopicPartition(self.topic, partition, offset)]))
         elif mistake == "expired":
             self.ask(f"topics set {self.topic} --retain-age 1s")
             wait_until("retention has emptied the topic", self.is_empty)
@@ -80,22 +81,15 @@ class Drill:
         return min(times())
 
     def undo(self, mistake: str) -> None:
+        download, dry_run = self.commands("Before you begin")
         if self.url:
-            [download] = self.commands("Before you begin")
             run(re.sub(r"--at \S+", f"--at {self.logged_time()}", download))
-        if mistake == "deleted":
-            run("".join(self.commands("The topic was deleted")))
-        elif mistake == "recreated" or self.url:
-            save, restore, restore_by_id, append = self.commands("Producers have created it again")
-            run(save)
-            if not self.url:
-                [choice] = re.findall(r"(--id \w+) +# set aside", run(f"! {restore.strip()} 2>&1"))
-                restore = re.sub(r"--id \w+", choice, restore_by_id)
-            run(restore)
-            run(append)
-        else:
-            for command in self.commands("The topic was emptied"):
-                run(command)
+        flags = ""
+        if mistake == "recreated" and not self.url:
+            [flags] = re.findall(r"(--id \w+) +# set aside", run(f"! {dry_run.strip()} 2>&1"))
+        headings = {"deleted": "The topic was deleted", "recreated": "Producers have created it again"}
+        for command in dry_run, *self.commands(headings.get(mistake, "The topic was emptied")):
+            run(command.replace("topics restore", f"topics restore {flags}"))
 
     def practise(self, mistake: str) -> None:
         self.ask(f"topics create {self.topic} --partitions {N_PARTITIONS} --retain-age 9d")

@@ -57,7 +57,7 @@ impl Target {
         self
     }
 
-    /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings and no cursors then.
+    /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings or cursors then.
     pub(crate) fn ignore_damaged_catalog(&mut self) {
         match self {
             Target::Directory(dir) => dir.ignore_damaged_catalog(),

@@ -60,7 +60,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("topics.md", 2400),
     ("transactions.md", 1100),
     ("tutorial.md", 700),
-    ("undo.md", 1100),
+    ("undo.md", 950),
     // Raised from 800 for what the users of the Go original have to know.
     ("upgrading.md", 900),
 ];

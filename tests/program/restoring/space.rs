@@ -63,7 +63,7 @@ fn records_beyond_the_servers_age_limit_are_left_out_unless_a_hold_keeps_them() 
     assert_eq!(start_of(&scene, "t --as held"), 3);
 }
 
-/// Watermarks just above the usage of the test's disk, so that it takes appends, but has nothing to spare for a restore.
+/// Watermarks just above the usage of the test's disk, so that it takes appends, but has no room for a restore.
 pub(super) fn tight_watermarks() -> [String; 2] {
     let used = DiskUse::measure(&std::env::temp_dir()).expect("a disk").used_percent();
     let high = (used + 4).min(99);

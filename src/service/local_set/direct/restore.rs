@@ -31,8 +31,8 @@ impl Direct {
     }
 }
 
-/// Measures the disk anew, since a restore can write much between two checks of its `level`. `None` if the server doesn't
-/// watch its disk.
+/// Measures the disk anew, since a restore can write much between two checks of its `level`. `None` if the server
+/// doesn't watch its disk.
 pub(super) fn disk(slots: &Slots, level: &DiskLevel) -> Option<RestoreDisk> {
     let last = level.usage?;
     let dir = slots.default.if_open(|log| log.path().to_owned())?;

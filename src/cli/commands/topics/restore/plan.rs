@@ -17,8 +17,8 @@ use crate::service::{Retention, ServiceError, UPGRADE_NEEDED};
 use crate::text::time::now_us;
 use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
 
-/// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free the
-/// space of a topic that has just been deleted.
+/// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free
+/// the space of a topic that has just been deleted.
 const ROOM_WAIT: Duration = Duration::from_secs(8);
 const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
@@ -74,7 +74,7 @@ impl<'a> Plan<'a> {
         })
     }
 
-    /// Makes a call that fails for records beyond the server's retention, unless it is told that their loss is accepted.
+    /// Makes a call that fails for records beyond the server's retention, unless it accepts their loss.
     fn with_consent<T>(
         &mut self,
         mut call: impl FnMut(bool) -> Result<T, Failure>,

@@ -15,7 +15,8 @@ use crate::cli::reporting::place::Place;
 use crate::text::settings_json::Settings;
 use crate::text::words::{counted, named, offset_range};
 
-const COMPACTS_AGAIN: &str = "the server will compact these records; if compaction was turned on by mistake, add --no-compact";
+const COMPACTS_AGAIN: &str =
+    "the server will compact its records; if that setting was a mistake, add --no-compact";
 
 /// What a run has restored, or what a dry run would.
 pub(super) struct Report<'a> {
