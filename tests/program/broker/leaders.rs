@@ -8,7 +8,7 @@ use rustix::process::Signal;
 
 use crate::broker::restarts::{find_coordinator, start_cluster};
 use crate::broker::support::{Consumer, GROUP, TOPIC, block_on, until};
-use crate::kafka::{Batch, Connection, Fields, Record, api, code};
+use crate::kafka::{Batch, Connection, Fields, Record, Transactional, api, code};
 use crate::servers::NAMES;
 
 /// The longest wait that a fetch gets.
@@ -56,7 +56,7 @@ fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn only_producers_and_consumers_of_librdkafka_are_told_of_a_failed_node() {
+fn a_failed_node_stays_listed_only_where_librdkafkas_transactions_need_it() {
     let (mut servers, old) = start_cluster(&[]);
     let n_brokers = |address: &str, software: &str, topics: &[&str]| {
         let mut connection = Connection::to(address);
@@ -69,9 +69,14 @@ fn only_producers_and_consumers_of_librdkafka_are_told_of_a_failed_node() {
         until("all nodes are listed", || (n_brokers(address, "sarama", &[]) == 3).then_some(()));
     }
     servers.end(old, Signal::KILL);
-    find_coordinator(&servers, Some(old));
-    for address in [1, 2].map(|step| &servers.kafka[(old + step) % 3]) {
-        until("it has failed", || (n_brokers(address, "sarama", &[TOPIC]) == 2).then_some(()));
+    let new = find_coordinator(&servers, Some(old));
+    let others = [1, 2].map(|step| &servers.kafka[(old + step) % 3]);
+    for address in others {
+        until("it has failed", || (n_brokers(address, "librdkafka", &[TOPIC]) == 2).then_some(()));
+    }
+    Transactional::start(&servers.kafka[new], "app");
+    for address in others {
+        assert_eq!(n_brokers(address, "sarama", &[TOPIC]), 2);
         assert_eq!(n_brokers(address, "librdkafka", &[TOPIC]), 3, "a transaction would hang");
         assert_eq!(n_brokers(address, "librdkafka", &[]), 2, "an admin client would wait");
     }

@@ -62,9 +62,10 @@ pub(super) async fn describe(
     };
     let mut nodes = Nodes::of(call);
     // librdkafka stops connecting to a node that isn't listed, but keeps it as a group's coordinator, and a transaction
-    // then waits for that node for good: https://github.com/confluentinc/librdkafka/issues/5511. Only producers and
-    // consumers, which name their topics, are told of failed nodes. An admin client would wait for each listed node.
-    if call.is_librdkafka && names_topics {
+    // then waits for that node for good: https://github.com/confluentinc/librdkafka/issues/5511. But an admin client
+    // waits for each listed node. So only a cluster with transactions lists failed nodes, and only to a client that
+    // names topics, as a producer does.
+    if call.is_librdkafka && names_topics && catalog.has_transactions() {
         nodes.include_failed();
     }
     let leader = nodes.leader.unwrap_or(-1);
