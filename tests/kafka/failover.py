@@ -19,7 +19,7 @@ from broker import (
     settings,
     transactional_producer,
 )
-from confluent_kafka.admin import NewTopic
+from confluent_kafka.admin import AdminClient, NewTopic
 from nodes import Nodes, cluster, wait_until
 from programs import run
 
@@ -94,33 +94,41 @@ def check_failover() -> None:
 def check_transactions_and_admin_clients_go_on_while_the_former_leader_is_down() -> None:
     with cluster("proglog", "--kafka-addr={kafka}", "--election-timeout=2s") as nodes:
         brokers = nodes.all("kafka")
-        producer = transactional_producer("copier", bootstrap_servers=brokers)
+        copier, idler = (transactional_producer(name, bootstrap_servers=brokers) for name in ("copier", "idler"))
         with consumer("copiers", bootstrap_servers=brokers) as member:
             group = member.consumer_group_metadata()
         committed = []
 
-        def commit() -> None:
+        def commit(producer: ck.Producer) -> None:
             producer.begin_transaction()
-            producer.produce("orders", b"result")
-            producer.flush(WAIT)
+            if producer is copier:
+                producer.produce("orders", b"result")
+                producer.flush(WAIT)
             producer.send_offsets_to_transaction([ck.TopicPartition("orders", 0, 1)], group, WAIT)
             producer.commit_transaction(WAIT)
-            committed.append(True)
+            committed.append(producer)
 
-        commit()
+        commit(copier)
+        commit(idler)
+        admin = admin_client(bootstrap_servers=brokers)
+        admin.list_topics("orders", timeout=WAIT)
         nodes.stop(nodes.leader(), 9)
         leader = nodes.address(nodes.leader(), "kafka")
-        watcher = admin_client(bootstrap_servers=leader)
-        wait_until("the node has failed", lambda: len(watcher.list_topics(timeout=WAIT).brokers) == 2)
-        # This makes the producer read the list of brokers now, and forget those that aren't listed.
-        producer.list_topics("orders", timeout=WAIT)
-        # The call that hangs would ignore its timeout.
-        threading.Thread(target=commit, daemon=True).start()
-        wait_until("the worker commits again", lambda: len(committed) == 2)
 
-        admin = admin_client(bootstrap_servers=leader)
-        listed = admin.list_consumer_groups(request_timeout=WAIT).result()
-        assert ([each.group_id for each in listed.valid], listed.errors) == (["copiers"], []), listed.errors
+        def n_in_sync(client: ck.Producer | AdminClient) -> int:
+            return len(client.list_topics(timeout=WAIT).topics["orders"].partitions[0].isrs)
+
+        for client in admin, copier, idler:
+            wait_until("the client hears of the failure", lambda client=client: n_in_sync(client) == 2)
+        for producer in copier, idler:
+            # The call that hangs would ignore its timeout.
+            threading.Thread(target=commit, args=[producer], daemon=True).start()
+        wait_until("the workers commit again", lambda: len(committed) == 4)
+
+        for client in admin, admin_client(bootstrap_servers=leader):
+            client.list_topics("orders", timeout=WAIT)
+            listed = client.list_consumer_groups(request_timeout=WAIT).result()
+            assert ([each.group_id for each in listed.valid], listed.errors) == (["copiers"], []), listed.errors
         with contextlib.closing(kafka.KafkaAdminClient(bootstrap_servers=leader)) as other:
             assert "copiers" in str(other.list_groups())
 

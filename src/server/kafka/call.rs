@@ -39,8 +39,8 @@ pub(super) struct Call<'a> {
     pub(super) codecs: ClientCodecs,
     /// Whether the client has named that library in ApiVersions. This is set only for Produce.
     pub(super) is_kafka_python: bool,
-    /// Whether the client has named that library in ApiVersions. This isn't set for Produce.
-    pub(super) is_librdkafka: bool,
+    /// Whether the client's library forgets the brokers that Metadata doesn't list. This isn't set for Produce.
+    pub(super) forgets_brokers: bool,
     /// The catalog as of this request. It is read when [`Call::catalog`] is first called.
     pub(super) confirmed: OnceCell<Result<Arc<Catalog>, Box<ServiceError>>>,
 }

@@ -126,7 +126,7 @@ struct Connection<'a, S> {
     offered_protocol: Option<u32>,
     codecs: ClientCodecs,
     is_kafka_python: bool,
-    is_librdkafka: bool,
+    forgets_brokers: bool,
 }
 
 /// Serves until the client closes the connection, a timeout expires, the server stops, or it becomes the leader (see
@@ -152,7 +152,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         offered_protocol: None,
         codecs: ClientCodecs::default(),
         is_kafka_python: false,
-        is_librdkafka: false,
+        forgets_brokers: false,
         opened: broker.open_connection(),
         broker,
         client,
@@ -357,7 +357,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             self.codecs = ClientCodecs::of(&software.name);
         }
         self.is_kafka_python = software.name == "kafka-python";
-        self.is_librdkafka = software.is_librdkafka();
+        self.forgets_brokers = software.forgets_brokers();
         let protocol = *self.offered_protocol.insert(self.broker.offered_protocol());
         api::versions(
             self.header.version,
@@ -413,7 +413,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         // change itself and responds with an error.
         let needs_leader = matches!(request, Other::Metadata { .. } | Other::ListOffsets(_));
         let call = call(self.broker, (self.client, self.opened), &self.login, &self.header)?;
-        let call = Call { codecs: self.codecs, is_librdkafka: self.is_librdkafka, ..call };
+        let call = Call { codecs: self.codecs, forgets_brokers: self.forgets_brokers, ..call };
         let mut node = call.set.backend.watch_state();
         // Whatever error FindCoordinator returns, the client would keep asking this node, so the connection is closed.
         self.is_ending |=
@@ -472,7 +472,7 @@ fn call<'a>(
         client_id: &header.client_id,
         codecs: ClientCodecs::default(),
         is_kafka_python: false,
-        is_librdkafka: false,
+        forgets_brokers: false,
         confirmed: <_>::default(),
     })
 }

@@ -40,6 +40,14 @@ pub(crate) struct Software {
 }
 
 impl Software {
+    /// Whether this is librdkafka 2.10 or later, which forgets a broker that a Metadata response doesn't list.
+    pub(crate) fn forgets_brokers(&self) -> bool {
+        let version = self.version.rsplit("rdkafka-").next().unwrap_or_default();
+        let numbers = Vec::from_iter(version.split('.').map_while(|it| it.parse::<u32>().ok()));
+        let is_older = matches!(numbers[..], [major, minor, ..] if (major, minor) < (2, 10));
+        self.is_librdkafka() && !is_older
+    }
+
     /// A binding may give itself another name. By convention, its version then includes that of librdkafka.
     pub(crate) fn is_librdkafka(&self) -> bool {
         let Software { name, version } = self;

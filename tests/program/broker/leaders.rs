@@ -58,27 +58,37 @@ fn a_follower_names_the_leader_on_the_connection_of_a_batch_that_it_has_rejected
 #[ignore = "slow; .ci/run runs it"]
 fn a_failed_node_stays_listed_only_where_librdkafkas_transactions_need_it() {
     let (mut servers, old) = start_cluster(&[]);
-    let n_brokers = |address: &str, software: &str, topics: &[&str]| {
+    let listed = |address: &str, software: &str, version: &str| {
         let mut connection = Connection::to(address);
-        let software = Fields::default().i8(0).compact(software).compact("2.16.0").i8(0);
+        let software = Fields::default().i8(0).compact(software).compact(version).i8(0);
         connection.call(api::API_VERSIONS, 3, &software);
-        let topics = Fields::default().array(topics, |fields, name| fields.string(name));
-        connection.call(api::METADATA, 1, &topics).i32()
+        let mut addresses = send_metadata(&mut connection).receive().array(|broker| {
+            let address = format!("{}:{}", broker.skip(4).string(), broker.i32());
+            let _rack = broker.string();
+            address
+        });
+        addresses.sort();
+        addresses
     };
-    for address in &servers.kafka {
-        until("all nodes are listed", || (n_brokers(address, "sarama", &[]) == 3).then_some(()));
-    }
     servers.end(old, Signal::KILL);
     let new = find_coordinator(&servers, Some(old));
-    let others = [1, 2].map(|step| &servers.kafka[(old + step) % 3]);
-    for address in others {
-        until("it has failed", || (n_brokers(address, "librdkafka", &[TOPIC]) == 2).then_some(()));
+    let leader = servers.kafka[new].as_str();
+    let follower = servers.kafka[3 - old - new].as_str();
+    let mut running = [leader, follower];
+    running.sort_unstable();
+    for address in running {
+        until("it has failed", || {
+            (listed(address, "librdkafka", "2.16.0") == running).then_some(())
+        });
     }
-    Transactional::start(&servers.kafka[new], "app");
-    for address in others {
-        assert_eq!(n_brokers(address, "sarama", &[TOPIC]), 2);
-        assert_eq!(n_brokers(address, "librdkafka", &[TOPIC]), 3, "a transaction would hang");
-        assert_eq!(n_brokers(address, "librdkafka", &[]), 2, "an admin client would wait");
+    Transactional::start(leader, "app");
+    let mut with_stand_in = [leader, follower, follower];
+    with_stand_in.sort_unstable();
+    for address in running {
+        assert_eq!(listed(address, "librdkafka", "2.16.0"), with_stand_in);
+        assert_eq!(listed(address, "a-binding", "1.0-rdkafka-2.10.0"), with_stand_in);
+        assert_eq!(listed(address, "librdkafka", "2.9.1"), running);
+        assert_eq!(listed(address, "apache-kafka-java", "4.3.0"), running);
     }
 }
 

@@ -52,7 +52,6 @@ pub(super) async fn describe(
     out: &mut Writer,
 ) -> Option<()> {
     let catalog = call.catalog().await.ok()?;
-    let names_topics = wanted.as_ref().is_some_and(|topics| !topics.is_empty());
     let described = match wanted {
         Some(wanted) => describe_named(call, &catalog, wanted, may_create).await,
         None => {
@@ -61,11 +60,9 @@ pub(super) async fn describe(
         }
     };
     let mut nodes = Nodes::of(call);
-    // librdkafka stops connecting to a node that isn't listed, but keeps it as a group's coordinator, and a transaction
-    // then waits for that node for good: https://github.com/confluentinc/librdkafka/issues/5511. But an admin client
-    // waits for each listed node. So only a cluster with transactions lists failed nodes, and only to a client that
-    // names topics, as a producer does.
-    if call.is_librdkafka && names_topics && catalog.has_transactions() {
+    // A single response without a node makes librdkafka drop its connection to it. But it keeps that node as a group's
+    // coordinator, and a transaction then waits for it for good: https://github.com/confluentinc/librdkafka/issues/5511
+    if call.forgets_brokers && !nodes.failed.is_empty() && catalog.has_transactions() {
         nodes.include_failed();
     }
     let leader = nodes.leader.unwrap_or(-1);

@@ -25,8 +25,8 @@ pub(super) struct Nodes {
     pub(super) ids: BTreeSet<i32>,
     /// The addresses, as `HOST:PORT`, of the available nodes that this client can reach.
     pub(super) addresses: BTreeMap<i32, String>,
-    /// The addresses of the nodes that have recently failed or stopped.
-    failed: BTreeMap<i32, String>,
+    /// The nodes that have recently failed or stopped.
+    pub(super) failed: BTreeSet<i32>,
     /// The leader's id. `None` if there is no leader, or if it has no address for this client.
     pub(super) leader: Option<i32>,
     pub(super) voters: BTreeSet<i32>,
@@ -44,7 +44,7 @@ impl Nodes {
                 is_standalone: true,
                 ids: [STANDALONE_ID].into(),
                 addresses: [(STANDALONE_ID, endpoint.address.to_string())].into(),
-                failed: BTreeMap::new(),
+                failed: BTreeSet::new(),
                 leader: Some(STANDALONE_ID),
                 voters: [STANDALONE_ID].into(),
                 available_voters: [STANDALONE_ID].into(),
@@ -59,13 +59,12 @@ impl Nodes {
             } else {
                 broker.addresses.internal
             };
-            if let Some(address) = address {
-                if broker.is_available {
-                    nodes.addresses.insert(id, address);
-                    nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
-                } else if broker.silence.is_some_and(|silence| silence < RECENT_FAILURE) {
-                    nodes.failed.insert(id, address);
-                }
+            if !broker.is_available {
+                let silence = broker.silence.unwrap_or_else(|| call.broker.started.elapsed());
+                nodes.failed.extend((silence < RECENT_FAILURE).then_some(id));
+            } else if let Some(address) = address {
+                nodes.addresses.insert(id, address);
+                nodes.leader = nodes.leader.or(broker.is_leader.then_some(id));
             }
             nodes.ids.insert(id);
             nodes.voters.extend(broker.is_voter.then_some(id));
@@ -74,9 +73,13 @@ impl Nodes {
         nodes
     }
 
-    /// Lets [`Nodes::write_all`] list the nodes that have recently failed, too.
+    /// Lets [`Nodes::write_all`] list the nodes that have recently failed, too, but with a follower's address. An admin
+    /// client asks each listed node for its groups. It would wait for a failed one, and get all groups twice from the
+    /// leader.
     pub(super) fn include_failed(&mut self) {
-        self.addresses.append(&mut self.failed);
+        let stand_in = self.addresses.iter().min_by_key(|(id, _)| self.leader == Some(**id));
+        let Some(address) = stand_in.map(|(_, address)| address.clone()) else { return };
+        self.addresses.extend(self.failed.iter().map(|id| (*id, address.clone())));
     }
 
     pub(super) fn quorum(&self) -> usize {

@@ -210,7 +210,7 @@ async fn a_request_takes_one_read_index() {
             caller,
             client_id: "",
             is_kafka_python: false,
-            is_librdkafka: false,
+            forgets_brokers: false,
             codecs: <_>::default(),
             confirmed: <_>::default(),
         };
