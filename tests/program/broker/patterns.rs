@@ -26,14 +26,22 @@ struct JavaMember {
     epoch: i32,
     assignment: Vec<TopicPartitions>,
     has_to_list: bool,
+    /// Whether each heartbeat with a list is a full one, as if its first attempt had failed.
+    is_unlucky: bool,
 }
 
 impl JavaMember {
     /// The error is the server's reason for rejecting the pattern.
     fn join(broker: &Broker, id: &'static str, pattern: &str) -> Result<JavaMember, String> {
         let connection = broker.connect();
-        let mut member =
-            JavaMember { connection, id, epoch: 0, assignment: Vec::new(), has_to_list: false };
+        let mut member = JavaMember {
+            connection,
+            id,
+            epoch: 0,
+            assignment: Vec::new(),
+            has_to_list: false,
+            is_unlucky: false,
+        };
         let request = member.head().i32(600_000).i8(EMPTY).compact(pattern).i8(NULL).i8(EMPTY);
         member.send(request).map(|()| member)
     }
@@ -41,7 +49,8 @@ impl JavaMember {
     /// Sends a heartbeat. Its list has only the topics whose names the member can look up. Returns the partitions of
     /// the assignment that the member has afterwards.
     fn heartbeat(&mut self, knows: impl Fn(&TopicPartitions) -> bool) -> Vec<i32> {
-        let mut request = self.head().i32(-1).i8(NULL).i8(NULL).i8(NULL);
+        let rebalance_timeout_ms = if self.is_unlucky && self.has_to_list { 600_000 } else { -1 };
+        let mut request = self.head().i32(rebalance_timeout_ms).i8(NULL).i8(NULL).i8(NULL);
         if std::mem::take(&mut self.has_to_list) {
             let known = Vec::from_iter(self.assignment.iter().filter(|topic| knows(topic)));
             request = request.i8(EMPTY + known.len() as i8);
@@ -153,8 +162,16 @@ fn a_pattern_that_re2_rejects_or_that_is_not_supported_gets_its_reason() {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn a_member_that_misses_a_topic_that_was_created_again_blocks_no_newcomer() {
+    std::thread::scope(|scope| {
+        scope.spawn(|| settle_after_creating_again(false));
+        settle_after_creating_again(true);
+    });
+}
+
+fn settle_after_creating_again(is_unlucky: bool) {
     let broker = Broker::start();
     let mut first = JavaMember::join(&broker, "first", "t.*").expect("joined");
+    first.is_unlucky = is_unlucky;
     let former_id = first.assignment[0].topic_id;
     let knows = |topic: &TopicPartitions| topic.topic_id == former_id;
     assert_eq!(first.heartbeat(knows), [0, 1, 2]);
@@ -173,4 +190,5 @@ fn a_member_that_misses_a_topic_that_was_created_again_blocks_no_newcomer() {
         (granted.len() == 1).then_some(())
     });
     assert_eq!(first.heartbeat(knows).len(), 1);
+    until("a warning", || broker.0.said(0).contains("restart that member").then_some(()));
 }

@@ -46,10 +46,19 @@ pub(super) async fn heartbeat(
         call.broker.groups.note_heartbeat(group, &id, has_joined && is_unknown);
     }
     out.throttle(0).outcome(Resource::Group(group), &reply).message(&reply);
-    let Ok(Reply::Progress(Progress { epoch, assignment, has_target })) = reply else {
+    let Ok(Reply::Progress(Progress { epoch, assignment, has_target, missed_topic })) = reply
+    else {
         out.nullable_string(None).i32(0).i32(0).i8(NULL);
         return;
     };
+    if let Some(topic) = missed_topic {
+        tracing::warn!(
+            group,
+            member = id.as_str(),
+            topic = topic.as_str(),
+            "a member doesn't read its partitions of a topic that its pattern matches: restart that member"
+        );
+    }
     let interval = if has_target { IDLE_INTERVAL } else { BUSY_INTERVAL };
     let interval = interval.min(call.broker.group_session_timeout / 3);
     out.string(&id).i32(epoch).i32(interval.as_millis() as i32);

@@ -93,6 +93,8 @@ pub(in crate::server::kafka) struct Progress {
     pub(in crate::server::kafka) assignment: Option<Partitions>,
     /// False if the assignment is about to change, so that the next heartbeat should come soon.
     pub(in crate::server::kafka) has_target: bool,
+    /// A topic that the member has just left out of its acknowledgement, although it holds partitions of it.
+    pub(in crate::server::kafka) missed_topic: Option<String>,
 }
 
 /// A JoinGroup request.

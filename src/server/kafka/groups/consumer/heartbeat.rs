@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::member::{Consumer, Subscription};
+use super::member::{Answer, Consumer, Subscription};
 use super::{ConsumerGroup, KnownTopics, Waiting, raise};
 use crate::log::LogId;
 use crate::server::kafka::groups::member::MemberMetadata;
@@ -37,6 +37,14 @@ pub(in crate::server::kafka) struct Heartbeat {
     pub(in crate::server::kafka) assignor: Option<String>,
     /// The partitions that the member reads, each after the id of its topic.
     pub(in crate::server::kafka) listed: Option<BTreeSet<(LogId, i32)>>,
+}
+
+/// A list that has acknowledged an assignment.
+struct Acknowledgement {
+    /// The partitions that the member goes on holding.
+    kept: Partitions,
+    /// One of their topics that the member doesn't read, because it has failed to look it up.
+    missed_topic: Option<String>,
 }
 
 impl Heartbeat {
@@ -84,7 +92,8 @@ impl<T> ConsumerGroup<T> {
             1.. => self.update_consumer(heartbeat, room, now)?,
             epoch => {
                 self.stop_consumer(&id, epoch, now);
-                let progress = Progress { epoch, assignment: None, has_target: true };
+                let progress =
+                    Progress { epoch, assignment: None, has_target: true, missed_topic: None };
                 self.replies.push((request, Reply::Progress(progress)));
                 return Ok(());
             }
@@ -146,10 +155,11 @@ impl<T> ConsumerGroup<T> {
             has_changed |= assignor != member.assignor;
             member.assignor = assignor;
         }
-        // A full heartbeat lists the partitions even if the client hasn't seen its assignment.
-        let answered_at = (!heartbeat.is_full).then_some(now);
-        let differs =
-            heartbeat.listed.as_ref().is_some_and(|listed| !member.note_list(listed, answered_at));
+        let differs = heartbeat.listed.as_ref().is_some_and(|listed| !member.note_list(listed));
+        // A client sends a full heartbeat after each lost response, so any other one shows that it has got the last.
+        if !heartbeat.is_full && member.answer == Answer::Uncertain {
+            member.answer = Answer::Since(now);
+        }
         if has_changed {
             self.note_change();
         }
@@ -181,8 +191,9 @@ impl<T> ConsumerGroup<T> {
     ) -> Option<Reply> {
         let member = self.members.get_mut(id).filter(|member| !member.has_left)?;
         let mut has_assignment = needs_assignment;
-        if let Some(kept) = member.take_acknowledgement(&self.topics, now) {
-            has_assignment |= kept != member.assignment;
+        let acknowledgement = member.take_acknowledgement(&self.topics, now);
+        if let Some(Acknowledgement { kept, .. }) = &acknowledgement {
+            has_assignment |= *kept != member.assignment;
             if !member.release(&mut self.holders, |it| !kept.contains(it)).is_empty() {
                 member.epoch = raise(&mut self.epoch);
             }
@@ -201,13 +212,14 @@ impl<T> ConsumerGroup<T> {
             epoch: member.epoch,
             assignment: has_assignment.then(|| member.assignment.clone()),
             has_target: has_target && self.planned_at.is_some(),
+            missed_topic: acknowledgement.and_then(|it| it.missed_topic),
         }))
     }
 }
 
 impl Consumer {
     /// Notes which partitions the member reads, and returns whether those are its assignment.
-    fn note_list(&mut self, listed: &BTreeSet<(LogId, i32)>, answered_at: Option<Instant>) -> bool {
+    fn note_list(&mut self, listed: &BTreeSet<(LogId, i32)>) -> bool {
         let known = self.assignment.iter().filter(|it| listed.contains(&(it.topic.id, it.number)));
         let known = Partitions::from_iter(known.cloned());
         let is_subset = known.len() == listed.len();
@@ -215,19 +227,23 @@ impl Consumer {
         // A client may give up a topic by itself. It wouldn't send the same list again after a revocation.
         let is_news = !self.has_acknowledged || !is_assignment;
         let listed = (is_subset && is_news).then_some(known);
-        if listed != self.listed || self.answered_at.is_none() {
-            self.answered_at = answered_at;
+        if listed != self.listed || self.answer == Answer::Missing {
+            self.answer = Answer::Uncertain;
         }
         self.listed = listed;
         is_assignment
     }
 
-    /// Takes the member's last list, if that acknowledges its assignment. Returns the partitions that the member keeps.
+    /// Takes the member's last list, if that acknowledges its assignment.
     ///
     /// A client can't look up the id of a topic that is deleted, or to which it no longer subscribes, so the list may
     /// omit those. Clients send a list only when it changes. An earlier list therefore counts once it lacks only such
     /// topics, or the member would wait for its rebalance timeout.
-    fn take_acknowledgement(&mut self, topics: &KnownTopics, now: Instant) -> Option<Partitions> {
+    fn take_acknowledgement(
+        &mut self,
+        topics: &KnownTopics,
+        now: Instant,
+    ) -> Option<Acknowledgement> {
         let may_omit = |Partition { topic, .. }: &Partition| {
             let known = topics.get(&*topic.name);
             let is_deleted = known.is_some_and(|it| it.is_none_or(|(id, _)| id != topic.id));
@@ -240,14 +256,15 @@ impl Consumer {
         }
         // The client may still find those topics, and begin to read them without a further response.
         let mut kept = self.listed.take()?;
+        let missed_topic = missing.first().map(|partition| partition.topic.name.to_string());
         kept.extend(missing);
-        Some(kept)
+        Some(Acknowledgement { kept, missed_topic })
     }
 
     /// Whether the member has answered its assignment without some whole topics of its pattern, a while ago.
     /// Java's consumer never finds the name of such a topic if that was created again, and would block all changes.
     fn has_failed_to_look_up(&self, missing: &[Partition], now: Instant) -> bool {
-        let is_overdue = self.answered_at.is_some_and(|at| at + LOOKUP_PATIENCE <= now);
+        let is_overdue = matches!(self.answer, Answer::Since(at) if at + LOOKUP_PATIENCE <= now);
         if self.has_acknowledged || !is_overdue {
             return false;
         }

@@ -70,6 +70,17 @@ impl Subscription {
     }
 }
 
+/// Whether a member's last list is its answer to its assignment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// The member has sent no list since its assignment has changed.
+    Missing,
+    /// The member has sent a list, but may not have got the assignment.
+    Uncertain,
+    /// Since this time, the member is known to have got the assignment, and its list has stayed the same.
+    Since(Instant),
+}
+
 #[derive(Debug)]
 pub(super) struct Consumer {
     /// Only a classic member has `protocols`.
@@ -90,8 +101,7 @@ pub(super) struct Consumer {
     pub(super) has_acknowledged: bool,
     /// The partitions that the member has last listed, while that list may still become an acknowledgement.
     pub(super) listed: Option<Partitions>,
-    /// When the member has sent that list as its answer to the assignment. `None` if it may not have seen that yet.
-    pub(super) answered_at: Option<Instant>,
+    pub(super) answer: Answer,
     /// True for a static member that has stopped, and whose partitions wait for its successor.
     pub(super) has_left: bool,
     /// The number of the newest connection that the member has used.
@@ -119,7 +129,7 @@ impl Consumer {
             target: Arc::default(),
             has_acknowledged: true,
             listed: None,
-            answered_at: None,
+            answer: Answer::Missing,
             has_left: false,
             connection: 0,
             renewed_at: now,
@@ -207,7 +217,7 @@ impl Consumer {
         }
         self.has_acknowledged = false;
         self.listed = Some(previous).filter(|previous| previous.is_subset(&self.assignment));
-        self.answered_at = None;
+        self.answer = Answer::Missing;
         true
     }
 
