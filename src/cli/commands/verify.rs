@@ -259,7 +259,8 @@ fn advise_on_damage(report: &Report, context: &Context) {
         .any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest)
     {
         context.note(&format!(
-            "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts that"
+            "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts \
+             that. Otherwise don't back up with --prune, and restore a bucket with --at a time before the loss"
         ));
     }
     if damage().any(is_revival) {

@@ -46,7 +46,8 @@ impl KeptBounds {
         match &self.lost_start {
             Some(Range { start, end }) => tracing::warn!(
                 "the oldest segments in {} are missing, from offset {start} on; if that is intended, \
-                 `proglog truncate --before {end}` for this log accepts it",
+                 `proglog truncate --before {end}` for this log accepts it. Otherwise restore a state from \
+                 before the loss, since a bucket and `backup --prune` remove those records, too",
                 dir.path.display()
             ),
             None if self.is_kept => Bounds::remove(dir)?,

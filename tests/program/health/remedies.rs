@@ -7,21 +7,26 @@ use super::support::dir_of;
 use crate::cli::support::Place;
 
 #[test]
-fn the_first_advice_brings_every_record_back() {
+fn the_first_advice_brings_every_record_of_every_log_back() {
     let place = Place::new();
-    place.run_with("append", b"one\ntwo\nthree\n").success();
+    place.run("logs create orders").success();
+    place.run_with("append --log orders", b"one\ntwo\nthree\n").success();
     place.run("backup nightly").success();
-    place.run_with("append", b"four\n").success();
-    let store = place.log().join("0.store");
-    flip(&store, position_of(&store, b"two").expect("a record"));
-    for command in ["verify", "repair"] {
-        let said = place.run(command).stderr;
-        let first = said.lines().next().expect("a note");
-        assert!(first.contains("proglog backup") && first.contains("proglog restore"), "{said}");
+    for log in ["orders", "@default"] {
+        place.run_with(&format!("append --log {log}"), b"four\n").success();
     }
-    place.run("backup nightly").success();
+    let store = dir_of(&place.log(), "orders").join("0.store");
+    flip(&store, position_of(&store, b"two").expect("a record"));
+    let [advice, of_repair] = ["verify", "repair"].map(|command| {
+        let said = place.run(&format!("{command} --log orders")).stderr;
+        said.lines().next().expect("a note").to_owned()
+    });
+    assert_eq!(advice, of_repair);
+    let backup = advice.split('`').nth(1).and_then(|it| it.strip_prefix("proglog ")).expect("a command");
+    place.run_bare(&backup.replace("DIR", "log").replace("DEST", "nightly")).success();
     place.run_bare("-d restored restore nightly").success();
-    assert_eq!(place.run_bare("-d restored read").success(), "one\ntwo\nthree\nfour\n");
+    assert_eq!(place.run_bare("-d restored read --log orders").success(), "one\ntwo\nthree\nfour\n");
+    assert_eq!(place.run_bare("-d restored read").success(), "four\n");
 }
 
 #[test]
