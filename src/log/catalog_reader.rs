@@ -97,6 +97,13 @@ impl CatalogReader {
         if matches!(Bounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
     }
 
+    /// Whether a log has had records, but has no saved bounds. Opens no file, since it is asked of all logs.
+    pub(crate) fn lacks_bounds(&self, log: &LogEntry) -> bool {
+        let dir = self.file.folder.log_dir(&log.name, log.id);
+        let len = |path: PathBuf| dir.fs.identify(&path).ok().map(|(_, len)| len);
+        len(dir.bounds_path()).unwrap_or(0) == 0 && len(dir.store_path(Offset(0))) != Some(0)
+    }
+
     /// Opens a log for reading.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 //! does.
 //!
 //! Invariants
-//! - It never changes a file, and maps none: a writer may truncate files at any time.
+//! - It never changes a segment, and maps no file: a writer may truncate files at any time.
 //! - Files are opened by name at each refresh, so they may belong to another log by then. Scans notice, since they
 //!   compare the last record that they returned.
 //! - While a process writes the log, only records with an index entry are visible: they have the durability of that
@@ -140,6 +140,16 @@ impl LogReader {
     pub(crate) fn has_lost_start(&self) -> Result<bool, LogError> {
         let oldest = self.view.lowest_in_segments();
         Ok(Bounds::load(&self.dir)?.is_some_and(|bounds| bounds.missing_before(oldest).is_some()))
+    }
+
+    /// Saves the bounds of a log that was closed cleanly, and has none. Nobody may open it for writing meanwhile.
+    pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
+        let bounds = Bounds { first: self.view.lowest_in_segments(), end: self.view.next() };
+        let is_closed = !self.has_writer() && self.recovery().is_clean();
+        if !is_closed || bounds.end == Offset(0) || Bounds::load(&self.dir)?.is_some() {
+            return Ok(());
+        }
+        bounds.save(&self.dir)
     }
 
     /// Reads one record.

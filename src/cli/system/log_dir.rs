@@ -16,7 +16,7 @@ const MAX_DIRECTORIES: usize = 1000;
 /// The number of names that are read in each of them.
 const MAX_NAMES: usize = 1000;
 
-/// Whether there is a log at this path: a directory with a store.
+/// Whether there is a log at this path: a directory with a store, or with the bounds of lost ones.
 pub(crate) fn is_log(path: impl AsRef<Path>) -> bool {
     has_store(path.as_ref(), usize::MAX)
 }
@@ -130,12 +130,12 @@ fn logs_below(dir: &Path) -> Vec<PathBuf> {
     logs
 }
 
-/// Whether a store is among the first `max_names` names in a directory.
+/// Whether a store or a log's bounds are among the first `max_names` names in a directory.
 fn has_store(dir: &Path, max_names: usize) -> bool {
     let is_store = |entry: DirEntry| {
         let name = entry.file_name();
         let base = name.to_str().and_then(|name| name.strip_suffix(".store"));
-        base.is_some_and(|base| base.parse::<u64>().is_ok())
+        base.is_some_and(|base| base.parse::<u64>().is_ok()) || name == log::BOUNDS_FILE
     };
     dir.read_dir().is_ok_and(|entries| entries.flatten().take(max_names).any(is_store))
 }

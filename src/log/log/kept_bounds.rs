@@ -41,6 +41,20 @@ impl KeptBounds {
         Ok(KeptBounds { found, is_kept: true, lost_start })
     }
 
+    /// Gives a log that has lost all segments an empty one, and returns the new listing. The log then opens as damaged,
+    /// which a default log has to, or else its server and all named logs would be unavailable.
+    pub(super) fn ensure_segment(&self, dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
+        let Some(found) = self.found else { return Ok(listing) };
+        if !listing.segments.is_empty() {
+            return Ok(listing);
+        }
+        let base = found.start_without_segments();
+        for path in [dir.store_path(base), dir.index_path(base)] {
+            dir.replace_file(&path, |_| Ok(()))?;
+        }
+        dir.list()
+    }
+
     /// Removes the file of an intact log that is about to change, unless it proves a loss.
     pub(super) fn begin_writing(&self, dir: &LogDir) -> Result<(), LogError> {
         match &self.lost_start {

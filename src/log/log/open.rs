@@ -106,6 +106,7 @@ impl Log {
         let outcomes = listing.has_outcomes.then(|| OutcomeSources::of_file(&dir)).transpose()?;
         let may_lose_lock = lock.is_on_linked_store(&dir);
         let bounds = KeptBounds::load(&dir, &listing, &config)?;
+        let listing = bounds.ensure_segment(&dir, listing)?;
         let plan = recover_all(&dir, listing, &bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());

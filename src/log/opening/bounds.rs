@@ -24,7 +24,7 @@ pub(in crate::log) struct Bounds {
 }
 
 impl Bounds {
-    /// `None` if there is no valid file.
+    /// `None` if there is no valid file. A bad sector in it must not keep an intact log from opening.
     pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<Bounds>, LogError> {
         let path = dir.bounds_path();
         let file = match dir.open_file(&path, Access::Read) {
@@ -32,8 +32,10 @@ impl Bounds {
             opened => opened?,
         };
         let mut bytes = [0; MAX_FILE_BYTES];
-        let read = fs::read_full(&*file, &mut bytes, 0);
-        let n_read = read.map_err(|error| LogError::io("read", &path, error))?;
+        let n_read = fs::read_full(&*file, &mut bytes, 0).unwrap_or_else(|error| {
+            tracing::warn!(%error, "{} can't be read, and is ignored", path.display());
+            0
+        });
         let Some((message, [])) = item::split(&bytes[..n_read]) else { return Ok(None) };
         let decoded = item::decode(KIND, message, |message| {
             Ok(Bounds { first: Offset(message.number(3)?), end: Offset(message.number(4)?) })
@@ -55,6 +57,11 @@ impl Bounds {
     /// The removal is durable after the next sync of the directory, which precedes the removal of any store.
     pub(in crate::log) fn remove(dir: &LogDir) -> Result<(), LogError> {
         dir.remove_if_there(&dir.bounds_path())
+    }
+
+    /// Where a log that has lost all segments begins. A repair needs at least one tombstone to mark its end.
+    pub(in crate::log) fn start_without_segments(self) -> Offset {
+        self.first.min(Offset(self.end.0.saturating_sub(1)))
     }
 
     /// The offsets that are missing before a log whose oldest segment is now at `base`.

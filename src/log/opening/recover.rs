@@ -66,15 +66,15 @@ impl RecoveryPlan {
 
     /// Reports damage if the log ends earlier than it did when it was closed. Only for a plan of all segments.
     pub(in crate::log) fn check_bounds(&mut self, dir: &LogDir, bounds: Option<Bounds>) {
-        let Some(Bounds { first, end }) = bounds else { return };
-        if self.kept.is_empty() && end > Offset(0) {
-            // A segment without files stands for the lost ones. A repair needs one tombstone to mark the log's end.
-            let base = first.min(Offset(end.0 - 1));
+        let Some(bounds) = bounds else { return };
+        if self.kept.is_empty() {
+            // A segment without files stands for the lost ones.
+            let base = bounds.start_without_segments();
             let files = SegmentFiles { base, has_store: false, has_index: false, next_base: None };
             self.kept.push(blank_report(files));
             self.first_visible.push(base);
         }
-        self.check_reaches(dir, end);
+        self.check_reaches(dir, bounds.end);
     }
 
     fn check_reaches(&mut self, dir: &LogDir, reached: Offset) {

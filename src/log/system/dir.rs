@@ -48,7 +48,7 @@ const OUTCOMES_FILE: &str = "outcomes";
 
 /// The file with the bounds of a closed log. Versions before 0.1.6 would remove segments without updating it. They take
 /// this name for an unfinished index, and so delete the file when they open the log for writing.
-const BOUNDS_FILE: &str = "18446744073709551615.index.new";
+pub(crate) const BOUNDS_FILE: &str = "18446744073709551615.index.new";
 
 /// The suffix of the temporary file that [`LogDir::replace_file`] writes.
 const UNFINISHED: &str = ".new";

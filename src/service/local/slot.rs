@@ -289,6 +289,14 @@ impl Slot {
         closed.inspect_err(|error| tracing::error!(%error, "closing the log failed"))
     }
 
+    /// Saves the bounds of a closed log that has none. An open log saves them when it is closed.
+    pub(in crate::service) fn save_missing_bounds(&self) -> Result<(), LogError> {
+        match (&*self.files.lock.read(), &self.owner) {
+            (Files::Closed(_), Some(owner)) => owner.peek(self)?.save_missing_bounds(),
+            _ => Ok(()),
+        }
+    }
+
     /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
     fn close_idle(&self, files: &mut Files) {
         if self.state.borrow().refusal.is_none() {

@@ -207,8 +207,20 @@ impl Slots {
         }
     }
 
+    /// Saves the bounds of the logs that this run hasn't opened, if a kill, an older version or a restore has left none.
+    fn save_missing_bounds(&self) {
+        let Some(catalog) = self.directory.cached() else { return };
+        let reader = self.directory.logs.catalog();
+        for entry in catalog.logs().filter(|entry| reader.lacks_bounds(entry)) {
+            if let Err(error) = self.get(entry).and_then(|slot| slot.save_missing_bounds()) {
+                tracing::debug!(log = entry.name.as_str(), %error, "the log's bounds aren't saved");
+            }
+        }
+    }
+
     /// Closes all logs, and returns the first error.
     pub(super) fn close(&self) -> Result<(), LogError> {
+        self.save_missing_bounds();
         let named = self.named.lock().take().unwrap_or_default();
         let close = |slot: &Arc<Slot>| {
             slot.end(LogError::Closed);

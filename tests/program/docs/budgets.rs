@@ -45,7 +45,7 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
     ("moving.md", 2600),
     // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
-    ("operations.md", 2150),
+    ("operations.md", 2250),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.

@@ -83,6 +83,9 @@ fn a_log_that_has_lost_all_segments_continues_at_its_end_after_a_repair() {
     for base in [0, 2, 4] {
         lose(&place, "@default", base);
     }
+    let server = place.serve();
+    place.run(&format!("logs create other --server {}", server.grpc)).success();
+    stop(server);
     for log in LOGS {
         assert_eq!(place.run(&format!("verify --log {log}")).exit, Some(3), "{log}");
         assert_eq!(append(&place, &format!("--log {log}"), 1).exit, Some(3), "{log}");
@@ -134,6 +137,35 @@ fn commands_and_kills_leave_no_outdated_bounds() {
     server.stop(Signal::KILL);
     let said = place.run("verify");
     assert_ne!(said.exit, Some(3), "{}", said.stdout);
+}
+
+#[test]
+fn a_clean_stop_covers_a_log_that_the_server_has_not_opened() {
+    let place = served();
+    let server = place.serve();
+    append(&place, &format!("--log orders --server {}", server.grpc), 1).success();
+    server.stop(Signal::KILL);
+    place.run("logs create idle --segment-bytes 1KiB").success();
+    append(&place, "--log idle", 7).success();
+    stop(place.serve());
+    for log in ["orders", "idle"] {
+        lose(&place, log, 6);
+        assert_missing(&place, log, 6);
+    }
+}
+
+#[test]
+fn a_restore_brings_a_lost_first_and_last_segment_back() {
+    let place = served();
+    place.run("backup nightly").success();
+    lose(&place, "@default", 0);
+    lose(&place, "orders", 4);
+    assert_eq!(place.run("backup nightly").exit, Some(3));
+    place.run_bare("-d restored restore nightly").success();
+    for log in LOGS {
+        let records = place.run_bare(&format!("-d restored read --log {log}")).success();
+        assert_eq!(records.lines().count(), 6);
+    }
 }
 
 #[test]
