@@ -268,6 +268,7 @@ fn watch_vitals(args: &ServeArgs, scrub: &Arc<ScrubState>, metrics: &Metrics) ->
     let vitals =
         Arc::new(Vitals { scrub: Some(Arc::clone(scrub)), safeguards, ..Vitals::default() });
     tokio::spawn(Arc::clone(&vitals.waits).probe_runtime());
+    tokio::spawn(Arc::clone(&vitals.waits).log_problems());
     Arc::clone(&vitals).export(metrics);
     vitals
 }

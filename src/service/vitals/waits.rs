@@ -68,16 +68,10 @@ impl Waits {
     }
 
     /// Runs forever on the runtime that serves clients. Like a request, it needs the runtime's driver, a worker and a
-    /// blocking thread, so it waits whatever has blocked those. It also logs when clients begin to wait for too long.
+    /// blocking thread, so it waits whatever has blocked those.
     pub(crate) async fn probe_runtime(self: Arc<Self>) {
         let mut _current = None;
-        let mut has_warned = false;
         loop {
-            let problem = self.problem();
-            if !has_warned && let Some(problem) = &problem {
-                tracing::warn!("this server has a problem: {problem}");
-            }
-            has_warned = problem.is_some();
             let _wait = self.begin("the threads that serve them are blocked: restart it");
             let shared = Arc::new(self.begin("a request hangs: see its log, and restart it"));
             *self.shared.lock() = Arc::downgrade(&shared);
@@ -85,6 +79,19 @@ impl Waits {
             _current = Some(shared);
             sleep(PROBE_INTERVAL).await;
             let _ = spawn_blocking(|| {}).await;
+        }
+    }
+
+    /// Runs forever, and logs when clients begin to wait for too long. It needs no blocking thread, since all may hang.
+    pub(crate) async fn log_problems(self: Arc<Self>) {
+        let mut has_warned = false;
+        loop {
+            sleep(MAX_WAIT / 6).await;
+            let problem = self.problem();
+            if !has_warned && let Some(problem) = &problem {
+                tracing::warn!("this server has a problem: {problem}");
+            }
+            has_warned = problem.is_some();
         }
     }
 

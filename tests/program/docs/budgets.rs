@@ -40,7 +40,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("kubernetes.md", 3350),
     ("logs.md", 1500),
     // Raised from 500 for the health checks and the log messages.
-    ("monitoring.md", 750),
+    // Raised from 750 for what a scrape returns while the disk hangs.
+    ("monitoring.md", 800),
     // Raised from 2,200 for the ways in which a copy fails, and the way back.
     // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
     ("moving.md", 2600),
