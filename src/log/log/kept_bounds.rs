@@ -43,7 +43,11 @@ impl KeptBounds {
 
     /// Gives a log that has lost all segments an empty one, and returns the new listing. The log then opens as damaged,
     /// which a default log has to, or else its server and all named logs would be unavailable.
-    pub(super) fn ensure_segment(&self, dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
+    pub(super) fn ensure_segment(
+        &self,
+        dir: &LogDir,
+        listing: Listing,
+    ) -> Result<Listing, LogError> {
         let Some(found) = self.found else { return Ok(listing) };
         if !listing.segments.is_empty() {
             return Ok(listing);

@@ -70,7 +70,9 @@ impl Part {
         match &*self.newest.lock() {
             Some((finished, text)) if finished.elapsed() < MAX_AGE => text.clone(),
             _ => {
-                tracing::warn!("a scrape lacks metrics of the disk or the logs, since reading them takes too long");
+                tracing::warn!(
+                    "a scrape lacks metrics of the disk or the logs, since reading them takes too long"
+                );
                 String::new()
             }
         }

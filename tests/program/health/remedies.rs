@@ -22,10 +22,14 @@ fn the_first_advice_brings_every_record_of_every_log_back() {
         said.lines().next().expect("a note").to_owned()
     });
     assert_eq!(advice, of_repair);
-    let backup = advice.split('`').nth(1).and_then(|it| it.strip_prefix("proglog ")).expect("a command");
+    let backup =
+        advice.split('`').nth(1).and_then(|it| it.strip_prefix("proglog ")).expect("a command");
     place.run_bare(&backup.replace("DIR", "log").replace("DEST", "nightly")).success();
     place.run_bare("-d restored restore nightly").success();
-    assert_eq!(place.run_bare("-d restored read --log orders").success(), "one\ntwo\nthree\nfour\n");
+    assert_eq!(
+        place.run_bare("-d restored read --log orders").success(),
+        "one\ntwo\nthree\nfour\n"
+    );
     assert_eq!(place.run_bare("-d restored read").success(), "four\n");
 }
 

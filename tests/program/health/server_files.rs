@@ -6,7 +6,7 @@ use std::path::Path;
 use rustix::process::Signal;
 
 use super::scrub::{flip, position_of, wait_for_damaged_files};
-use super::support::{dir_of, json, single_node, start};
+use super::support::{dir_of, json, metric, single_node, start};
 use crate::kafka::Transactional;
 use crate::nodes::until;
 use crate::servers::Servers;
@@ -33,7 +33,8 @@ async fn a_node_writes_its_damaged_files_anew_and_drops_a_damaged_segment_of_its
     for value in ["early", "late"] {
         append(&servers, value).await;
     }
-    wait_for_line(&servers, "the scrub has finished a pass").await;
+    let end_of_pass = async || metric(&servers, 0, "proglog_scrub_completed_seconds").await;
+    until("a pass has ended", async || end_of_pass().await.filter(|end| *end > 0.0)).await;
     assert!(!servers.said(0).contains("damaged"));
     let files = ["raft/id", "raft/checkpoint", "wal/raft/id", "wal/raft/control", "wal/raft/vote"];
     let files = files.map(|name| servers.log_dir(0).join(name));
