@@ -259,13 +259,6 @@ impl BackupError {
         self.code() == "backup_mismatch"
     }
 
-    /// Whether the source has damaged records, past which no later run could copy either.
-    pub(super) fn is_lasting_damage(&self) -> bool {
-        self.class() == ErrorClass::Damaged
-            && self.code() != "incomplete_copy"
-            && !self.has_lost_outcomes()
-    }
-
     /// Whether the source no longer has a requested record on its disk.
     pub(super) fn is_removed_record(&self) -> bool {
         ["offset_out_of_range", "evicted"].contains(&self.code())

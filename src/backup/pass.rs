@@ -55,7 +55,7 @@ pub(crate) struct Finished {
     needs_packing: bool,
     /// Whether the copy lacks records that a cursor of the cut has yet to read, since they were deleted after the cut.
     has_passed_cursor: bool,
-    /// Whether the copy has got all that the source can deliver.
+    /// Whether the copy has got all of the source's records.
     is_complete: bool,
 }
 
@@ -173,7 +173,7 @@ impl<'a> BackupPass<'a> {
             break;
         }
         self.created.lock().clear();
-        Ok(())
+        self.session().warn_of_unfinished(is_first, outcome)
     }
 
     /// Runs the pass of a restore, and then aborts the transactions that the backup hasn't decided. If the process is
@@ -226,7 +226,7 @@ impl<'a> BackupPass<'a> {
             return Ok(Some(log.entry.name.clone()));
         }
         self.write_cut(cut, &finished)?;
-        self.mark_finished(&names, &finished)?;
+        self.mark_finished(&names, &excluded, &finished)?;
         if has_transactions {
             cut::note_failed(outcome);
             cut::note_missing_ids(cut, &finished, outcome);
@@ -347,7 +347,7 @@ impl<'a> BackupPass<'a> {
         let is_doubtful = mismatch.is_some() || !lacking.is_empty();
         if is_doubtful
             && !self.recognizes_source(catalog)?
-            && (mismatch.is_some() || !self.has_restored(&lacking, listed, catalog))
+            && (mismatch.is_some() || !self.has_restored(catalog)?)
         {
             return Err(match mismatch {
                 Some(number) => outcome.failures.remove(number),

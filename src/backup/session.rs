@@ -14,7 +14,7 @@ use crate::log::fs::OsFileSystem;
 use crate::log::{Catalog, Cursor, LogEntry, LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 use crate::text::time::display_time;
-use crate::text::words::quoted;
+use crate::text::words::{named, quoted};
 
 /// The usual reason to set a copy aside.
 pub(super) const RECREATED: &str = "was deleted and created again";
@@ -30,6 +30,8 @@ pub(crate) struct Options {
     /// Whether this is a restore rather than a backup. A restore from a damaged source stays marked as incomplete,
     /// because it is meant to replace a lost directory.
     pub(crate) is_restore: bool,
+    /// Whether the source's catalog is damaged, so that no topic's copy is known to be complete.
+    pub(crate) is_rescue: bool,
     /// Whether this is the last run of a move from Kafka.
     #[cfg(feature = "program")]
     pub(crate) is_final: bool,
@@ -147,6 +149,26 @@ impl Session<'_> {
             outcome
                 .failures
                 .push(BackupError::LeftUnfinished { log, backup: self.path.to_owned() });
+        }
+        Ok(())
+    }
+
+    /// After a run's first pass, names the topics that are still marked as unfinished although nothing has failed.
+    pub(super) fn warn_of_unfinished(
+        &self,
+        is_first: bool,
+        outcome: &Outcome,
+    ) -> Result<(), BackupError> {
+        if !is_first || !outcome.failures.is_empty() {
+            return Ok(());
+        }
+        if let Some(topics) = named("topic", &self.own(self.backup.unfinished_topics())?) {
+            let dir = quoted(self.path.as_os_str());
+            tracing::warn!(
+                "{topics}: the copy is unfinished, so the backup can't be restored whole or served. Drop it with \
+                 `proglog -d {dir} topics delete NAME --yes`, or accept it with `proglog -d {dir} repair --yes \
+                 --accept-loss`"
+            );
         }
         Ok(())
     }

@@ -27,6 +27,16 @@ impl Client {
         self.unbound().call_with_retries(call).await
     }
 
+    /// The names of the nodes of the server's cluster. A standalone server has none.
+    pub(crate) async fn node_names(&self) -> Result<Vec<String>, ClientError> {
+        let call = |mut connection: Connection| async move {
+            connection.calls.get_servers(v1::GetServersRequest {}).await
+        };
+        let listed: v1::GetServersResponse = self.unbound().call_with_retries(call).await?;
+        let nodes = if listed.cluster_id == 0 { Vec::new() } else { listed.servers };
+        Ok(nodes.into_iter().map(|node| node.id).collect())
+    }
+
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.
     pub(crate) async fn begin_restore(
         &self,

@@ -134,7 +134,8 @@ impl<'a> KafkaPass<'a> {
             self.note_copied_topics(&partitions)?;
         }
         report(partitions, outcome);
-        self.finish(listing, outcome)
+        self.finish(listing, outcome)?;
+        self.session.warn_of_unfinished(is_first, outcome)
     }
 
     /// Marks the topics as finished that have all their records and their groups' offsets, and notes where Kafka's

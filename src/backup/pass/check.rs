@@ -8,7 +8,7 @@ use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
 use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
-use crate::log::{Catalog, Frames, LogEntry, LogName, Offset};
+use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
@@ -99,14 +99,9 @@ impl BackupPass<'_> {
             || default.iter().any(has_common_record))
     }
 
-    /// Whether the logs that the source is `lacking` have all come back under new ids, as `topics restore` gives them.
-    /// The newest record that one of them shares with its old copy shows that.
-    pub(super) fn has_restored(
-        &self,
-        lacking: &[LogName],
-        listed: &[LogEntry],
-        catalog: &Catalog,
-    ) -> bool {
+    /// Whether all named logs of the backup have come back under new ids, as `topics restore` gives them. The newest
+    /// record that one of them shares with its old copy shows that.
+    pub(super) fn has_restored(&self, catalog: &Catalog) -> Result<bool, BackupError> {
         let has_common_record = |log: &LogEntry| -> Result<bool, BackupError> {
             let Ok(own) = catalog.get(&log.name) else { return Ok(false) };
             let copy = self.own(self.backup.open_log(own))?;
@@ -114,9 +109,10 @@ impl BackupPass<'_> {
                 copy.offsets().end.min(self.source.bounds_to_copy(log, Offset(0))?.offsets.end);
             self.follows(log, &copy, end, &self.source.frames(log, end..end)?)
         };
-        let restored = Vec::from_iter(listed.iter().filter(|log| lacking.contains(&log.name)));
-        restored.len() == lacking.len()
-            && restored.into_iter().any(|log| has_common_record(log).unwrap_or(false))
+        let mut restored = source::logs(self.source, None)?;
+        restored.retain(|log| !log.name.is_default() && catalog.get(&log.name).is_ok());
+        Ok(restored.len() == catalog.logs().filter(|own| !own.name.is_default()).count()
+            && restored.iter().any(|log| has_common_record(log).unwrap_or(false)))
     }
 
     /// Whether this pass has created the copy, and it has no record yet. It then begins wherever the source does.

@@ -91,7 +91,7 @@ impl BackupPass<'_> {
             }
         };
         let result = result.and(bounds.damage.map_or(Ok(()), Err));
-        finished.is_complete = result.as_ref().err().is_none_or(BackupError::is_lasting_damage);
+        finished.is_complete = result.is_ok();
         self.tolerate(&entry, result, outcome)?;
         self.follow_deletions(&mut finished, copied.as_ref(), &offsets)?;
         report.may_lack_deletes &= had_records;

@@ -4,18 +4,31 @@ use std::collections::BTreeSet;
 
 use super::{BackupPass, Checked, Finished};
 use crate::backup::error::BackupError;
-use crate::log::{LogName, Offset};
+use crate::log::{LogEntry, LogName, Offset};
 
 impl BackupPass<'_> {
     /// Removes the marks of the topics whose `listed` logs are all complete. The backup must have the pass's cut.
     pub(super) fn mark_finished(
         &self,
         listed: &[LogName],
+        excluded: &[LogEntry],
         finished: &[Finished],
     ) -> Result<(), BackupError> {
+        if self.options.is_rescue {
+            return Ok(());
+        }
         let complete = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
         let complete = BTreeSet::from_iter(complete);
-        let lacking = listed.iter().filter(|name| !complete.contains(name));
+        // A run that leaves out partitions vouches only for the copies that it has begun itself.
+        let partition = self.options.only.iter().filter(|only| only.as_str() != only.topic());
+        let narrowed = excluded.iter().map(|log| &log.name).chain(partition);
+        let narrowed = BTreeSet::from_iter(narrowed.map(|name| name.topic()));
+        let created = self.created.lock().clone();
+        let continued =
+            finished.iter().map(|log| &log.entry).filter(|log| !created.contains(&log.id));
+        let continued =
+            continued.map(|log| &log.name).filter(|name| narrowed.contains(name.topic()));
+        let lacking = listed.iter().filter(|name| !complete.contains(name)).chain(continued);
         let unfinished = BTreeSet::from_iter(lacking.map(|name| name.topic()));
         for log in finished.iter().filter(|log| !unfinished.contains(log.entry.name.topic())) {
             self.own(self.backup.mark_finished(&log.entry))?;

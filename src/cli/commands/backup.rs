@@ -117,13 +117,14 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let run = &Run::new(context, Stop::watch()?);
-    let options = &Options {
+    let mut options = Options {
         only: args.only.clone(),
         excluded: args.exclude.clone(),
         prunes: args.prune,
         accepts_loss: args.accept_loss,
         compresses: args.compress,
         is_restore: false,
+        is_rescue: false,
         #[cfg(feature = "program")]
         is_final: args.kafka.is_final,
     };
@@ -135,7 +136,7 @@ pub(crate) fn run(
         #[cfg(feature = "program")]
         if let Some(kafka) = args.kafka.to_run(args.follow, args.server.retry_for)? {
             destination::check_outside_servers(path)?;
-            return kafka.copy_to(path, options, run, out);
+            return kafka.copy_to(path, &options, run, out);
         }
         if args.server.server.is_some() {
             destination::check_outside_servers(path)?;
@@ -152,8 +153,9 @@ pub(crate) fn run(
         )?;
         // An existing backup would lose its settings and cursors.
         if !backup::has_files(path) && !args.follow {
-            source.ignore_damaged_catalog();
+            options.is_rescue = source.ignore_damaged_catalog();
         }
+        let options = &options;
         let backup =
             &open_destination(path, &*source, options, run).map_err(|error| run.failure(&error))?;
         let session = run.session(backup, path, options);

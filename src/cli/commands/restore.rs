@@ -52,8 +52,8 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     include_deleted: bool,
 
-    /// Succeed although deleted keys or aborted records could return, a log wasn't uploaded whole to the bucket, or
-    /// --take-over finds that packs are lost
+    /// Succeed although --include-deleted could bring back deleted keys or aborted records, a log wasn't uploaded whole
+    /// to the bucket, or --take-over finds that packs are lost
     #[arg(long)]
     accept_loss: bool,
 
@@ -94,6 +94,10 @@ pub(crate) fn run(
             .hint("`proglog -d BACKUP backup DIR --log NAME` copies one log of a directory")
             .into());
     }
+    if args.accept_loss && !args.include_deleted {
+        let message = "--accept-loss is for --include-deleted, or for a backup in a bucket";
+        return Err(Failure::usage(message).into());
+    }
     let from = &home::directory(from);
     let choice = source::Choice {
         topics: &[],
@@ -103,7 +107,7 @@ pub(crate) fn run(
     };
     let open = || -> Result<_, Failure> {
         let (target, _) = source::open(from, &choice, context)?;
-        removed::check_all(&target, from, args.accept_loss)?;
+        removed::warn_of_all(&target, from)?;
         Ok(target)
     };
     backup::restore(from, open, args.compress, context, out).map_err(|error| {

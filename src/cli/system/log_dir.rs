@@ -59,7 +59,7 @@ pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
 /// The advice for a copy that hasn't finished.
 pub(crate) fn finish_copy(dir: &Path) -> String {
     format!(
-        "run the same `restore` or `backup` again to finish it; if its source is gone, \
+        "run the same `restore` or `backup` again to finish it; if its source is gone or damaged, \
          `proglog -d {} repair --yes --accept-loss` accepts it as it is",
         quoted(dir.as_os_str())
     )

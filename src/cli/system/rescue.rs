@@ -16,8 +16,10 @@ pub(crate) fn check_intact(dir: &Path) -> Result<(), Failure> {
     let Some(damage) = CatalogReader::check_intact(dir).err().filter(is_damage) else {
         return Ok(());
     };
-    let missing =
-        if by_folders(dir).is_some() { "logs, records, settings and cursors" } else { "records" };
+    let missing = match by_folders(dir) {
+        Some(_) => "logs, records, settings and cursors, and may have removed records and topics",
+        None => "records",
+    };
     let failure = Failure::from(&damage);
     let message = format!("{}. The result may lack {missing}", failure.message);
     Err(Failure { message, ..failure })

@@ -8,11 +8,22 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::log::{CatalogReader, LogEntry, Offset};
 
-/// Fails if a directory has a topic whose first copy hasn't finished. Other problems are left to whoever opens it.
+/// Fails if a directory has a topic whose first copy hasn't finished, and warns if it is a backup that ends before
+/// one of its cursors. Other problems are left to whoever opens it.
 pub(crate) fn check_all(dir: &Path) -> Result<(), Failure> {
     let Ok(reader) = CatalogReader::open(dir) else { return Ok(()) };
     let Ok(catalog) = reader.load() else { return Ok(()) };
-    catalog.logs().try_for_each(|log| check(&reader, dir, log))
+    catalog.logs().try_for_each(|log| check(&reader, dir, log))?;
+    if reader.is_backup() {
+        for log in catalog.logs().filter(|log| log.cursors().next().is_some()) {
+            if let Ok(opened) = reader.read(log)
+                && let Err(failure) = check_end(&reader, dir, log, opened.append_offset())
+            {
+                tracing::warn!("{}", failure.message);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Fails if the first copy of this log's topic hasn't finished.

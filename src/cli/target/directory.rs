@@ -41,11 +41,11 @@ impl Directory {
         Directory { catalog: reader.into(), undeleted, is_restored: true, ..Directory::new(root) }
     }
 
-    /// Finds the logs by their folders if the catalog is damaged.
-    pub(super) fn ignore_damaged_catalog(&mut self) {
-        if let Some(reader) = rescue::by_folders(&self.root) {
-            self.catalog = reader.into();
-        }
+    /// Finds the logs by their folders if the catalog is damaged. Returns whether it is.
+    pub(super) fn ignore_damaged_catalog(&mut self) -> bool {
+        let Some(reader) = rescue::by_folders(&self.root) else { return false };
+        self.catalog = reader.into();
+        true
     }
 
     /// Fails if the directory is a backup that lacks a part of this log's topic. The log ends at `end`.

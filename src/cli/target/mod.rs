@@ -58,11 +58,11 @@ impl Target {
     }
 
     /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings or cursors then.
-    pub(crate) fn ignore_damaged_catalog(&mut self) {
+    pub(crate) fn ignore_damaged_catalog(&mut self) -> bool {
         match self {
             Target::Directory(dir) => dir.ignore_damaged_catalog(),
             #[cfg(feature = "program")]
-            Target::Server(_) => {}
+            Target::Server(_) => false,
         }
     }
 

@@ -4,6 +4,8 @@
 //! all partitions of the log's topic, with their cursors. A copy that an older version has made has no such file, and
 //! counts as complete.
 
+use std::collections::BTreeSet;
+
 use super::BackupDir;
 use crate::log::catalog::LogEntry;
 use crate::log::catalog_reader::CatalogReader;
@@ -29,6 +31,13 @@ impl BackupDir {
         }
         reader.file.folder.log_dir(&log.name, log.id).mark_complete()
     }
+
+    pub(crate) fn unfinished_topics(&self) -> Result<Vec<String>, LogError> {
+        let catalog = self.catalog()?;
+        let marked = catalog.logs().filter(|log| self.logs.catalog().is_unfinished(log));
+        let topics = BTreeSet::from_iter(marked.map(|log| log.name.topic().to_owned()));
+        Ok(Vec::from_iter(topics))
+    }
 }
 
 impl CatalogReader {
@@ -37,9 +46,12 @@ impl CatalogReader {
         !log.name.is_default() && self.file.folder.log_dir(&log.name, log.id).is_marked_incomplete()
     }
 
-    /// Whether `backup` has written this directory. It stores no cursor beyond the end of its log.
+    /// Whether `backup` has written this directory, and nothing shows that it has been served since. A backup stores no
+    /// cursor beyond the end of its log.
     pub(crate) fn is_backup(&self) -> bool {
         let root = &self.file.folder.root;
         root.fs.is_dir(&root.path.join(BACKUP_ID_FILE)).is_ok()
+            && self.check_standalone().is_ok()
+            && self.load().is_ok_and(|catalog| !catalog.has_own_transactional_ids())
     }
 }

@@ -93,7 +93,8 @@ impl ChunkReader<'_> {
         server: &ServerRetention,
     ) -> Result<Offset, LogError> {
         let Some(max_age_us) = server.max_age_us else { return Ok(first) };
-        let oldest_us = server.now_us.saturating_sub(max_age_us);
+        // A server removes whole segments, so a record can stay a quarter longer than its limit.
+        let oldest_us = server.now_us.saturating_sub(max_age_us.saturating_add(max_age_us / 4));
         if self.log.restored.oldest_us.is_none_or(|first_us| first_us >= oldest_us) {
             return Ok(first);
         }

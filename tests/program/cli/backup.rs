@@ -441,6 +441,9 @@ fn the_intact_logs_of_a_damaged_node_become_a_new_cluster() {
         fs::remove_file(source.place.log().join(file)).expect("removed");
     }
     assert_fails(source.back_up(""), 3, "damaged wasn't copied completely");
+    let init = source.place.run_bare("-d copy cluster init --node-name a");
+    assert_fails(init, 3, "the copy of topic damaged");
+    source.in_copy("repair --yes --accept-loss");
     source.in_copy("cluster init --node-name a");
     assert_eq!(source.in_copy("--log damaged read --format %o"), "0\n1\n");
     assert_eq!(source.in_copy("--log intact read").lines().count(), 7);

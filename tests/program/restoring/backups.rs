@@ -47,6 +47,11 @@ fn every_way_to_restore_rejects_a_half_copied_topic_until_it_is_finished_or_acce
     scene.source.run_bare("--dir accepted restore second").success();
 
     fs::rename(&away, &folder).expect("moved back");
+    for narrowed in ["--exclude t~1", "--exclude t", "--log t~0"] {
+        let run = original.run(&format!("backup {} {narrowed}", scene.source.log().display()));
+        assert!(run.stderr.contains("topic t: the copy is unfinished"), "{}", run.stderr);
+        assert_rejected(&scene.restore("t"), "incomplete_copy");
+    }
     assert_eq!(back_up(&original, &scene, ""), Some(0));
     assert_eq!(document(scene.restore("t"))["topics"][0]["records"], 3);
 }
@@ -67,6 +72,15 @@ fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
     );
     scene.source.run("--log t cursors set mailer end").success();
     scene.restore("t").success();
+
+    original.run("backup warned").success();
+    let logs = original.log().with_file_name("warned").join("logs");
+    let folder = logs.join(folder_of(&original, "t").file_name().expect("a name"));
+    for file in ["0.store", "0.index"] {
+        fs::write(folder.join(file), "").expect("emptied");
+    }
+    let init = original.run_bare("--dir warned cluster init --node-name a");
+    assert!(init.stderr.contains("the copy of t is incomplete"), "{}", init.stderr);
 }
 
 #[test]
@@ -106,9 +120,10 @@ fn a_gap_still_fails_the_backup_and_could_bring_deleted_keys_back() {
 
     assert_eq!(back_up(&original, &scene, " --accept-loss"), Some(0));
     assert_rejected(&scene.restore("t"), "deleted_keys");
-    assert_rejected(&scene.source.run_bare("--dir new restore log --output json"), "deleted_keys");
     scene.restore("t --accept-loss").success();
-    scene.source.run_bare("--dir new restore log --accept-loss").success();
+    let whole = scene.source.run_bare("--dir new restore log");
+    assert!(whole.stderr.contains("deleted keys could return"), "{}", whole.stderr);
+    whole.success();
 }
 
 #[test]
@@ -125,6 +140,7 @@ fn a_backup_goes_on_once_all_its_deleted_topics_are_restored() {
     scene.restore("t").success();
     // The server could be a new one, onto which the topics are restored one by one.
     assert_rejected(&scene.run("backup log --prune --output json"), "backup_mismatch");
+    assert_rejected(&scene.run("backup log --log t --output json"), "backup_mismatch");
     scene.restore("u").success();
     scene.run("backup log").success();
 }

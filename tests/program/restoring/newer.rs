@@ -53,3 +53,15 @@ fn newer_records_keep_their_partitions_on_request_and_follow_skipped_offsets() {
     let offsets = String::from_iter((100..120).map(|offset| format!("{offset}\n")));
     assert_eq!(scene.run("read --log t~1 --format %o").success(), offsets);
 }
+
+#[test]
+fn newer_records_count_towards_the_size_limit_of_the_restored_topic() {
+    let scene = Scene::standalone(&[]);
+    scene.source.run("topics create t --retain-bytes 1MiB").success();
+    append(&scene, "log", "", "old");
+    scene.source.run_bare("--dir newer topics create t").success();
+    append(&scene, "newer", "", &"x".repeat(100_000));
+    scene.restore("t --dry-run").success();
+    assert_rejected(&scene.restore("t --append-from newer --dry-run"), "beyond_retention");
+    scene.restore("t --append-from newer --retain-bytes 8MiB").success();
+}

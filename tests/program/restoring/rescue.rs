@@ -55,6 +55,7 @@ fn a_directory_with_a_damaged_catalog_delivers_its_records_but_changes_no_backup
     place.run("backup earlier").success();
     fs::write(place.log().join("logs/catalog"), "damaged").expect("written");
     assert_rescued(&place);
+    assert_eq!(place.run_bare("--dir new restore copy").exit, Some(3));
     assert_eq!(place.run("read --log t --cursor mailer").stdout, "");
     assert_eq!(place.run("backup earlier").exit, Some(3));
     assert!(place.run_bare("--dir earlier --log t cursors list").success().contains("mailer"));

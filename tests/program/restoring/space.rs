@@ -88,6 +88,10 @@ fn a_restore_has_to_fit_on_every_node() {
     fill(&scene.source, "t", 0..3);
     let tight = (scene.entry + 1) % 3;
     scene.servers.end(tight, Signal::TERM);
+    let unchecked = format!("node {}: no recent report", NAMES[tight]);
+    until("the node's report is stale", || {
+        scene.restore("t --dry-run").stderr.contains(&unchecked).then_some(())
+    });
     scene.servers.flags[tight].extend(tight_watermarks());
     scene.servers.start_one(tight);
     until("the node has reported its disk", || {

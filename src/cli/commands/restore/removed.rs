@@ -38,8 +38,8 @@ impl Removed {
     }
 }
 
-/// Like [`check`], for a restore of all logs.
-pub(super) fn check_all(source: &Target, from: &Path, accepts_loss: bool) -> Result<(), Failure> {
+/// Like [`check`], for a restore of all logs. That replaces a lost directory, so it only warns.
+pub(super) fn warn_of_all(source: &Target, from: &Path) -> Result<(), Failure> {
     let starts = CatalogReader::open(from)?.source_starts()?;
     let find = |log: &LogEntry| {
         let start = starts.get(&log.id)?;
@@ -47,7 +47,7 @@ pub(super) fn check_all(source: &Target, from: &Path, accepts_loss: bool) -> Res
         let restored = source.bounds_to_copy(log, Offset(0)).ok()?.offsets;
         Removed::among(&log.name, restored, start)
     };
-    check(&Vec::from_iter(source.logs(None)?.iter().filter_map(find)), accepts_loss)
+    check(&Vec::from_iter(source.logs(None)?.iter().filter_map(find)), true)
 }
 
 /// Warns of removed records, and fails if deleted keys could return with them.

@@ -43,6 +43,9 @@ pub(super) fn run(
     let backup = SourceDir::open(&args.from, &choice, context)?;
     let mut sources = backup.examine(&args.topics, &args.alterations())?;
     let newer = Newer::open(args, &backup, &sources, context)?;
+    for topic in newer.iter().flat_map(|newer| &newer.topics) {
+        topic.add_counts(&mut sources);
+    }
 
     let server = args.server.connect(address, &LogName::default(), false, &[])?.0;
     let mut plan = Plan::check(&server, &sources, args)?;

@@ -68,6 +68,17 @@ impl Newer {
 }
 
 impl NewerTopic {
+    /// Lets the newer records count towards the size limits of the restored logs. Keys are taken to spread evenly.
+    pub(super) fn add_counts(&self, restored: &mut [SourceLog]) {
+        let total = self.logs.iter().map(|log| log.restored.count).sum::<u64>();
+        let share = total.div_ceil(self.router.n_partitions.into());
+        let logs = restored.iter_mut().filter(|log| is_of(&self.router.topic, log));
+        for (partition, log) in logs.enumerate() {
+            let kept = self.logs.get(partition).map_or(0, |newer| newer.restored.count);
+            log.restored.count += if self.keeps_partitions { kept } else { share };
+        }
+    }
+
     /// The restored partition for a record with this key, which the newer topic has in `partition`.
     pub(super) fn place(&self, partition: u32, key: Option<&[u8]>) -> Result<u32, CatalogError> {
         let Router { n_partitions, partitioner, .. } = self.router;

@@ -15,6 +15,7 @@ use crate::log::restore::source::SourceLog;
 use crate::log::{CatalogError, LogError, LogName, Offset};
 use crate::service::{Retention, ServiceError, UPGRADE_NEEDED};
 use crate::text::time::now_us;
+use crate::text::words::named;
 use crate::wire::v1::{CheckRestoreResponse, RestoreDisk};
 
 /// How long a restore waits for disk space, and how often it asks. The nodes of a cluster take a few seconds to free
@@ -130,6 +131,13 @@ impl<'a> Plan<'a> {
         newer_bytes: u64,
     ) -> Result<(), Failure> {
         let Some(checked) = &self.checked else { return Ok(()) };
+        let mut unchecked = self.server.call(self.server.client.node_names()).unwrap_or_default();
+        unchecked.retain(|name| checked.disks.iter().all(|disk| disk.node != *name));
+        if let Some(nodes) = named("node", &unchecked) {
+            tracing::warn!(
+                "{nodes}: no recent report of the disk, so the restore may not fit there"
+            );
+        }
         let n_bytes = newer_bytes + sources.iter().map(|log| log.stored_bytes).sum::<u64>();
         let deadline = Instant::now() + ROOM_WAIT;
         let mut fits = check_disks(checked, n_bytes);

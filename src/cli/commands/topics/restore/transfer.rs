@@ -15,6 +15,7 @@ use crate::log::restore::newer::{self, Tail};
 use crate::log::restore::source::{ChunkReader, SourceLog, Tally};
 use crate::log::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::{LogError, Offset};
+use crate::text::words::counted;
 use crate::wire::v1::RestoreChunk;
 
 /// A log of the restore, and what it has got.
@@ -199,6 +200,11 @@ impl Destination<'_> {
             sent.log.offsets.end = tail.end();
         }
         logs[0].tally.n_undecided += readers.iter().map(|it| it.tally.n_undecided).sum::<u64>();
+        let n_lost = readers.iter().map(|it| it.tally.n_lost).sum::<u64>();
+        if n_lost > 0 {
+            let lost = counted(n_lost, "offset");
+            tracing::warn!("{}: --append-from marks {lost} as lost", topic.router.topic);
+        }
         Ok(())
     }
 
