@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::error::DecodeError;
+use super::framing::Side;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Style {
@@ -33,10 +34,11 @@ pub(crate) enum Caveat {
     #[error("its field {number} is left out, since {message} has reserved that number")]
     ReservedField { number: u32, message: Arc<str> },
     #[error(
-        "it may be a number such as Java's Long instead, since it has eight bytes and the subject of \
-         its schema is named after a record"
+        "it may be a number such as Java's Long instead, since it has eight bytes and its schema \
+         isn't known to belong to this topic's {}s",
+        .0.name()
     )]
-    MayBeNumber,
+    MayBeNumber(Side),
     #[error("it is shown as {shown}, but may be {other}, since {reason}")]
     MayBeOther { shown: Arc<str>, other: Arc<str>, reason: &'static str },
 }

@@ -87,7 +87,7 @@ impl Part {
                 match schema.decode(framed, style) {
                     Ok(mut reading) => {
                         if framed.may_be_number && relation != Relation::Own {
-                            reading.caveats.push(Caveat::MayBeNumber);
+                            reading.caveats.push(Caveat::MayBeNumber(framed.side));
                         }
                         return Part::Json(reading, Some(registered));
                     }

@@ -49,7 +49,7 @@ impl Subjects {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Relation {
     Foreign,
-    /// The subject is named after a record, which doesn't tell where that record is used.
+    /// The subject is unknown, or is named after a record, which doesn't tell where that record is used.
     Possible,
     Own,
 }

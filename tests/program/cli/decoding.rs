@@ -278,7 +278,9 @@ fn registry() -> (SocketAddr, Receiver<String>) {
                 }
                 // The orders are in another context than the default one, which has these ids.
                 "/api/schemas/ids/1" | "/api/schemas/ids/3" | "/api/schemas/ids/4"
-                | "/api/schemas/ids/5" => (200, json!({"schema": "\"long\""})),
+                | "/api/schemas/ids/5"
+                // The registry lists no subjects for this one.
+                | "/api/schemas/ids/6" => (200, json!({"schema": "\"long\""})),
                 "/api/subjects/%3A%2Eshop%3Aa%2Fb/versions/3?deleted=true" => {
                     (200, json!({"schema": ORDER}))
                 }
@@ -338,9 +340,9 @@ fn numbers_as_keys_cause_few_requests_and_few_notes() {
     ));
     assert_eq!(output.stderr.matches("Java's Long").count(), 2, "{}", output.stderr);
     let text = output.success();
-    assert_eq!(text.matches(r#""key":8192"#).count(), 2);
-    assert_eq!(text.matches("key_warning").count(), 1);
-    assert_eq!(text.matches("key_error").count(), 998);
+    assert_eq!(text.matches(r#""key":8192"#).count(), 3);
+    assert_eq!(text.matches("key_warning").count(), 2);
+    assert_eq!(text.matches("key_error").count(), 997);
     assert!(text.contains(r#""value":{"id":4711}"#));
     assert!(asked.try_iter().count() < 100);
 }

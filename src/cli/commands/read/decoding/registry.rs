@@ -94,7 +94,8 @@ impl RegistrySchemas {
             let subjects =
                 outside_runtime(|| self.runtime.block_on(self.client.subjects_of(id, own)))?;
             let relations = subjects.iter().map(|subject| self.subjects.relation(subject, side));
-            let relation = relations.max().unwrap_or(Relation::Foreign);
+            // Some registries list no subjects, or not for this user.
+            let relation = relations.max().unwrap_or(Relation::Possible);
             if relation == Relation::Foreign {
                 self.misses.add(framed);
             }
