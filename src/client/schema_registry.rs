@@ -30,7 +30,7 @@ use crate::security::tls::{self, Alpn, ClientTls, ClientTlsOptions, ConnectError
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a request is repeated by default, and the pauses between its attempts.
+/// How long after its first failure a request is repeated by default, and the pauses between its attempts.
 const RETRY_FOR: Duration = Duration::from_secs(20);
 const PAUSES: RetryConfig = RetryConfig {
     total: Duration::MAX,
@@ -240,7 +240,7 @@ impl SchemaRegistry {
 
     /// Repeats a request as long as its failure may pass, and the next attempt would begin in time.
     async fn request(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let started = Instant::now();
+        let mut first_failure = None;
         let mut backoff = Backoff::new(&PAUSES);
         let mut has_warned = false;
         loop {
@@ -249,6 +249,7 @@ impl SchemaRegistry {
                 Ok(Err(error)) => error,
                 Err(_) => not_reached(net::no_response(RESPONSE_TIMEOUT), true),
             };
+            let started = *first_failure.get_or_insert_with(Instant::now);
             let earliest = error.retry_after().and_then(|pause| Instant::now().checked_add(pause));
             let time = earliest.zip(backoff.next_attempt(None)).map(|(one, other)| one.max(other));
             let Some(time) = time.filter(|time| *time - started <= self.retry_for) else {

@@ -139,6 +139,10 @@ impl RegistrySchemas {
 
     fn failure(&self, error: &RegistryError) -> Failure {
         let (code, hint) = match error {
+            RegistryError::Unreachable { is_transient: true, .. } => (
+                "unavailable",
+                "--retry-for 5m waits longer; without --schema-registry, the schemas come from the topic _schemas",
+            ),
             RegistryError::Unreachable { .. } => (
                 "unavailable",
                 "without --schema-registry, the schemas come from the topic _schemas",
