@@ -59,7 +59,13 @@ impl FileSchema {
         import: Import<'_>,
         name: Option<&str>,
     ) -> Result<FileSchema> {
-        let files = Files::parse(texts, name, |file| ProtoFile::parse(&file.path, &file.text))?;
+        let files = Files::parse(texts, name, |file| {
+            ProtoFile::parse(&file.path, &file.text).map_err(|error| {
+                // Only the errors of the parser name their file.
+                let is_named = error.to_string().starts_with(&file.path);
+                if is_named { error } else { invalid(format!("{}: {error}", file.path)) }
+            })
+        })?;
         let root = files.proto_root(name).map_err(|error| files.explained(error))?;
         let (schema, mut notes) = files.link(root, import)?;
         let message =

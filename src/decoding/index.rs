@@ -73,6 +73,7 @@ impl SchemaIndex {
         if value.is_empty() {
             self.remove(&subject, version);
         } else if seq.is_none_or(|seq| seq == offset)
+            // The metadata become a tree of values. No registry writes so many that this fails.
             && check_json_memory(value).is_ok()
             && let Ok(TopicValue { id, definition, guid }) = serde_json::from_slice(value)
         {

@@ -113,3 +113,9 @@ fn files_that_are_not_imported_supply_extensions_and_the_types_in_an_any() {
     }
     assert_eq!(read(&format!("{named} --schema all")).success(), expected);
 }
+
+#[test]
+fn a_file_that_is_rejected_is_named() {
+    let place = place_with(&[&[]], &[("new.proto", "edition = '2023';")]);
+    assert_fails(place.run("read --schema all"), 2, "all/new.proto: it uses Protobuf's editions");
+}
