@@ -94,8 +94,15 @@ impl Notes {
             return;
         }
         let subject = if part.json().is_some() { "a field of the" } else { "the" };
+        let advice = match error {
+            DecodeError::MayBeNumber(Side::Value) => {
+                "; if it is a record, use --schema with --schema-overrides-id"
+            }
+            _ => "",
+        };
+        let side = side.name();
         self.context
-            .note(&format!("{subject} {} at {place} stays bytes{scope}: {cause}", side.name()));
+            .note(&format!("{subject} {side} at {place} stays bytes{scope}: {cause}{advice}"));
         self.n_notes += 1;
         if self.n_notes == MAX_NOTES {
             self.context.note("further records that can't be decoded get no note");
