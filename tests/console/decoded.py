@@ -129,3 +129,6 @@ def check_text_is_stored_among_records_with_a_schema_only_after_a_warning() -> N
             page.locator("dialog [name=topic]").select_option("orders")
             press(page, "Send")
             expect(page.get_by_role("alert")).to_contain_text("Nothing was stored")
+            page.route("**/v1/topics/copy", lambda route: route.abort())
+            page.locator("dialog [name=topic]").select_option("copy")
+            expect(page.get_by_role("dialog")).to_contain_text("couldn't be checked")

@@ -1,6 +1,6 @@
 // Asks before a record without a schema is stored in a topic that has one. Such a record stops the topic's consumers.
 
-import { ApiError, DEFAULT_LOG, logPath, request, topicPath } from "./api.js";
+import { ApiError, DEFAULT_LOG, logPath, request, statusOf, topicPath } from "./api.js";
 import { keyBytes, longOf } from "./bytes.js";
 import { checkbox, element, show } from "./dom.js";
 import { visible } from "./format.js";
@@ -55,13 +55,21 @@ export function hasSchema({ key, decoded = {}, ...value }) {
 }
 
 /**
- * A sentence about how the topic is known to have a schema. A user who may not read can still append.
+ * A sentence about why the topic may have a schema; `undefined` if nothing that the user may read suggests one.
  * @param {string} topic
  */
 async function evidenceOf(topic) {
-  if (await hasRecordsWithSchema(topic).catch(() => false)) return `Records of ${topic} have a schema.`;
-  if (await hasSubject(topic).catch(() => false)) return `A schema is registered for ${topic}.`;
-  return undefined;
+  const noneIfHidden = (/** @type {unknown} */ error) => {
+    if (statusOf(error) === 403 || statusOf(error) === 404) return false;
+    throw error;
+  };
+  try {
+    if (await hasRecordsWithSchema(topic).catch(noneIfHidden)) return `Records of ${topic} have a schema.`;
+    if (await hasSubject(topic).catch(noneIfHidden)) return `A schema was registered for ${topic}.`;
+    return undefined;
+  } catch {
+    return `Whether ${topic} has a schema couldn't be checked.`;
+  }
 }
 
 /**
@@ -91,6 +99,10 @@ async function hasRecordsWithSchema(topic) {
 async function hasSubject(topic) {
   if (!(await readableLogs(SCHEMAS_TOPIC)).length) return false;
   const grep = `"subject":\\s*"(:[^:"]*:)?${topic.replaceAll(".", "\\.")}-(key|value)"`;
-  const { records } = await request(`v1/${logPath(SCHEMAS_TOPIC)}/records`, { query: { grep, limit: 1 } });
-  return records.length > 0;
+  const path = `v1/${logPath(SCHEMAS_TOPIC)}/records`;
+  /** @type {import("./api.js").Page} */
+  let page = await request(path, { query: { grep, limit: 1 } });
+  while (page.more && !page.records.length)
+    page = await request(path, { query: { grep, limit: 1, offset: `${page.next_offset}:${page.end_offset}` } });
+  return page.records.length > 0;
 }
