@@ -59,6 +59,18 @@ impl PlainBatch {
         self.verified = self.next;
     }
 
+    /// Notes that the whole frame has been verified in the buffer.
+    pub(super) fn trust_buffer(&mut self) {
+        let last = self.outline.section_holding(self.batch().summary.n_records - 1);
+        self.verified = last.map_or(self.next, |section| section.end);
+    }
+
+    /// The offset after the section that has the record at `offset`.
+    pub(super) fn end_of_section(&self, offset: Offset) -> Option<Offset> {
+        let first = self.batch().offset;
+        Some(first.plus(self.outline.section_holding(offset.since(first))?.end.n_records))
+    }
+
     /// The offset and the frame of the record that was expanded last.
     pub(super) fn expanded_frame(&self) -> Option<(Offset, &[u8])> {
         self.expanded.map(|(offset, _)| (offset, &self.frame[..]))

@@ -134,10 +134,21 @@ fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
     assert!(broker.0.end(0, Signal::TERM));
     flip(&store, start + 40_050);
     assert!(block_on(proglog(&["-d", &dir, "verify", "--log", TOPIC])).is_err());
-    // The exit code says that records are lost.
+    let skipping = ["-d", &dir, "read", "--log", TOPIC, "--offset", "1:", "--skip-corrupt"];
+    let saved = block_on(proglog(&skipping)).unwrap_or_else(|printed| printed);
+    let n_skipped = 2 * N_RECORDS - saved.lines().filter(|line| line.ends_with("xxx")).count();
+    assert!((1..100).contains(&n_skipped), "{n_skipped} records are skipped");
+
+    // The exit codes of these commands say that records are damaged or lost.
+    let scratch = tempfile::tempdir().expect("a directory");
+    let copy = scratch.path().join("copy").display().to_string();
+    assert!(block_on(proglog(&["-d", &dir, "backup", &copy])).is_err());
     let _ = block_on(proglog(&["-d", &dir, "repair", "--log", TOPIC, "--yes", "--accept-loss"]));
-    let rest = run_in(Path::new(&dir), &format!("read --log {TOPIC} --offset {after}:"));
-    assert!(rest.lines().eq(values.lines().skip(N_RECORDS)));
+    let _ = block_on(proglog(&["-d", &dir, "backup", &copy]));
+    for dir in [&dir, &copy] {
+        let rest = run_in(Path::new(dir), &format!("read --log {TOPIC} --offset {after}:"));
+        assert!(rest.lines().eq(values.lines().skip(N_RECORDS)), "{dir}");
+    }
 }
 
 #[test]

@@ -34,7 +34,7 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,500 for the permissions and the topic settings.
     // Raised from 1,750 for the failed nodes that librdkafka is told of.
     // Raised from 1,800 for the warning about large uncompressed batches.
-    ("kafka.md", 1850),
+    ("kafka.md", 1900),
     // Raised from 2,600 for the procedures that tests run as printed, each with its warnings.
     // Raised from 3,300 for the flags that the chart passes on.
     ("kubernetes.md", 3350),

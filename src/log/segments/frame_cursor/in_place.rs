@@ -1,6 +1,6 @@
 //! Lets a reader's cursor take the records of a plain batch where they are, without reading or expanding all of it.
 //!
-//! Recovery, `verify` and `repair` don't read in this way. They accept or reject a frame as a whole.
+//! Recovery, `verify` and `repair` don't read in this way. They accept or reject a frame as a whole, and so do copies.
 
 use super::run::Run;
 use super::{FrameCursor, RecordPosition};
@@ -29,6 +29,33 @@ impl FrameCursor {
         self.cached_as.is_some()
             && PlainBatch::read(&mut self.reader, self.position, end)
                 .is_some_and(|plain| self.enter_in_place(plain))
+            && self.meets_demand(end)
+    }
+
+    /// Makes the cursor return no record of a plain batch that is damaged anywhere. A copy needs that, because a repair
+    /// discards the whole batch, and the copy would then no longer match its source.
+    pub(in crate::log) fn demand_whole_batches(&mut self, end: u64) {
+        self.demands_whole_batches = true;
+        self.meets_demand(end);
+    }
+
+    /// Leaves the current batch if it has to be whole and isn't. The next read then reports its frame as damaged.
+    fn meets_demand(&mut self, end: u64) -> bool {
+        let is_met = !self.demands_whole_batches || self.load_whole_batch(end);
+        if !is_met {
+            self.batch = None;
+        }
+        is_met
+    }
+
+    /// In a plain batch, moves past the section with the next record. Returns `false` anywhere else.
+    pub(in crate::log) fn skip_section(&mut self) -> bool {
+        let plain = self.current_batch().and_then(|entered| entered.plain.as_ref());
+        let Some(next) = plain.and_then(|plain| plain.end_of_section(self.expected)) else {
+            return false;
+        };
+        self.advance_in_batch(next);
+        true
     }
 
     fn enter_in_place(&mut self, plain: PlainBatch) -> bool {
@@ -58,7 +85,11 @@ impl FrameCursor {
         let read = self.reader.read_frame(plain.position, end, plain.batch().offset);
         let stored =
             read.ok().and_then(|n_bytes| self.reader.stored_batch(plain.position, n_bytes));
-        stored.is_some_and(|stored| stored.batch == *plain.batch())
+        let is_intact = stored.is_some_and(|stored| stored.batch == *plain.batch());
+        if is_intact {
+            plain.trust_buffer();
+        }
+        is_intact
     }
 
     /// If the cursor reads a plain batch in place: the number of its transaction, or 0.
