@@ -94,7 +94,7 @@ impl Cut {
         let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
         let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines.clone()))
+        Ok(Cut::new(logs.collect(), Some(KeptIds::of(&catalog)), catalog.baselines_for_copies()))
     }
 
     /// The same cut, as if no records of these logs had been deleted.

@@ -13,7 +13,7 @@ impl Catalog {
     pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
         let has_codec = |log: &LogEntry| log.definition.codec().is_some();
         PackLayout {
-            has_counts: self.baselines.is_some() || self.had_staged_logs,
+            has_counts: self.baselines.is_some() || self.had_staged_logs || self.has_plain_batches,
             has_large_blocks: has_codec(log)
                 || self.find_stored(&log.name.topic_name(), None).is_ok_and(has_codec),
         }

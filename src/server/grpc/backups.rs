@@ -43,7 +43,7 @@ pub(super) async fn catalog(
     let is_wanted = move |name: &LogName| {
         only.as_ref().is_none_or(|only| only.covers(name)) && caller.may(name, Action::Consume)
     };
-    let baselines = catalog.baselines.clone();
+    let baselines = catalog.baselines_for_copies();
     let mut last = None;
     let logs = iter::from_fn(move || {
         let log = catalog.logs_after(last.as_ref()).find(|log| is_wanted(&log.name))?.clone();

@@ -233,14 +233,12 @@ fn a_copy_counts_no_more_than_its_source_and_takes_about_its_space() {
         let dir = broker.0.log_dir(0);
         assert!(has_stored_batches(&dir));
         let (source_bytes, _) = sizes_in(&dir);
-        let (copy_bytes, count) = until("packs have counts", || {
-            let scratch = tempfile::tempdir().expect("a directory");
-            let copy = scratch.path().join("copy");
-            run_in(&dir, &format!("backup {}", copy.display()));
-            Some(sizes_in(&copy)).filter(|(_, count)| *count > 0)
-        });
+        let scratch = tempfile::tempdir().expect("a directory");
+        let copy = scratch.path().join("copy");
+        run_in(&dir, &format!("backup {}", copy.display()));
+        let (copy_bytes, count) = sizes_in(&copy);
         assert!(copy_bytes * 10 <= source_bytes * 13, "{copy_bytes} for {source_bytes}");
-        assert!(count <= source_bytes, "{count} for {source_bytes}");
+        assert!((1..=source_bytes).contains(&count), "{count} for {source_bytes}");
     }
 }
 

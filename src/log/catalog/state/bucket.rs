@@ -1,6 +1,7 @@
 //! The catalog's rules and lookups for a server with a bucket.
 
 use super::Catalog;
+use crate::log::catalog::baseline::Baselines;
 use crate::log::catalog::bucket::Eviction;
 use crate::log::catalog::entry::LogEntry;
 use crate::log::types::{CatalogError, ConfigError, LogName, Offset};
@@ -54,6 +55,12 @@ impl Catalog {
             log
         };
         let catalog = Catalog::of(self.logs().map(without_eviction), []).with_transactions_of(self);
-        Catalog { baselines: self.baselines.clone(), ..catalog }
+        Catalog { baselines: self.baselines_for_copies(), ..catalog }
+    }
+
+    /// The baselines that a copy takes over, which make its packs have counts. Copies of plain batches need counts at
+    /// once, but a server stores its baselines only at its next check of retention.
+    pub(crate) fn baselines_for_copies(&self) -> Option<Baselines> {
+        self.baselines.clone().or_else(|| self.has_plain_batches.then(Baselines::default))
     }
 }
