@@ -25,8 +25,8 @@ CREATE_TOPICS, DELETE_TOPICS = 19, 20
 IDLE_LOAD = 0.05
 # proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
 BACKGROUND_THREADS = ("proglog-pass", "C1 Compiler", "C2 Compiler")
-# proglog seals a compressed log 10 s after it has reached 1 MiB. Its packer looks for work once a second.
-PACKER_DELAY_SECONDS = 11
+# proglog's packer leaves smaller segments alone. It looks for work once a second.
+MIN_PACKED_BYTES = 1 << 20
 PACKER_PAUSE_SECONDS = 1.2
 ZEROS = bytes(1 << 16)
 
@@ -114,7 +114,8 @@ class Brokers:
         wait_until(f"{self.address} is idle", is_idle)
 
     def wait_for_packer(self) -> None:
-        """Waits until the brokers have no work left for compressed records, which Kafka never has."""
+        """Waits until the brokers have no work left for compressed records."""
+        self.wait_until_idle(PACKER_PAUSE_SECONDS)
 
     def resident_bytes(self) -> int:
         n_pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in self.pids)
@@ -163,8 +164,12 @@ class Proglog(Brokers):
         return float(self.http_get(f"/metrics?name[]={name}")[1].split()[-1])
 
     def wait_for_packer(self) -> None:
-        time.sleep(PACKER_DELAY_SECONDS)
-        self.wait_until_idle(PACKER_PAUSE_SECONDS)
+        def is_packed() -> bool:
+            stores = (store for folder in self.folders for store in folder.glob("*/logs/*/*.store"))
+            return not any(map(waits_for_packer, stores))
+
+        wait_until("the packer has finished", lambda: is_packed() or time.sleep(0.2))
+        super().wait_for_packer()
 
     def scrubbed_bytes(self) -> float:
         return self.metric("proglog_scrub_read_bytes_total")
@@ -184,6 +189,13 @@ def content_bytes(path: Path) -> int:
             if not ZEROS.startswith(block):
                 return start + len(block.rstrip(b"\0"))
     return 0
+
+
+def waits_for_packer(store: Path) -> bool:
+    """Whether a store is large, and doesn't begin with the head of a pack, which has field 13."""
+    with suppress(FileNotFoundError), store.open("rb") as file:
+        return file.read(9)[8:] != b"\x6a" and content_bytes(store) >= MIN_PACKED_BYTES
+    return False
 
 
 def loopback_bytes() -> int:

@@ -155,16 +155,16 @@ def run_java_tools(installation: Path, brokers: Brokers, topic: str, n_partition
     brokers.wait_until_idle(0.2)
     check_count(brokers.n_records(topic, n_partitions), n_records, topic)
     cpu.append(brokers.cpu_seconds())
-    # These columns are the number of records, and their rate without the time that the group took to form.
-    columns = last_line(consumer)
-    n_consumed, consumed = int(columns[4]), columns[9]
+    # The columns 4 and 9 are the number of records, and their rate without the time that the group took to form.
+    reads = [last_line(consumer, "--group", f"{topic}-{number}") for number in range(N_READS)]
     cpu.append(brokers.cpu_seconds())
-    check_count(n_consumed, n_records, "Java's consumer")
+    for columns in reads:
+        check_count(int(columns[4]), n_records, "Java's consumer")
     return {
         "produced": float(produced) / 1000,
         "produce_cpu": (cpu[1] - cpu[0]) / n_records * 1e6,
-        "consumed": float(consumed) / 1000,
-        "consume_cpu": (cpu[2] - cpu[1]) / n_records * 1e6,
+        "consumed": statistics.median(float(columns[9]) for columns in reads) / 1000,
+        "consume_cpu": (cpu[2] - cpu[1]) / (N_READS * n_records) * 1e6,
         "memory": brokers.resident_bytes() / 2**20,
     }
 
