@@ -40,7 +40,7 @@ impl Client {
             lost_to: Offset(response.lost_to),
             highest_transaction: response.highest_number,
             is_compressed: response.compressed,
-            has_batches: response.from_batches,
+            needs_compression: response.from_batches,
             count: response.counted_bytes,
             segment: response.segment_offset.map(Offset),
             blocks: Vec::new(),

@@ -141,11 +141,11 @@ impl Receiver {
 
     /// Like [`Receiver::append`], but writes into a pack even if the frames come from a plain segment.
     pub(in crate::log) fn append_packed(&mut self, frames: &Frames) -> Result<(), LogError> {
-        // `has_batches` may change from one response to the next, which must not give each a pack of its own.
+        // `needs_compression` may change from one response to the next, which must not give each a pack of its own.
         let stays_compressed = !frames.starts_segment
             && self.pack.as_ref().is_some_and(|pack| pack.head().is_compressed);
         let compresses =
-            self.compresses || frames.is_compressed || frames.has_batches || stays_compressed;
+            self.compresses || frames.is_compressed || frames.needs_compression || stays_compressed;
         if let Some(head) = self.pack.as_ref().map(NewPack::head) {
             let is_other =
                 head.compacted_to != frames.compacted_to || head.is_compressed != compresses;

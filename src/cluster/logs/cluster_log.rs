@@ -223,7 +223,7 @@ impl LocalCopy for ClusterLog {
         }
         // A damaged stored batch has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
-        if (catalog.has_stored_batches || catalog.has_plain_batches)
+        if (catalog.has_compressed_batches || catalog.has_plain_batches)
             && let Some((packs, outcomes)) = &own
             && let Some(chunk) =
                 peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)

@@ -47,7 +47,7 @@ pub(super) struct Decider {
     /// Where in the round each log's appends are gathered.
     appends: BTreeMap<LogId, usize>,
     /// The bytes of the compressed stored batches in the round.
-    stored_batch_bytes: usize,
+    compressed_batch_bytes: usize,
     /// For each protocol, the names of the members that were last found to lack it.
     awaited: BTreeMap<u32, Vec<String>>,
 }
@@ -91,7 +91,7 @@ impl Decider {
             producer_bytes: 0,
             round,
             appends: Default::default(),
-            stored_batch_bytes: 0,
+            compressed_batch_bytes: 0,
             awaited: BTreeMap::new(),
         }
     }
@@ -102,15 +102,15 @@ impl Decider {
     }
 
     /// The bytes of the compressed stored batches in the round that is being decided.
-    pub(super) const fn stored_batch_bytes(&self) -> usize {
-        self.stored_batch_bytes
+    pub(super) const fn compressed_batch_bytes(&self) -> usize {
+        self.compressed_batch_bytes
     }
 
     /// Ends the round, which may have no commands, and returns its bytes.
     pub(super) fn finish_round(&mut self) -> Vec<u8> {
         let next = Round { id: self.round.id + 1, after: self.round.id, commands: Vec::new() };
         self.appends.clear();
-        self.stored_batch_bytes = 0;
+        self.compressed_batch_bytes = 0;
         mem::replace(&mut self.round, next).encode()
     }
 
@@ -199,7 +199,7 @@ impl Decider {
                 records.check_append(next, limit)?;
                 extent.append_compressed(self.frames(*id), records, origin);
                 if records.summary().codec.is_some() {
-                    self.stored_batch_bytes += records.bytes().len();
+                    self.compressed_batch_bytes += records.bytes().len();
                 }
             }
         }

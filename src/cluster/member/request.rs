@@ -255,7 +255,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
         | Change::SetBucket(_)
         | Change::SetEviction(..)
         | Change::DeleteRecords(..)
-        | Change::MarkStoredBatches
+        | Change::MarkCompressedBatches
         | Change::MarkPlainBatches
         | Change::SetBaselines(_)
         | Change::ForgetAborts(..) => return None,

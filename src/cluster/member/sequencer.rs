@@ -375,7 +375,7 @@ impl Rounds {
         for proposal in &proposals {
             outcomes.push(decider.decide(&proposal.request).await);
         }
-        let stored_bytes = decider.stored_batch_bytes();
+        let stored_bytes = decider.compressed_batch_bytes();
         let mut round = Bytes::from(decider.finish_round());
         let first_round = *first_round;
         // Stored batches don't shrink, and a failed attempt would pause compression for the other topics, too.

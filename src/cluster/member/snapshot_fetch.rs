@@ -57,7 +57,7 @@ impl From<Frames> for peers::Frames {
             // A node rolls plain segments by its own size.
             starts_pack: frames.starts_segment && frames.compacted_to > Offset(0),
             lost_to: frames.lost_to.0,
-            compressed: frames.is_compressed || frames.has_batches,
+            compressed: frames.is_compressed || frames.needs_compression,
             counted_bytes: frames.count,
             producers: Default::default(),
         }

@@ -71,7 +71,7 @@ pub(crate) enum Change {
     /// Deletes the records of a log below an offset. They have to be durable.
     DeleteRecords(LogName, LogId, Offset),
     /// Notes that logs may have compressed stored batches from now on, so that an older version doesn't open them.
-    MarkStoredBatches,
+    MarkCompressedBatches,
     /// The same for stored batches without compression, which need a newer version.
     MarkPlainBatches,
     /// Replaces the baselines of all logs. Packs have counts from the first such change on.
@@ -133,7 +133,7 @@ pub(crate) enum Edit {
     SetBucket(Arc<BucketState>),
     SetEviction(LogName, Eviction),
     DeleteRecords(LogName, Offset),
-    MarkStoredBatches,
+    MarkCompressedBatches,
     MarkPlainBatches,
     SetBaselines(Baselines),
 }
@@ -156,7 +156,7 @@ impl Edit {
             | Edit::Publish(_)
             | Edit::SetGroup(..)
             | Edit::SetTransaction(..)
-            | Edit::MarkStoredBatches
+            | Edit::MarkCompressedBatches
             | Edit::MarkPlainBatches
             | Edit::SetBaselines(_)
             | Edit::SetBucket(_) => None,
@@ -211,7 +211,7 @@ impl Change {
             | Change::Publish(_)
             | Change::ForgetAborts(..)
             | Change::SetBucket(_)
-            | Change::MarkStoredBatches
+            | Change::MarkCompressedBatches
             | Change::MarkPlainBatches
             | Change::SetBaselines(_)
             | Change::DeleteRecords(..)

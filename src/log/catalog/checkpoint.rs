@@ -107,7 +107,7 @@ impl Checkpoint {
             codec::write_bucket(message, 12, &self.catalog);
             message.number(13, self.catalog.has_deleted_records.into());
             message.number(14, self.catalog.had_foreign_cursors.into());
-            message.number(15, self.catalog.has_stored_batches.into());
+            message.number(15, self.catalog.has_compressed_batches.into());
             codec::write_baselines(message, 16, &self.catalog);
             codec::write_staged(message, 17, &self.catalog);
             message.number(18, self.catalog.has_plain_batches.into());
@@ -168,7 +168,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
             let mut catalog = codec::read_bucket(message, 12, catalog)?;
             catalog.has_deleted_records = message.flag(13)?;
             let mut catalog = codec::read_had_foreign(message, 14, catalog)?;
-            catalog.has_stored_batches = message.flag(15)?;
+            catalog.has_compressed_batches = message.flag(15)?;
             catalog.baselines = message.message(16, Baselines::read)?;
             let mut catalog = codec::read_staged(message, 17, catalog)?;
             catalog.has_plain_batches = message.flag(18)?;

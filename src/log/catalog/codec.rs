@@ -102,7 +102,7 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         write_bucket(message, BUCKET_FIELD, catalog);
         message.number(HAS_DELETED_FIELD, catalog.has_deleted_records.into());
         message.number(HAD_FOREIGN_FIELD, catalog.had_foreign_cursors.into());
-        message.number(HAS_BATCHES_FIELD, catalog.has_stored_batches.into());
+        message.number(HAS_BATCHES_FIELD, catalog.has_compressed_batches.into());
         write_baselines(message, BASELINES_FIELD, catalog);
         write_staged(message, STAGED_FIELD, catalog);
         message.number(HAS_PLAIN_BATCHES_FIELD, catalog.has_plain_batches.into());
@@ -301,7 +301,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let mut catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
         catalog.has_deleted_records = message.flag(HAS_DELETED_FIELD)?;
         let mut catalog = read_had_foreign(message, HAD_FOREIGN_FIELD, catalog)?;
-        catalog.has_stored_batches = message.flag(HAS_BATCHES_FIELD)?;
+        catalog.has_compressed_batches = message.flag(HAS_BATCHES_FIELD)?;
         catalog.baselines = message.message(BASELINES_FIELD, Baselines::read)?;
         let mut catalog = read_staged(message, STAGED_FIELD, catalog)?;
         catalog.has_plain_batches = message.flag(HAS_PLAIN_BATCHES_FIELD)?;

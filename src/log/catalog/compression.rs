@@ -98,7 +98,7 @@ impl Catalog {
 
     /// Whether the catalog has the mark that a stored batch needs, with this codec or without one.
     pub(crate) const fn is_marked_for(&self, codec: Option<BatchCodec>) -> bool {
-        if codec.is_some() { self.has_stored_batches } else { self.has_plain_batches }
+        if codec.is_some() { self.has_compressed_batches } else { self.has_plain_batches }
     }
 
     /// Whether a log is stored compressed. Its own setting decides. Without one, the log is compressed if its topic's

@@ -65,7 +65,7 @@ impl StoredFeature {
     };
     pub(crate) const STORED_BATCHES: StoredFeature = StoredFeature {
         since: Release::V0_1_4,
-        is_used: |catalog| catalog.has_stored_batches,
+        is_used: |catalog| catalog.has_compressed_batches,
         obstacle: "compressed batches are stored as their producers have sent them",
     };
     pub(crate) const PLAIN_BATCHES: StoredFeature = StoredFeature {

@@ -56,7 +56,7 @@ pub struct Catalog {
     /// Whether any cursor has ever been foreign. A WAL, a tail or a bucket may still have one that is gone from here.
     pub(crate) had_foreign_cursors: bool,
     /// Whether any log may have compressed stored batches. It is durable before the first one is written.
-    pub(crate) has_stored_batches: bool,
+    pub(crate) has_compressed_batches: bool,
     /// The same for stored batches without compression.
     pub(crate) has_plain_batches: bool,
     /// Set once packs may have counts, and never unset.
@@ -98,7 +98,7 @@ impl Catalog {
             bucket: None,
             has_deleted_records: false,
             had_foreign_cursors: false,
-            has_stored_batches: false,
+            has_compressed_batches: false,
             has_plain_batches: false,
             baselines: None,
             had_staged_logs: false,
@@ -332,7 +332,7 @@ impl Catalog {
             Edit::SetGroup(name, state) => self.put_group(&name, state),
             Edit::SetTransaction(id, state) => self.put_transaction(&id, state),
             Edit::Number(log, edit) => self.edit_numbers(&log, &edit),
-            Edit::MarkStoredBatches => self.has_stored_batches = true,
+            Edit::MarkCompressedBatches => self.has_compressed_batches = true,
             Edit::MarkPlainBatches => self.has_plain_batches = true,
             Edit::SetBaselines(baselines) => self.baselines = Some(baselines),
             Edit::SetBucket(state) => self.bucket = Some(state),

@@ -52,7 +52,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
         Edit::SetBucket(state) => message.message(3, |message| state.write(message)),
         Edit::SetEviction(_, eviction) => message.message(4, |message| eviction.write(message)),
         Edit::DeleteRecords(_, before) => message.optional_number(5, Some(before.0)),
-        Edit::MarkStoredBatches => message.number(6, 1),
+        Edit::MarkCompressedBatches => message.number(6, 1),
         Edit::MarkPlainBatches => message.number(PLAIN_BATCHES_FIELD, 1),
         Edit::Stage(log) => message.message(STAGE_FIELD, |it| codec::write_log(it, log)),
         Edit::Publish(log) => message.message(PUBLISH_FIELD, |it| codec::write_log(it, log)),
@@ -106,7 +106,7 @@ fn read_edit(message: &mut MessageReader<'_>) -> Result<Edit, DecodeError> {
         return Ok(Edit::DeleteRecords(log.ok_or(MALFORMED)?, Offset(before)));
     }
     if message.flag(6)? {
-        return if log.is_none() { Ok(Edit::MarkStoredBatches) } else { Err(MALFORMED) };
+        return if log.is_none() { Ok(Edit::MarkCompressedBatches) } else { Err(MALFORMED) };
     }
     let set = message.message(7, codec::read_cursor)?;
     let deleted = message.bytes(8)?.map(text).transpose()?;

@@ -155,7 +155,7 @@ impl SegmentRepair {
         let writer = &mut self.new.writer;
         writer.head.compacted_to = writer.head.compacted_to.max(frames.compacted_to);
         // The records of stored batches arrive expanded, and would otherwise take many times their space.
-        writer.head.is_compressed |= frames.is_compressed || frames.has_batches;
+        writer.head.is_compressed |= frames.is_compressed || frames.needs_compression;
         copy_frames(writer, &path, &frames, false, FrameSource::Foreign)?;
         Ok(())
     }

@@ -42,7 +42,7 @@ pub struct Frames {
     pub(crate) is_compressed: bool,
     /// Whether they come from a plain segment in which stored batches make them much smaller. A copy compresses those,
     /// too, so that it takes about the space of its source.
-    pub(crate) has_batches: bool,
+    pub(crate) needs_compression: bool,
     /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
     /// into a pack, which inherits this. Otherwise they count their size.
     pub(crate) count: Option<u64>,
@@ -95,7 +95,7 @@ impl Frames {
         let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end), collector);
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
         let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
-        frames.has_batches = !pinned.is_pack && frames.count.is_some_and(has_grown);
+        frames.needs_compression = !pinned.is_pack && frames.count.is_some_and(has_grown);
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);

@@ -195,7 +195,7 @@ impl Replica {
             | Command::SetBucket(_)
             | Command::SetEviction(_)
             | Command::DeleteRecords(_)
-            | Command::MarkStoredBatches
+            | Command::MarkCompressedBatches
             | Command::MarkPlainBatches
             | Command::SetBaselines(_)
             | Command::SetTransaction(..) => {}

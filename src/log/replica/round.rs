@@ -57,7 +57,7 @@ pub(crate) enum Command<'a> {
     /// Hides the records below this offset from readers. Unlike `Trim`, it changes no segment.
     DeleteRecords(Offset),
     /// Notes that appends may have compressed stored batches from now on. It carries the default log's id.
-    MarkStoredBatches,
+    MarkCompressedBatches,
     /// The same for stored batches without compression.
     MarkPlainBatches,
     /// Replaces the baselines of all logs. It carries the default log's id.
@@ -100,7 +100,7 @@ impl<'a> Round<'a> {
             Edit::SetBucket(state) => Command::SetBucket(state),
             Edit::SetEviction(_, eviction) => Command::SetEviction(eviction),
             Edit::SetBaselines(baselines) => Command::SetBaselines(baselines),
-            Edit::MarkStoredBatches => Command::MarkStoredBatches,
+            Edit::MarkCompressedBatches => Command::MarkCompressedBatches,
             Edit::MarkPlainBatches => Command::MarkPlainBatches,
             Edit::Stage(log) => Command::Stage(log),
             Edit::Publish(log) => Command::Publish(log),
@@ -165,7 +165,7 @@ impl<'a> Command<'a> {
             Command::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),
             Command::SetEviction(eviction) => Edit::SetEviction(log.clone(), *eviction),
             Command::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
-            Command::MarkStoredBatches => Edit::MarkStoredBatches,
+            Command::MarkCompressedBatches => Edit::MarkCompressedBatches,
             Command::MarkPlainBatches => Edit::MarkPlainBatches,
             Command::DeleteRecords(before) => Edit::DeleteRecords(log.clone(), *before),
             Command::SetTransaction(id, state) => Edit::SetTransaction(id.clone(), state.clone()),
@@ -221,7 +221,7 @@ impl<'a> Command<'a> {
                 message.message(14, |message| eviction.write(message))
             }
             Command::DeleteRecords(before) => message.optional_number(15, Some(before.0)),
-            Command::MarkStoredBatches => message.number(16, 1),
+            Command::MarkCompressedBatches => message.number(16, 1),
             Command::MarkPlainBatches => message.number(21, 1),
             Command::SetBaselines(baselines) => message.bytes(17, &baselines.encode()),
             Command::Stage(log) => message.message(18, |message| codec::write_log(message, log)),
@@ -265,7 +265,7 @@ impl<'a> Command<'a> {
                 .map(|state| Command::SetBucket(Arc::new(state))),
             message.message(14, Eviction::read)?.map(Command::SetEviction),
             message.optional_number(15)?.map(|before| Command::DeleteRecords(Offset(before))),
-            message.flag(16)?.then_some(Command::MarkStoredBatches),
+            message.flag(16)?.then_some(Command::MarkCompressedBatches),
             message.message(17, Baselines::read)?.map(Command::SetBaselines),
             message.message(18, codec::read_log)?.map(|log| Command::Stage(Box::new(log))),
             message.message(19, codec::read_log)?.map(|log| Command::Publish(Box::new(log))),

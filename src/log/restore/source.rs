@@ -243,7 +243,7 @@ impl ChunkReader<'_> {
     /// Reads the first chunk of a range.
     pub(super) fn read(&mut self, range: Range<Offset>) -> Result<(ChunkHead, Vec<u8>), LogError> {
         let frames = self.reader.frames(range.clone())?;
-        let is_compressed = self.log.compresses || frames.is_compressed || frames.has_batches;
+        let is_compressed = self.log.compresses || frames.is_compressed || frames.needs_compression;
         let mut head = ChunkHead {
             start: range.start,
             end: frames.end(),

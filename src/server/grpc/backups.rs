@@ -160,7 +160,7 @@ pub(super) async fn frames(
         producers: table.into(),
         highest_number: frames.highest_transaction,
         compressed: frames.is_compressed,
-        from_batches: frames.has_batches,
+        from_batches: frames.needs_compression,
         counted_bytes: frames.count,
         segment_offset: frames.segment.map(|base| base.0),
     })

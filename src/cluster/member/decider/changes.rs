@@ -51,7 +51,7 @@ impl Decider {
                 self.catalog.edits_of_group(name, change, may_mark)?
             }
             Change::SetBucket(_) if !self.may_use_bucket() => return Err(LogError::UpgradeNeeded),
-            Change::MarkStoredBatches if !self.may_store_batches() => {
+            Change::MarkCompressedBatches if !self.may_store_batches() => {
                 return Err(LogError::UpgradeNeeded);
             }
             Change::MarkPlainBatches if !self.may_store_plain_batches() => {

@@ -75,7 +75,7 @@ impl Catalog {
                 self.find(name, Some(*id))?;
                 Edit::Number(name.clone(), NumberEdit::Forget(saved.clone()))
             }
-            Change::MarkStoredBatches => Edit::MarkStoredBatches,
+            Change::MarkCompressedBatches => Edit::MarkCompressedBatches,
             Change::MarkPlainBatches => Edit::MarkPlainBatches,
             Change::SetBaselines(baselines) => Edit::SetBaselines(baselines.clone()),
             Change::SetBucket(state) => Edit::SetBucket(Arc::clone(state)),

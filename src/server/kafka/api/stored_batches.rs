@@ -83,7 +83,8 @@ async fn mark_catalog(call: &Call<'_>, codec: Option<BatchCodec>) -> bool {
         return true;
     }
     let Some(term) = backend.leading_term() else { return false };
-    let mark = if codec.is_some() { Change::MarkStoredBatches } else { Change::MarkPlainBatches };
+    let mark =
+        if codec.is_some() { Change::MarkCompressedBatches } else { Change::MarkPlainBatches };
     // The cause of a failure, such as a full disk or a lost quorum, is left for the append to report.
     backend.commit_as_leader(term, mark).await.is_ok()
 }

@@ -145,7 +145,7 @@ fn take(
         let offsets = log.offsets();
         let is_evicted = offsets.start < log.first_local();
         // Only the catalog tells of stored batches without reading the log, and the bucket has all records in packs.
-        let may_have_others = is_packed && (catalog.has_stored_batches || is_evicted);
+        let may_have_others = is_packed && (catalog.has_compressed_batches || is_evicted);
         if !offsets.is_empty() && (may_have_others || has_packs(&*log)) {
             let n_bytes = if is_evicted { u64::MAX } else { Baseline::bytes_of(&log.segments()) };
             baselines.put(entry.id, Baseline { offsets, n_bytes, legacy_limit });

@@ -62,7 +62,7 @@ fn stored_batches_expand_and_are_written_as_ever() {
 
 #[test]
 fn the_mark_is_written_and_read_as_ever() {
-    compare_everywhere("batch-mark", Edit::MarkStoredBatches, Command::MarkStoredBatches);
+    compare_everywhere("batch-mark", Edit::MarkCompressedBatches, Command::MarkCompressedBatches);
 }
 
 #[test]
