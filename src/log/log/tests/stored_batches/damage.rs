@@ -153,7 +153,8 @@ fn a_batch_that_does_not_expand_as_its_frame_says_is_damage() {
     let stored = crate::log::StoredFrame::decode(&frame).unwrap();
     let mut summary = stored.batch.summary;
     summary.content_bytes -= 1;
-    let wrong = StoredBatch { summary, ..stored.batch }.encode(stored.compressed);
+    let wrong =
+        StoredBatch { summary, ..stored.batch }.encode(stored.compressed, stored.sections).concat();
     file(&disk, "0.store").write_at(&wrong, bytes.start).unwrap();
     let dir = LogDir { fs: Arc::new(disk.clone()), path: DIR.into() };
     let extent = SegmentExtent { n_records: offsets.end.0, end: bytes.end };
