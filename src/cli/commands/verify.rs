@@ -240,6 +240,13 @@ fn advise(report: &Report, context: &Context) {
         Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
         Verdict::NeedsRecovery => "the next append recovers it, and so does `proglog repair --yes`",
         Verdict::Damaged if is_of_cluster => {
+            let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
+            if has(FindingKind::CorruptRecord) && !has(FindingKind::MemberFile) {
+                context.note(
+                    "a running node mends damaged records from its peers, once a read or its scrub has found them; \
+                     the next note applies only if the node doesn't start, or if `proglog cluster status` says so",
+                );
+            }
             return context.note(&replace_node(node.unwrap_or(&context.dir)));
         }
         Verdict::Damaged => return advise_on_damage(report, context),

@@ -17,10 +17,11 @@ pub(super) struct Condition<'a> {
 pub(super) fn with_repair(info: &NodeInfo, step: &str) -> String {
     let obstacle = &info.repair_obstacle;
     match info.repair() {
-        Repair::Running => "it is repairing the damage from its peers".to_owned(),
-        Repair::Retrying => {
-            format!("its repair has failed and is retried ({obstacle}); if that lasts, {step}")
+        Repair::Running if obstacle.is_empty() => {
+            "it is repairing the damage from its peers".to_owned()
         }
+        Repair::Running => format!("its repair has failed: {obstacle}"),
+        Repair::Retrying => format!("its repair has failed: {obstacle}; if that lasts, {step}"),
         Repair::Unspecified if obstacle.is_empty() => step.to_owned(),
         Repair::Unspecified => format!("it doesn't repair the damage ({obstacle}); {step}"),
     }

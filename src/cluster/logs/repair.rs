@@ -13,7 +13,8 @@ use tokio::time::sleep;
 use self::rewrite::repair_segment;
 use super::frontend::Frontend;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::{LogId, Offset};
+use crate::log::replica::RepairError;
+use crate::log::{LogError, LogId, Offset};
 use crate::service::check_again;
 use crate::service::vitals::{Finding, ScrubState};
 
@@ -22,9 +23,19 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Runs until the node stops.
 pub(in crate::cluster) async fn run(frontend: Arc<Frontend>, scrub: Arc<ScrubState>) {
     while !is_stopping(&frontend) {
-        match scrub.repairs.next_due(scrub.findings(), Instant::now()) {
-            Some((finding, base)) => repair(&frontend, &scrub, finding, base).await,
-            None => sleep(INTERVAL).await,
+        let Some((finding, base)) = scrub.repairs.next_due(scrub.findings(), Instant::now()) else {
+            sleep(INTERVAL).await;
+            continue;
+        };
+        match repair_and_check(&frontend, &scrub, &finding, base).await {
+            Ok(()) => scrub.repairs.note_success(&finding),
+            Err(_) if is_stopping(&frontend) => {}
+            Err(error) => {
+                let pause = scrub.repairs.note_failure(&finding, &error, Instant::now());
+                let log = finding.log.as_str();
+                let segment = base.0;
+                tracing::warn!(log, segment, %error, ?pause, "a repair failed, and will be retried");
+            }
         }
     }
 }
@@ -33,29 +44,23 @@ fn is_stopping(frontend: &Frontend) -> bool {
     *frontend.state.is_stopping.borrow()
 }
 
-async fn repair(frontend: &Arc<Frontend>, scrub: &Arc<ScrubState>, finding: Finding, base: Offset) {
-    let log = finding.log.as_str();
-    let segment = base.0;
-    match repair_segment(frontend, LogId(finding.log_id), base).await {
-        Ok(fetched_bytes) => {
-            scrub.repairs.count_repair();
-            tracing::warn!(
-                log,
-                segment,
-                fetched_bytes,
-                "repaired a damaged segment; check this node's disk, which may be failing"
-            );
-            let table = Arc::clone(&frontend.table);
-            let state = Arc::clone(scrub);
-            let repaired = finding.clone();
-            // If the check panics, the finding stays, and the panic hook has reported it.
-            let _ = spawn_blocking(move || check_again(&*table, &state, &repaired)).await;
-            scrub.repairs.note_success(&finding);
-        }
-        Err(_) if is_stopping(frontend) => {}
-        Err(error) => {
-            let pause = scrub.repairs.note_failure(&finding, error.to_string(), Instant::now());
-            tracing::warn!(log, segment, %error, ?pause, "a repair failed, and will be retried");
-        }
-    }
+async fn repair_and_check(
+    frontend: &Arc<Frontend>,
+    scrub: &Arc<ScrubState>,
+    finding: &Finding,
+    base: Offset,
+) -> Result<(), RepairError> {
+    let fetched_bytes = repair_segment(frontend, LogId(finding.log_id), base).await?;
+    scrub.repairs.count_repair();
+    tracing::warn!(
+        log = finding.log.as_str(),
+        segment = base.0,
+        fetched_bytes,
+        "repaired a damaged segment; check this node's disk, which may be failing"
+    );
+    let table = Arc::clone(&frontend.table);
+    let scrub = Arc::clone(scrub);
+    let finding = finding.clone();
+    let checked = spawn_blocking(move || check_again(&*table, &scrub, &finding)).await;
+    Ok(checked.unwrap_or(Err(LogError::Panicked))?)
 }

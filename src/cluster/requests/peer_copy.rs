@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use tonic::Code;
+use tonic::{Code, Status};
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
@@ -93,7 +93,7 @@ pub(crate) async fn fetch_for_repair(
     log: LogId,
     range: Range<Offset>,
     min_compacted_to: Offset,
-) -> Option<Frames> {
+) -> Result<Frames, Status> {
     let request = FramesRequest {
         log: log.0,
         start: range.start.0,
@@ -104,7 +104,7 @@ pub(crate) async fn fetch_for_repair(
     let call = move |mut client: PeersClient<Channel>, route| async move {
         client.get_frames(FramesRequest { route, ..request }).await
     };
-    member.fetch_from(peer, call).await.ok().map(Frames::from)
+    member.fetch_from(peer, call).await.map(Frames::from)
 }
 
 /// Skips aborted records. `None` if a frame within the limits has no record, or an undecided one.

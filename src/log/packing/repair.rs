@@ -188,7 +188,7 @@ impl SegmentRepair {
         let start = self.missing().start;
         let previous_tags = tag_before(view, start).unwrap_or_default().zip(frames.previous_tag);
         if previous_tags.is_some_and(|(own, theirs)| own != theirs) {
-            return Err(RepairError::Diverged(Offset(start.0 - 1)));
+            return Err(RepairError::OtherRecord(Offset(start.0 - 1)));
         }
         let Ok(mut scan) = Scan::uncached(view, start) else { return Ok(()) };
         while scan.position() < frames.next {
@@ -196,7 +196,7 @@ impl SegmentRepair {
                 Some(Ok(own)) if own.offset < frames.next => {
                     let found = records.binary_search_by_key(&own.offset, |theirs| theirs.offset);
                     if found.is_ok_and(|number| records[number].tag() != own.tag()) {
-                        return Err(RepairError::Diverged(own.offset));
+                        return Err(RepairError::OtherRecord(own.offset));
                     }
                     let timestamp_us = own.timestamp_us.unwrap_or(0);
                     self.last_timestamp_us = self.last_timestamp_us.max(timestamp_us);

@@ -1,4 +1,5 @@
-//! Why a node hasn't repaired a segment. The segment's files are then as they were.
+//! Why a node hasn't repaired a segment. Its files are then as they were, but earlier segments may have been
+//! replaced in preparation.
 
 use thiserror::Error;
 
@@ -6,18 +7,31 @@ use crate::log::types::{LogError, Offset};
 
 #[derive(Debug, Error)]
 pub(crate) enum RepairError {
-    #[error(
-        "no node that responds can read offset {0}: start the missing nodes, or restore the log from a backup"
-    )]
+    #[error("the source can't deliver offset {0}")]
     Unreadable(Offset),
 
-    #[error("a peer has another record at offset {0}, so their logs have diverged")]
-    Diverged(Offset),
+    /// All sources have failed at this offset. `causes` has the responses of the peers.
+    #[error(
+        "no node that responds can read offset {offset}{causes}; start the missing nodes, or restore the log from a \
+         backup if all are damaged there"
+    )]
+    NoSource { offset: Offset, causes: String },
+
+    #[error("the source has another record at offset {0}")]
+    OtherRecord(Offset),
+
+    #[error(
+        "{peer} has another record at offset {offset}, so the logs have diverged; compare that record on all nodes, \
+         and replace the node that differs"
+    )]
+    Diverged { peer: String, offset: Offset },
 
     #[error("record {0} has no checksum, so nothing shows which copy of it is intact")]
     NoChecksum(Offset),
 
-    #[error("no peer has compacted the log as far as this node yet, so they were asked to")]
+    #[error(
+        "no peer has compacted the log as far as this node, so it waits for their next compaction"
+    )]
     PeersBehind,
 
     #[error("the nodes that have its intact parts have compacted them differently")]
@@ -28,14 +42,17 @@ pub(crate) enum RepairError {
     NeedsEarlierSegments(Vec<Offset>),
 
     #[error(
-        "the peers have compacted records that this node still keeps, for a hold, the minimum lag or a copy"
+        "the peers have compacted records that this node has to keep, until a hold, the minimum lag or a copy ends"
     )]
     Protected,
 
-    #[error("the new segment would count more towards the log's size limit")]
+    #[error(
+        "the new segment would count more towards the log's size limit, as long as a node has to stay compatible with \
+         version 0.1.4"
+    )]
     CountsMore,
 
-    #[error("the segment was removed or replaced meanwhile")]
+    #[error("the segment was truncated or replaced meanwhile")]
     Changed,
 
     #[error("this node has to catch up with its cluster first")]
@@ -46,11 +63,14 @@ pub(crate) enum RepairError {
 }
 
 impl RepairError {
-    /// Whether a part was rejected before it changed the pack, so that another source may be tried.
+    /// Whether a part was rejected before it changed the pack.
     pub(crate) const fn is_about_source(&self) -> bool {
         matches!(
             self,
-            RepairError::Unreadable(_) | RepairError::PeersBehind | RepairError::MixedCompaction
+            RepairError::Unreadable(_)
+                | RepairError::OtherRecord(_)
+                | RepairError::PeersBehind
+                | RepairError::MixedCompaction
         )
     }
 }

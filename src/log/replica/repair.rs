@@ -74,6 +74,10 @@ impl Replica {
         repair: &mut SegmentRepair,
         of_peer: Option<Frames>,
     ) -> Result<(), RepairError> {
+        // The peers may have dropped records that were truncated since the repair began.
+        if repair.missing().start < log.extent().lowest {
+            return Err(RepairError::Changed);
+        }
         self.with_log(log, |open| Ok(repair.add(open.view(), of_peer)))?
     }
 

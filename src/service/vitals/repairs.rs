@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::finding::Finding;
 use crate::locks::Mutex;
 use crate::log::Offset;
+use crate::log::replica::RepairError;
 use crate::wire::peers::Repair;
 
 /// The first and the longest pause after a failure. The pause doubles with each further failure.
@@ -39,6 +40,8 @@ struct Failure {
     reason: String,
     at: Instant,
     pause: Duration,
+    /// Whether replacing this node would be a way out.
+    may_replace: bool,
 }
 
 /// `None` if the finding isn't about a segment, so that no peer can help.
@@ -95,16 +98,29 @@ impl Repairs {
     }
 
     /// Returns the pause before the next attempt.
-    pub(crate) fn note_failure(&self, finding: &Finding, reason: String, now: Instant) -> Duration {
+    pub(crate) fn note_failure(
+        &self,
+        finding: &Finding,
+        error: &RepairError,
+        now: Instant,
+    ) -> Duration {
         let Some(key) = key_of(finding) else { return LAST_RETRY };
         let mut segments = self.segments.lock();
         let failure = &mut segments.entry(key).or_default().failure;
-        let pause = failure.as_ref().map_or(FIRST_RETRY, |last| (2 * last.pause).min(LAST_RETRY));
-        *failure = Some(Failure { reason, at: now, pause });
+        let pause = match (&*failure, error) {
+            // An attempt without a quorum costs nothing, and should succeed soon after the quorum is back.
+            (None, _) | (_, RepairError::NotCurrent) => FIRST_RETRY,
+            (Some(last), _) => (2 * last.pause).min(LAST_RETRY),
+        };
+        let reason = format!("{error}; it tries again after {} s", pause.as_secs());
+        // After a divergence, a new node might copy the wrong records.
+        let may_replace = !matches!(error, RepairError::NotCurrent | RepairError::Diverged { .. });
+        *failure = Some(Failure { reason, at: now, pause, may_replace });
         pause
     }
 
-    /// Whether the node expects to repair all of these findings, and what is in the way, if that is known.
+    /// Whether the node expects to repair all of these findings, and what is in the way, if that is known. Only
+    /// `Running` keeps the status from advising to replace the node.
     pub(crate) fn outlook(&self, findings: &[Finding]) -> (Repair, String) {
         let keys: Option<Vec<SegmentKey>> = findings.iter().map(key_of).collect();
         let Some(keys) = keys else { return (Repair::Unspecified, String::new()) };
@@ -118,7 +134,11 @@ impl Repairs {
                 format!("it has repaired that segment {MAX_REPAIRS} times, so its disk is failing");
             return (Repair::Unspecified, reason);
         }
-        let failure = attempts().find_map(|it| it.failure.as_ref());
-        failure.map_or((Repair::Running, String::new()), |it| (Repair::Retrying, it.reason.clone()))
+        let failures = attempts().filter_map(|it| it.failure.as_ref());
+        match failures.min_by_key(|failure| failure.may_replace) {
+            Some(failure) if failure.may_replace => (Repair::Retrying, failure.reason.clone()),
+            Some(failure) => (Repair::Running, failure.reason.clone()),
+            None => (Repair::Running, String::new()),
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! What the scrub remembers across restarts: its progress, and the damage that it or any read has found.
 //!
-//! Only the scrub's thread saves the state, so that no read waits for that. The serialized names are part of the format.
+//! Only the scrub's checks save the state, so that no read waits for that. The serialized names are part of the format.
 
 use std::ops::ControlFlow;
 use std::path::Path;

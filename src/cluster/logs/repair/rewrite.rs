@@ -7,11 +7,13 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use tonic::{Code, Status};
+
 use crate::cluster::logs::frontend::Frontend;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
-use crate::log::{Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
+use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
 use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack, limit_of_compaction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,7 @@ pub(in crate::cluster) async fn repair_segment(
         log: frontend.member.consensus.replica().log(log).ok_or(RepairError::Changed)?,
         temporary: frontend.member.disk.temporary.for_another_file(),
         fetched_bytes: 0,
+        unresponsive: Vec::new(),
     };
     let mut peers =
         Vec::from_iter(peer_copy::peers(&frontend.member).into_iter().map(Source::Peer));
@@ -55,6 +58,8 @@ struct Rewriter {
     log: Arc<AppliedLog>,
     temporary: TemporaryBytes,
     fetched_bytes: u64,
+    /// These peers are asked last, since each call may wait for its timeout.
+    unresponsive: Vec<Source>,
 }
 
 impl Rewriter {
@@ -77,6 +82,8 @@ impl Rewriter {
         own_last.sort_by_key(|source| *source == Source::Own);
         for base in earlier {
             self.rewrite(base, &own_last).await?;
+            let log = self.log.name.as_str();
+            tracing::info!(log, segment = base.0, "replaced a segment, to repair a later one");
         }
         self.rewrite(offset, &own_last).await
     }
@@ -125,50 +132,83 @@ impl Rewriter {
         mut repair: SegmentRepair,
         sources: &[Source],
     ) -> Result<SegmentRepair, RepairError> {
-        let mut failure = RepairError::Unreadable(repair.missing().start);
-        for &source in sources {
-            let mut of_peer = None;
-            if let Source::Peer(peer) = source {
-                let fetch = peer_copy::fetch_for_repair(
-                    &self.frontend.member,
-                    peer,
-                    self.log.id,
-                    repair.missing(),
-                    repair.min_compacted_to(),
-                );
-                let Some(frames) = fetch.await else { continue };
-                self.fetched_bytes += frames.bytes.len() as u64;
-                of_peer = Some(frames);
-            }
+        let offset = repair.missing().start;
+        let mut sources = sources.to_vec();
+        sources.sort_by_key(|source| self.unresponsive.contains(source));
+        let mut causes = String::new();
+        let mut misfit = None;
+        for source in sources {
+            let of_peer = match self.fetch(source, &repair).await {
+                Ok(of_peer) => of_peer,
+                Err(status) => {
+                    causes += &format!(" ({}: {})", self.name_of(source), status.message());
+                    continue;
+                }
+            };
             let added;
-            (repair, added) = self
-                .blocking(move |it| {
-                    let added = it.replica().extend_repair(&it.log, &mut repair, of_peer);
-                    if it.check(PackProgress::default()).is_break() {
-                        return Err(RepairError::NotCurrent);
-                    }
-                    match added {
-                        Ok(()) => repair.flush(it)?,
-                        Err(error) if !error.is_about_source() => return Err(error),
-                        Err(_) => {}
-                    }
-                    Ok((repair, added))
-                })
-                .await?;
+            (repair, added) = self.blocking(move |it| it.try_part(repair, of_peer)).await?;
             match added {
                 Ok(()) => return Ok(repair),
                 Err(RepairError::Unreadable(_)) => {}
+                Err(RepairError::OtherRecord(offset)) => {
+                    misfit = Some(RepairError::Diverged { peer: self.name_of(source), offset });
+                    break;
+                }
                 // Another order of the sources can overcome that failure, so it is the one to report.
-                Err(_) if matches!(failure, RepairError::MixedCompaction) => {}
-                Err(error) => failure = error,
+                Err(_) if matches!(misfit, Some(RepairError::MixedCompaction)) => {}
+                Err(error) => misfit = Some(error),
             }
         }
         // Deleting the file may block.
         self.blocking(move |_| {
             drop(repair);
-            Err(failure)
+            Err(misfit.unwrap_or(RepairError::NoSource { offset, causes }))
         })
         .await
+    }
+
+    /// A peer's frames for the next part; `None` for this node's own.
+    async fn fetch(
+        &mut self,
+        source: Source,
+        repair: &SegmentRepair,
+    ) -> Result<Option<Frames>, Status> {
+        let Source::Peer(peer) = source else { return Ok(None) };
+        let member = &self.frontend.member;
+        let range = repair.missing();
+        let min_compacted_to = repair.min_compacted_to();
+        let fetched =
+            peer_copy::fetch_for_repair(member, peer, self.log.id, range, min_compacted_to).await;
+        match &fetched {
+            Ok(frames) => self.fetched_bytes += frames.bytes.len() as u64,
+            // The peer is damaged only at this offset.
+            Err(status) if status.code() == Code::DataLoss => {}
+            Err(_) => self.unresponsive.push(source),
+        }
+        fetched.map(Some)
+    }
+
+    /// Adds and writes a part. The inner error concerns only the part's source, and has left the repair as it was.
+    fn try_part(
+        &mut self,
+        mut repair: SegmentRepair,
+        of_peer: Option<Frames>,
+    ) -> Result<(SegmentRepair, Result<(), RepairError>), RepairError> {
+        if self.check(PackProgress::default()).is_break() {
+            return Err(RepairError::NotCurrent);
+        }
+        let added = self.replica().extend_repair(&self.log, &mut repair, of_peer);
+        match added {
+            Ok(()) => repair.flush(self)?,
+            Err(error) if !error.is_about_source() => return Err(error),
+            Err(_) => {}
+        }
+        Ok((repair, added))
+    }
+
+    fn name_of(&self, source: Source) -> String {
+        let Source::Peer(peer) = source else { return self.frontend.state.config.name.clone() };
+        self.frontend.member.consensus.peer(peer).unwrap_or_default().name
     }
 
     /// Whether a pass could compact the log up to `limit` now.
