@@ -10,7 +10,7 @@ use std::time::Duration;
 use proglog::cluster::ClusterLogSet;
 use proglog::cluster::simulation::{pack, read_stopped_copy};
 use proglog::log::fs::FileSystem;
-use proglog::log::{LogId, LogSettings, PackOptions};
+use proglog::log::{CursorUpdate, LogId, LogSettings, Offset, PackOptions};
 use proglog::service::ClusterChange;
 
 use super::oracle::OwnCopy;
@@ -125,8 +125,28 @@ pub(crate) fn unequal_compaction(seed: u64) -> Outcome {
     scene.damage(hurt, 0);
     scene.demand_refusal(hurt, 0, "minimum lag");
 
+    hold_is_moved_back(&mut scene);
     peers_compact_on_request(&mut scene);
     Ok("no key was lost, and none came back".to_owned())
+}
+
+/// A cursor holds records that only the damaged node still has.
+fn hold_is_moved_back(scene: &mut Scene) {
+    let [hurt, leader, other] = scene.begin_log(LogSettings::default());
+    scene.append_segment("k k k");
+    [leader, other].into_iter().for_each(|node| scene.purge(node));
+    scene.damage(hurt, 1);
+    for offset in [0, 3] {
+        let mut update = CursorUpdate::new("reader", Offset(offset));
+        update.hold = Some(true);
+        let updates = vec![(scene.name.clone(), None, update)];
+        let set = async move |logs: ClusterLogSet| logs.set_cursors(updates.clone()).await;
+        scene.cluster.call_until_ok(leader, "STANDSTILL: no cursor", set);
+        match offset {
+            0 => scene.demand_refusal(hurt, 1, "a hold"),
+            _ => scene.demand_repair(hurt, 1),
+        }
+    }
 }
 
 /// After their first pass, the nodes' packers would wait for a week.
@@ -198,7 +218,7 @@ fn diverged_peers(scene: &mut Scene) {
         scene.write(node, &store, &foreign, 0);
     }
     scene.damage(hurt, 0);
-    scene.demand_refusal(hurt, 0, "another record at offset 1");
+    scene.demand_refusal(hurt, 0, "has another record at offset 1, so the logs have diverged");
 }
 
 pub(crate) fn power_cuts(seed: u64) -> Outcome {
