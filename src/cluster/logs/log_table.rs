@@ -58,6 +58,14 @@ impl NodeLogs {
         self.member.consensus.replica()
     }
 
+    /// The `--compress` of each other member. It is unknown until the member gossips, and in versions before 0.1.6.
+    fn compress_flags_of_peers(&self) -> Vec<Option<bool>> {
+        let flag_of = |id| self.member.links.peer_table.get(id)?.gossip?.0.retention?.compress;
+        let members = self.member.consensus.status().members;
+        let others = members.iter().filter(|other| other.id != self.member.id());
+        others.map(|other| flag_of(other.id)).collect()
+    }
+
     /// Blocks until a request has its result. A simulation can't block, so there the response is lost.
     fn wait_for<T: Send + 'static>(
         &self,
@@ -153,10 +161,11 @@ impl LogTable for NodeLogs {
     }
 
     fn does_any_member_compress(&self) -> bool {
-        let flag_of = |id| self.member.links.peer_table.get(id)?.gossip?.0.retention?.compress;
-        let members = self.member.consensus.status().members;
-        let mut others = members.iter().filter(|other| other.id != self.member.id());
-        self.compresses() || others.any(|other| flag_of(other.id) == Some(true))
+        self.compresses() || self.compress_flags_of_peers().contains(&Some(true))
+    }
+
+    fn is_compression_known(&self) -> bool {
+        !self.compress_flags_of_peers().contains(&None)
     }
 
     fn default_size_limit(&self) -> Option<u64> {

@@ -11,8 +11,8 @@ pub(crate) struct Waiting {
     /// The segments that begin below this offset get compressed: all while the log is compressed, and afterwards those
     /// that it had by then.
     pub(crate) compress_to: Offset,
-    /// The log's end when its compaction was last turned off, or got a longer minimum lag. The segments that begin
-    /// below it go on waiting until they are compacted, which may be never.
+    /// The end of the records that waited when compaction was last turned off, or got a longer minimum lag. The
+    /// segments that begin below it go on waiting until they are compacted, which may be never.
     pub(crate) compact_to: Offset,
     /// The minimum lag in milliseconds, while the log is compacted. Comparing it with the settings shows such a change.
     pub(crate) lag_ms: Option<u64>,
@@ -29,7 +29,7 @@ impl Waiting {
         let is_put_off = self.lag_ms.is_some_and(|old| lag_ms.is_none_or(|new| new > old));
         Waiting {
             compress_to: if compresses { Waiting::NO_END } else { self.compress_to.min(end) },
-            compact_to: if is_put_off { end } else { self.compact_to },
+            compact_to: if is_put_off { self.compact_to.max(end) } else { self.compact_to },
             lag_ms,
         }
     }

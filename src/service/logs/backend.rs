@@ -216,6 +216,11 @@ pub(crate) trait LogTable: Send + Sync {
         self.compresses()
     }
 
+    /// Whether every member has reported its `--compress`. Never blocks.
+    fn is_compression_known(&self) -> bool {
+        true
+    }
+
     /// The size limit of logs without a setting of their own.
     fn default_size_limit(&self) -> Option<u64>;
 

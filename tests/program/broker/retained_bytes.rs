@@ -93,8 +93,8 @@ fn a_restored_copy_that_is_larger_than_its_limit_keeps_what_its_source_kept() {
     for flags in [&[][..], &[FLAG]] {
         let mut broker = start(flags, "--compact --retain-bytes 500000 --segment-bytes 1KiB");
         start_after_retention(&broker);
-        produce(&broker, 4, 10);
-        // The backup compacts its copy, and so stores it uncompressed.
+        // The backup compacts its copy, and so stores a batch's value once in each of several blocks.
+        produce(&broker, 4, 30);
         run(&broker, &format!("topics set {TOPIC} --compress=false"));
         let backup = tempfile::tempdir().expect("a directory");
         run(&broker, &format!("backup --prune {}", backup.path().display()));
@@ -111,7 +111,7 @@ fn a_restored_copy_that_is_larger_than_its_limit_keeps_what_its_source_kept() {
         run(&broker, &format!("topics set {TOPIC} --compact=false"));
         produce(&broker, 3, 1);
         until("new records displace old ones", || (start_of(&broker, TOPIC) > 0).then_some(()));
-        assert!(start_after_retention(&broker) <= 3 * 10);
+        assert!(start_after_retention(&broker) <= 3 * 30);
     }
 }
 
@@ -175,8 +175,14 @@ fn a_limit_on_records_that_no_older_version_has_packed_applies_as_given() {
 #[test]
 #[ignore = "slow; .ci/run runs it"]
 fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
-    for change in ["--compact=false", "--compact-min-lag 1h"] {
-        let mut broker = start(&[], "--compact --retain-bytes 1MiB --segment-bytes 64KiB");
+    // The server's limit begins to apply only with the change.
+    for (limit, change) in [
+        (" --retain-bytes 1MiB", "--compact=false"),
+        (" --retain-bytes 1MiB", "--compact-min-lag 1h"),
+        ("", "--compact=false"),
+    ] {
+        let settings = format!("--compact --segment-bytes 64KiB{limit}");
+        let mut broker = start(&["--retain-bytes=1MiB"], &settings);
         produce_plain(&mut broker.connect(), 9);
         start_after_retention(&broker);
         run(&broker, &format!("topics set {TOPIC} {change}"));
@@ -189,6 +195,17 @@ fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
         produce_plain(&mut broker.connect(), 2);
         until("later records displace them", || (start_of(&broker, TOPIC) >= 9).then_some(()));
     }
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn records_within_the_minimum_lag_go_on_counting_when_it_is_raised() {
+    let broker = start(&[], "--compact --compact-min-lag 1h --retain-bytes 1MiB");
+    produce_plain(&mut broker.connect(), 5);
+    start_after_retention(&broker);
+    run(&broker, &format!("topics set {TOPIC} --compact-min-lag 2h"));
+    start_after_retention(&broker);
+    assert_eq!(counted_and_waiting(&broker.0, 0), [5, 0]);
 }
 
 #[test]
@@ -247,5 +264,5 @@ fn a_large_backlog_is_kept_and_reported_with_its_cause() {
 
     run(&broker, &format!("--log {TOPIC} cursors delete reader"));
     until("the report ends", || (!info().contains("backlog")).then_some(()));
-    assert_eq!(counted_and_waiting(&broker.0, 0), [1, 0]);
+    until("the pass ends", || (counted_and_waiting(&broker.0, 0) == [1, 0]).then_some(()));
 }

@@ -5,14 +5,16 @@
 //!    memory. Only a log with records that an older version has packed gets one, and its limit is then a legacy one.
 //! 2. Once all members can read counts and some log needs them, the leader stores the baselines. If packs may have been
 //!    written without counts since the start of the term, it first takes the baselines again.
-//! 3. From then on, it stores each change of a legacy limit, and of what the records of a limited log wait for.
+//! 3. From then on, it stores each change of a legacy limit, and of what the records of a log wait for.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::log::{
-    Baseline, Baselines, Catalog, Change, LogEntry, SegmentInfo, StoredFeature, Waiting,
+    Baseline, Baselines, Catalog, Change, LogEntry, Offset, SegmentInfo, StoredFeature, Waiting,
 };
 use crate::service::logs::backend::{LogTable, ServedLog};
+use crate::service::logs::packer::KeepFrom;
 use crate::service::retention::legacy::follow_limit;
 
 /// Provides the baselines to the thread that enforces retention.
@@ -39,8 +41,10 @@ impl BaselineKeeper {
     ) -> Baselines {
         if let Some(stored) = &catalog.baselines {
             let baselines = self.follow_limits(stored.clone(), catalog);
-            let baselines = self.follow_waiting(baselines, table, catalog);
+            let mut baselines = self.follow_waiting(baselines, table, catalog);
             if baselines != *stored {
+                // Each change writes all entries, so a deleted log alone is no reason for one.
+                baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
                 store(table, term, baselines.clone());
             }
             return baselines;
@@ -96,29 +100,52 @@ impl BaselineKeeper {
         baselines
     }
 
-    /// Notes what the records of each log wait for, from the time when it first has a limit. Forgets deleted logs.
+    /// Notes what the records of each log wait for. A compacted log is followed even without a limit, because the end
+    /// of its compaction may start one.
     fn follow_waiting(
         &self,
         mut baselines: Baselines,
         table: &dyn LogTable,
         catalog: &Catalog,
     ) -> Baselines {
-        let by_default = table.does_any_member_compress();
+        let does_any_compress = table.does_any_member_compress();
+        let is_compression_known = table.is_compression_known();
         for entry in catalog.logs() {
             let stored = baselines.waiting(entry.id);
-            if stored == Waiting::default() && self.limit_of(entry).is_none() {
-                continue;
-            }
-            let Ok(log) = table.log(entry) else { continue };
-            let compresses = catalog.is_compressed(entry, by_default);
-            let waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
+            let waiting = if self.limit_of(entry).is_some() {
+                let Ok(log) = table.log(entry) else { continue };
+                // A member that is away may be the one that has the flag.
+                let by_default = does_any_compress
+                    || (!is_compression_known && stored.compress_to == Waiting::NO_END);
+                follow_limited(stored, entry, &*log, catalog.is_compressed(entry, by_default))
+            } else {
+                stored.follow(&entry.settings, false, Offset(0))
+            };
             if waiting != stored {
                 baselines.put_waiting(entry.id, waiting);
             }
         }
-        baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
         baselines
     }
+}
+
+/// What the records of a log with a size limit wait for now.
+fn follow_limited(
+    stored: Waiting,
+    entry: &LogEntry,
+    log: &dyn ServedLog,
+    compresses: bool,
+) -> Waiting {
+    let mut waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
+    if waiting.compact_to > stored.compact_to {
+        // The records within the earlier lag haven't waited, so they go on counting. If the log can't be read, all wait.
+        let mut earlier = entry.clone();
+        earlier.settings.compact_min_lag = stored.lag_ms.map(Duration::from_millis);
+        if let Ok(end) = KeepFrom::default().lowered_for_lag(log, &earlier, waiting.compact_to) {
+            waiting.compact_to = end.max(stored.compact_to);
+        }
+    }
+    waiting
 }
 
 /// Takes the baselines of the logs that have records in packs or in stored batches.
