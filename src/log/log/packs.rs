@@ -32,7 +32,7 @@ impl Log {
     ///
     /// # Errors
     /// `Corrupt`, `Damaged`, `Closed`, `DiskFull` or an I/O error. Packs that were finished stay, and no record is
-    /// lost. A pass reports damage once it has packed the segments behind it. After an I/O error in mid-swap the log
+    /// lost. A pass reports damage once it has packed the later segments. After an I/O error in mid-swap the log
     /// rejects appends until it's opened again.
     pub fn pack(&self, options: &PackOptions) -> Result<Packed, LogError> {
         self.pack_with(options, &mut |_| ControlFlow::Continue(()))

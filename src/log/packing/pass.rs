@@ -8,7 +8,7 @@
 //! - Only a record whose transaction has committed is a successor.
 //! - A pass that only compresses skips a damaged segment, and fails once it has rewritten the others. Records that wait
 //!   for compression don't count towards a size limit, so that segment would otherwise stop retention forever.
-//! - A compaction that meets damage goes on only behind the damaged segment, and fails afterwards. A record that can't
+//! - A compaction that meets damage goes on only after the damaged segment, and fails afterwards. A record that can't
 //!   be read has an unknown key, so it could be the successor of any older one, but of no later one. The damaged
 //!   segment keeps `clean_to` from rising, so the delete markers of its keys stay. A tombstone that a repair has left
 //!   isn't damage.

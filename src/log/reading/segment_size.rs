@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::view::{SegmentInfo, View};
 use crate::log::segments::segment::Segment;
+use crate::log::segments::segment_list::SegmentList;
 use crate::log::types::Offset;
 
 /// The size of a segment, or of a pack in a bucket.
@@ -23,17 +24,7 @@ impl SegmentSize {
     /// The sizes of all segments at one moment, the oldest first.
     pub(in crate::log) fn of_all(view: &View) -> Vec<SegmentSize> {
         let segments = view.segments();
-        // Packs of different passes may hold the same keys, so only one of two sets counts as compacted. They
-        // differ while the newest pass hasn't rewritten all older packs, which it never does if one is damaged.
-        let clean_to = segments.clean_to();
-        let is_clean = |it: &Segment| it.pack.is_some() && it.next() <= clean_to;
-        let newest = segments.compacted_to();
-        let is_newest = |it: &Segment| it.compacted_to() == newest && it.next() <= newest;
-        let count_of = |is_in: &dyn Fn(&Segment) -> bool| -> u64 {
-            segments.iter().filter(|it| is_in(it)).map(|it| it.count()).sum()
-        };
-        let is_compacted: &dyn Fn(&Segment) -> bool =
-            if count_of(&is_newest) > count_of(&is_clean) { &is_newest } else { &is_clean };
+        let is_compacted = compacted_segments(&segments);
         Vec::from_iter(segments.iter().map(|segment| SegmentSize {
             offsets: segment.base..segment.next(),
             count: segment.count() + if segment.pack.is_some() { 0 } else { segment.index_bytes() },
@@ -65,6 +56,28 @@ impl SegmentSize {
             Some(SegmentSize { offsets, count: 0, frame_bytes: 0, ..self })
         }
     }
+}
+
+/// Tells which segments count as compacted. Packs of different passes may hold the same keys, so this takes the larger
+/// of two sets, neither of which has a key twice:
+///
+/// - The *clean* packs, up to which the whole log is compacted.
+/// - The packs of the *newest* pass. After a damaged segment, no pack becomes clean. Those with delete markers are left
+///   out, because markers that can't be purged must not displace live keys.
+fn compacted_segments(segments: &SegmentList) -> impl Fn(&Segment) -> bool + use<> {
+    let clean_to = segments.clean_to();
+    let newest_to = segments.compacted_to();
+    let is_clean = move |it: &Segment| it.pack.is_some() && it.next() <= clean_to;
+    let is_newest = move |it: &Segment| {
+        it.pack.as_ref().is_some_and(|head| {
+            head.compacted_to == newest_to
+                && head.end <= newest_to
+                && !head.has_marker_below(head.end)
+        })
+    };
+    let clean_bytes: u64 = segments.iter().filter(|it| is_clean(it)).map(|it| it.count()).sum();
+    let newest_bytes: u64 = segments.iter().filter(|it| is_newest(it)).map(|it| it.count()).sum();
+    move |it: &Segment| if newest_bytes > clean_bytes { is_newest(it) } else { is_clean(it) }
 }
 
 /// The share `part / whole` of `n_bytes`, rounded down. It is at most all of them.

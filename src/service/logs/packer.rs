@@ -77,7 +77,8 @@ const TICK: Duration = Duration::from_secs(1);
 const CHECKPOINT_PAUSE_FACTOR: u32 = 10;
 
 /// For how many ticks the first pass of a log with a size limit waits for the leader to store the baselines. Before
-/// that, its packs would get no counts, and so pass for those of an older version.
+/// that, its packs would get no counts, and so pass for those of an older version. The wait is bounded, since
+/// a leader may never store them.
 const MAX_TICKS_FOR_COUNTS: u32 = 3;
 
 /// How a server packs its logs.

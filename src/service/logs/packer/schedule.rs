@@ -237,7 +237,7 @@ impl Schedule {
     /// Records a failure, and returns the pause before the next attempt.
     pub(super) fn failed(&mut self, seals_again: bool, now: Instant) -> Duration {
         // After a full disk or damage, the next attempt begins with a new seal. The records that were appended
-        // meanwhile may supersede more old ones, so that the new packs fit, and they lie behind the damage.
+        // meanwhile may supersede more old ones, so that the new packs fit, and they come after the damage.
         if seals_again {
             self.seal = None;
             self.unreached_limit = None;

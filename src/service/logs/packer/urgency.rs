@@ -19,7 +19,7 @@ pub(super) struct UrgentPass {
 
 /// The urgent passes of one log.
 ///
-/// A pass may have to leave records waiting, for example behind damage. Only newer ones make the next pass due, so a
+/// A pass may have to leave records waiting, for example damaged ones. Only newer ones make the next pass due, so a
 /// log that stays above its limit isn't packed again for each append.
 #[derive(Debug, Default)]
 pub(super) struct Urgency {
