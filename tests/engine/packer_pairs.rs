@@ -127,7 +127,8 @@ impl Server {
 
     async fn wait_for_measurement(&self) {
         let before = self.n_measurements.load(SeqCst);
-        until("the disk is measured", async || self.n_measurements.load(SeqCst) > before + 1).await;
+        // One check may measure twice.
+        until("the disk is measured", async || self.n_measurements.load(SeqCst) > before + 2).await;
     }
 
     /// Waits until retention has checked `table`, by waiting until it has trimmed another log twice.
@@ -232,7 +233,7 @@ async fn a_log_above_its_limit_is_compacted_without_the_delay_even_behind_damage
     }
     assert_eq!(log.info().lowest, Offset(0), "LOST");
     // New keys still count, and displace the damaged segment.
-    for first in (200..230).step_by(10) {
+    for first in (200..280).step_by(10) {
         server.append(TABLE, first..first + 10).await.expect("appended");
     }
     until("the limit applies", async || log.info().lowest >= Offset(5)).await;

@@ -54,13 +54,14 @@ impl Backlogs {
 }
 
 impl Backlog {
-    /// Says how large the backlog is and why, if it is reported.
+    /// Says how large the backlog is and why, if it is reported. Otherwise says only why packing fails, if it does.
     pub(super) fn describe(&self, is_compacted: bool) -> Option<String> {
+        let failure = self.failure.as_ref().map(|failure| format!("packing fails: {failure}"));
         if self.large_bytes == 0 {
-            return None;
+            return failure;
         }
-        let cause = match &self.failure {
-            Some(failure) => format!("packing fails: {failure}"),
+        let cause = match failure {
+            Some(failure) => failure,
             None if is_compacted => {
                 "compaction waits for a hold, a transaction or --compact-min-lag, or is behind"
                     .to_owned()

@@ -6,6 +6,9 @@ use std::ops::Range;
 use super::schedule::{LowerLimit, Policy};
 use crate::log::{LogError, Offset, PackStatus, SegmentInfo, share};
 
+/// Less than this is never worth an urgent compaction, or a tiny limit would cause one for each append.
+const MIN_DIRTY_BYTES: u64 = 64 << 10;
+
 /// A pass that is due at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct UrgentPass {
@@ -68,7 +71,9 @@ impl Urgency {
             return Ok(None);
         }
         let dirty_from = status.clean_to.max(self.compacted_to);
-        let is_enough = |to| bytes_within(segments, dirty_from..to) >= limit.div_ceil(4);
+        // A pass rewrites the older records, too. Under a legacy limit, those may be far more than the limit.
+        let min_bytes = (limit.max(status.clean_bytes) / 4).max(MIN_DIRTY_BYTES);
+        let is_enough = |to| bytes_within(segments, dirty_from..to) >= min_bytes;
         // Finding the released records may read files, so that comes last.
         if policy.compact && is_enough(end) {
             let released_to = lower_limit(end)?;
@@ -119,20 +124,20 @@ mod tests {
         purges: false,
         max_lag: Duration::MAX,
         delay: Duration::MAX,
-        size_limit: Some(1000),
-        segment_bytes: 100,
+        size_limit: Some(1_000_000),
+        segment_bytes: 100_000,
     };
     const NO_HOLD: u64 = u64::MAX;
 
-    /// The end of the pass that is due in a log of `n_records`, which take 10 bytes each. The first 80 are packed.
+    /// The end of the pass that is due in a log of `n_records`, which take 10 kB each. The first 80 are packed.
     fn due(urgency: &mut Urgency, policy: Policy, n_records: u64, hold: u64) -> Option<u64> {
         let segments = [SegmentInfo {
             base_offset: Offset(0),
             next_offset: Offset(n_records),
-            store_bytes: 10 * n_records,
+            store_bytes: 10_000 * n_records,
             index_bytes: 0,
         }];
-        let active_bytes = 10 * (n_records - 80);
+        let active_bytes = 10_000 * (n_records - 80);
         let status = PackStatus { clean_to: Offset(80), active_bytes, ..PackStatus::default() };
         let lower_limit = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
         let pass = urgency.next_pass(policy, &status, &segments, lower_limit).expect("a result");
@@ -143,8 +148,9 @@ mod tests {
     fn compaction_is_due_above_the_limit_once_a_quarter_of_it_is_released() {
         let urgency = &mut Urgency::default();
         assert_eq!(due(urgency, Policy { size_limit: None, ..COMPACT }, 500, NO_HOLD), None);
-        assert_eq!(due(urgency, Policy { size_limit: Some(1100), ..COMPACT }, 110, NO_HOLD), None);
+        assert_eq!(due(urgency, Policy { size_limit: Some(1_100_000), ..COMPACT }, 110, NO_HOLD), None);
         assert_eq!(due(urgency, COMPACT, 104, NO_HOLD), None);
+        assert_eq!(due(urgency, Policy { size_limit: Some(1), ..COMPACT }, 86, NO_HOLD), None);
         assert_eq!(due(urgency, COMPACT, 500, 104), None);
         assert_eq!(due(urgency, COMPACT, 500, 105), Some(500));
         assert_eq!(due(urgency, Policy { compact: false, ..COMPACT }, 500, NO_HOLD), None);

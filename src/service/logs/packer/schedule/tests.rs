@@ -132,7 +132,7 @@ fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full(
     assert!(!schedule.may_try(false, now) && schedule.may_try(true, now));
     assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::SealForCompaction);
     schedule.failed(true, now);
-    assert!(!schedule.may_try(true, now));
+    assert!(!schedule.may_try(true, now) && schedule.may_try(false, now));
 }
 
 /// Whether a compressed log that ends at `next` is sealed.
