@@ -42,7 +42,7 @@ pub(crate) fn run(
         #[cfg(feature = "program")]
         TopicsCommand::Restore(args) => restore::run(args, context, out)?,
         TopicsCommand::Describe { name, .. } => {
-            report::describe(&target.topic(name)?, context, out)?
+            report::describe(&target.topic_with_size_limits(name)?, context, out)?
         }
         TopicsCommand::Create(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
             let n_partitions = partitions.unwrap_or(1);

@@ -62,6 +62,26 @@ impl Target {
         }
     }
 
+    /// Like [`Target::topic`], with what a server's size limits see. Only the description of a single log has that.
+    pub(crate) fn topic_with_size_limits(&self, name: &LogName) -> Result<TopicSummary, Failure> {
+        match self {
+            Target::Directory(_) => self.topic(name),
+            #[cfg(feature = "program")]
+            Target::Server(server) => {
+                let mut topic = self.topic(name)?;
+                for log in &mut topic.logs {
+                    let described = server.call(server.client.describe_log(&log.name))?;
+                    log.size_limit = described.size_limit;
+                    // The partitions of a topic share their settings, so the others have no limit either.
+                    if log.size_limit.is_none() && log.problem.is_none() {
+                        break;
+                    }
+                }
+                Ok(topic)
+            }
+        }
+    }
+
     /// The logs that a name [covers](LogName::covers), by partition; or `no_such_log`.
     pub(crate) fn logs_covered_by(&self, name: &LogName) -> Result<Vec<LogEntry>, Failure> {
         if name.is_default() || name.partition_number() > 0 {

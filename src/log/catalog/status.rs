@@ -46,7 +46,7 @@ pub struct LogSummary {
     pub(crate) packs_error: Option<String>,
     /// How much waits for a server's packer and why, if that is much beside the log's size limit.
     pub(crate) backlog: Option<String>,
-    /// What the log's size limit sees. Only a server's description of one log or topic has it.
+    /// What the log's size limit sees. Only a server knows that, and lists leave it out.
     pub(crate) size_limit: Option<SizeLimitStatus>,
     /// Why it can't be read, or rejects appends, for people.
     pub problem: Option<String>,

@@ -55,6 +55,16 @@ impl Logs {
     pub(crate) async fn topic(&self, name: &LogName) -> Result<TopicSummary, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
         let name = name.clone();
+        self.query_table(move |table| topic_summary(table, &catalog, name)).await
+    }
+
+    /// Like [`Logs::topic`], with what the size limits see. That may open all logs of the topic.
+    pub(crate) async fn topic_with_size_limits(
+        &self,
+        name: &LogName,
+    ) -> Result<TopicSummary, ServiceError> {
+        let catalog = self.backend.read_barrier().await?;
+        let name = name.clone();
         self.query_table(move |table| {
             let mut topic = topic_summary(table, &catalog, name)?;
             for log in &mut topic.logs {

@@ -80,7 +80,7 @@ pub(super) async fn get_topic(context: Context, request: Request) -> Result<Resp
     let name = app.admission.log_name(&context::log_name(&request).unwrap_or_default())?;
     caller.require_any(&name).map_err(Denial::from)?;
     Query::of(&request, &[])?;
-    Ok(whole(&app.logs.set()?.topic(&name).await?, &caller)?)
+    Ok(whole(&app.logs.set()?.topic_with_size_limits(&name).await?, &caller)?)
 }
 
 /// Create a topic
