@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
-use proglog::log::{CursorUpdate, Expected, Log, LogConfig, LogName, LogSettings, Offset};
+use proglog::log::{CursorUpdate, Expected, Header, Log, LogConfig, LogName, LogSettings, Offset};
 use proglog::service::{
     Batch, CommitLog, DiskUse, DiskWatch, LocalLogSet, LocalLogSetConfig, NewRecord, ScanLimits,
     ServiceError, Watermarks,
@@ -237,6 +237,27 @@ async fn a_log_above_its_limit_is_compacted_without_the_delay_even_behind_damage
         server.append(TABLE, first..first + 10).await.expect("appended");
     }
     until("the limit applies", async || log.info().lowest >= Offset(5)).await;
+}
+
+#[tokio::test]
+async fn delete_markers_that_damage_keeps_from_being_purged_displace_no_key() {
+    let server = limited_table().await;
+    server.damage_first_record();
+    server.gate.open();
+    let log = server.log(TABLE).await;
+    let marker = |number: u64| {
+        let mut record = NewRecord::new(Vec::new());
+        record.key = Some(format!("{:01000}", number % 50).into_bytes().into());
+        record.headers.push(Header { name: "proglog-null-value".to_owned(), value: Vec::new() });
+        record
+    };
+    for _ in 0..2 {
+        let batch = Batch { records: (0..100).map(marker).collect(), expected_offset: None };
+        log.append(batch).await.expect("appended");
+    }
+    until("a pass has ended", async || bytes_in(&server.dir.path()) < 80_000).await;
+    server.wait_for_retention().await;
+    assert_eq!(log.info().lowest, Offset(0), "LOST");
 }
 
 #[tokio::test]

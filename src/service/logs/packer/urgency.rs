@@ -148,7 +148,10 @@ mod tests {
     fn compaction_is_due_above_the_limit_once_a_quarter_of_it_is_released() {
         let urgency = &mut Urgency::default();
         assert_eq!(due(urgency, Policy { size_limit: None, ..COMPACT }, 500, NO_HOLD), None);
-        assert_eq!(due(urgency, Policy { size_limit: Some(1_100_000), ..COMPACT }, 110, NO_HOLD), None);
+        assert_eq!(
+            due(urgency, Policy { size_limit: Some(1_100_000), ..COMPACT }, 110, NO_HOLD),
+            None
+        );
         assert_eq!(due(urgency, COMPACT, 104, NO_HOLD), None);
         assert_eq!(due(urgency, Policy { size_limit: Some(1), ..COMPACT }, 86, NO_HOLD), None);
         assert_eq!(due(urgency, COMPACT, 500, 104), None);

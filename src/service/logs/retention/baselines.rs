@@ -138,7 +138,7 @@ fn follow_limited(
 ) -> Waiting {
     let mut waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
     if waiting.compact_to > stored.compact_to {
-        // The records within the earlier lag haven't waited, so they go on counting. If the log can't be read, all wait.
+        // The records within the earlier lag haven't waited, so they go on counting, if the log can be read.
         let mut earlier = entry.clone();
         earlier.settings.compact_min_lag = stored.lag_ms.map(Duration::from_millis);
         if let Ok(end) = KeepFrom::default().lowered_for_lag(log, &earlier, waiting.compact_to) {
