@@ -111,9 +111,11 @@ fn items(mut bytes: &[u8]) -> (Vec<&[u8]>, &[u8]) {
     (messages, bytes)
 }
 
-/// Gives a message the unknown field 15. With a `path` of field numbers, a message within it gets the field instead.
+/// Gives a message the unknown field 31. With a `path` of field numbers, a message within it gets the field instead.
 fn with_unknown_field(message: &[u8], path: &[u8]) -> Vec<u8> {
-    let Some((wanted, deeper)) = path.split_first() else { return [message, b"\x78\x01"].concat() };
+    let Some((wanted, deeper)) = path.split_first() else {
+        return [message, b"\xF8\x01\x01"].concat();
+    };
     let mut fields = Fields { rest: message };
     loop {
         let before = &message[..message.len() - fields.rest.len()];
