@@ -122,7 +122,13 @@ async fn waiting_has_an_end() {
     let call_timeout = Duration::from_millis(50);
     let client =
         client_of(&fake, ClientConfig { call_timeout, retry, ..ClientConfig::default() }).await;
-    let error = client.append(batch(&["a"], None)).await.expect_err("no response");
+    // On a busy machine, the lookup before the append can time out, too. Nothing has been sent then.
+    let error = loop {
+        let error = client.append(batch(&["a"], None)).await.expect_err("no response");
+        if error.code() != "deadline" || fake.n_appends() > 0 {
+            break error;
+        }
+    };
     assert_eq!(error.code(), "outcome_unknown");
     let error = client.read(Offset(0)).await.expect_err("no response");
     assert!(matches!(error, ClientError::Deadline { .. }), "{error}");
