@@ -31,6 +31,7 @@ pub(crate) struct FileSchema {
 }
 
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "a command has one")]
 enum Language {
     Avro(AvroSchema),
     /// If no message could be chosen, only records with message indexes can be read.
