@@ -1,7 +1,7 @@
 //! Why a key or a value isn't decoded. Each message continues a sentence about that record or its schema.
 
-use super::framing::Side;
 use super::schema_id::SchemaId;
+use super::side::Side;
 
 /// Messages quote schemas and records, which can be long.
 const MAX_BRIEF_BYTES: usize = 400;

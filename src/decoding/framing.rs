@@ -5,24 +5,10 @@
 
 use super::error::{DecodeError, Result, mismatch};
 use super::schema_id::SchemaId;
+use super::side::Side;
 
 const APICURIO: DecodeError = DecodeError::OtherRegistry("Apicurio Registry");
 const GLUE: DecodeError = DecodeError::OtherRegistry("AWS Glue Schema Registry");
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Side {
-    Key,
-    Value,
-}
-
-impl Side {
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Side::Key => "key",
-            Side::Value => "value",
-        }
-    }
-}
 
 /// A key or a value that names its schema.
 #[derive(Clone, Copy, Debug)]

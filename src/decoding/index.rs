@@ -12,11 +12,12 @@ use serde::Deserialize;
 use super::cache::{Cache, Texts};
 use super::definition::{Definition, split_context};
 use super::error::{DecodeError, Result, invalid};
-use super::framing::{Framed, Side};
+use super::framing::Framed;
 use super::guid::GuidFields;
 use super::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory};
 use super::record::{Found, Registered};
 use super::schema_id::SchemaId;
+use super::side::Side;
 use super::subjects::{Relation, Subjects};
 
 /// The topic in which registries keep their schemas by default.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::error::DecodeError;
-use super::framing::Side;
+use super::side::Side;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Style {

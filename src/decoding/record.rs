@@ -9,11 +9,12 @@ use serde::Serialize;
 use super::definition::Definition;
 use super::error::{DecodeError, Result};
 use super::files::FileSchema;
-use super::framing::{Framed, Side};
+use super::framing::Framed;
 use super::guid::GuidSource;
 use super::reading::{Caveat, Reading, Style};
 use super::schema::Schema;
 use super::schema_id::SchemaId;
+use super::side::Side;
 use super::subjects::Relation;
 
 /// A schema in a registry.

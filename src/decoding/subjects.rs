@@ -1,7 +1,7 @@
 //! Which subjects of a registry belong to the topic that is read.
 
 use super::definition::split_context;
-use super::framing::Side;
+use super::side::Side;
 
 /// The subjects whose schemas a reader of one topic may use.
 #[derive(Clone, Debug)]
