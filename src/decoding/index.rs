@@ -194,15 +194,16 @@ fn list(subjects: &mut SubjectsOfId, registered: &Arc<Registered>) {
 }
 
 /// Prefers the topic's own subjects. Each of Confluent's contexts has its own numbers, so of other subjects only those
-/// of the default context count. A key or a value that may be a number gets only a schema that may be meant for it.
+/// of the default context count. A key that may be a number gets only a schema that may be meant for this topic's keys.
+/// Such a value gets any schema, with a caveat, since dead letters and renamed copies have those of other topics.
 fn choose<'a>(
     known: &'a SubjectsOfId,
     framed: &Framed<'_>,
     subjects: &Subjects,
 ) -> Option<&'a Arc<Registered>> {
+    let needs_subject_of_keys = framed.may_be_number && framed.side == Side::Key;
     let sides: &[Side] = match framed.side {
-        Side::Key if framed.may_be_number => &[Side::Key],
-        Side::Value if framed.may_be_number => &[Side::Value],
+        Side::Key if needs_subject_of_keys => &[Side::Key],
         Side::Key => &[Side::Key, Side::Value],
         Side::Value => &[Side::Value, Side::Key],
     };
@@ -215,7 +216,7 @@ fn choose<'a>(
     }
     known.values().flatten().find(|other| {
         (is_in_default_context(other) || matches!(framed.id, SchemaId::Guid(_)))
-            && (!framed.may_be_number
+            && (!needs_subject_of_keys
                 || subjects.relation(&other.subject, framed.side) != Relation::Foreign)
     })
 }

@@ -24,10 +24,10 @@ fn decode(schemas: &str, records: &str) -> (Vec<Value>, String) {
 fn a_long_is_never_silently_shown_as_a_record() {
     // Each subject, with what becomes of a key and of a value that begin like its id.
     let subjects = [
-        ("t-key", ["decoded", "bytes"]),
+        ("t-key", ["decoded", "warned"]),
         ("t-value", ["bytes", "decoded"]),
-        ("users-value", ["bytes", "bytes"]),
-        ("users-shop.User", ["bytes", "bytes"]),
+        ("users-value", ["bytes", "warned"]),
+        ("users-shop.User", ["bytes", "warned"]),
         ("t-shop.User", ["warned", "warned"]),
         ("shop.User", ["warned", "warned"]),
     ];
@@ -48,8 +48,8 @@ fn a_long_is_never_silently_shown_as_a_record() {
         };
         assert_eq!(["key", "value"].map(outcome), expected, "{subject}");
     }
-    // One note for each side and each of the two causes.
-    assert_eq!(notes.matches("Java's Long").count(), 4, "{notes}");
+    // One note for the keys that stay bytes, and one for the warnings of each side.
+    assert_eq!(notes.matches("Java's Long").count(), 3, "{notes}");
 }
 
 #[test]

@@ -60,18 +60,20 @@ impl RegistrySchemas {
                 None => (None, NOT_ASKED),
             };
         // The index knows only the subject with which the registry was asked.
-        if let Some(found) = &mut found
-            && let Some(relation) = self.relations.get(&(framed.id, framed.side))
-        {
-            found.relation = *relation;
+        if let Some(found) = &mut found {
+            let relation = self.relations.get(&(framed.id, framed.side));
+            found.relation = relation.copied().unwrap_or(Relation::Foreign);
         }
         Ok(Part::with_id(framed, found, if_unknown, style))
     }
 
     /// Fetches the schema if that is needed. Returns `None` if the registry may not be asked now.
     fn has_schema(&mut self, framed: &Framed<'_>) -> Result<Option<bool>, RegistryError> {
-        if framed.may_be_number && self.relation(framed)? == Relation::Foreign {
-            return Ok(Some(false));
+        if framed.may_be_number {
+            let relation = self.relation(framed)?;
+            if relation == Relation::Foreign && framed.side == Side::Key {
+                return Ok(Some(false));
+            }
         }
         if let Some(is_known) = self.known.get(&(framed.id, framed.side)) {
             return Ok(Some(*is_known));
@@ -96,7 +98,7 @@ impl RegistrySchemas {
             let relations = subjects.iter().map(|subject| self.subjects.relation(subject, side));
             // Some registries list no subjects, or not for this user.
             let relation = relations.max().unwrap_or(Relation::Possible);
-            if relation == Relation::Foreign {
+            if relation == Relation::Foreign && side == Side::Key {
                 self.misses.add(framed);
             }
             self.relations.insert((id, side), relation);
