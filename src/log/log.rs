@@ -20,11 +20,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::committed_log::CommittedLog;
-use self::kept_bounds::KeptBounds;
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::EvictionWatch;
 use crate::log::format::record::{NewRecord, Record};
+use crate::log::opening::bounds_state::KeptBounds;
 use crate::log::reading::ends::Ends;
 use crate::log::reading::record_iter::RecordIter;
 use crate::log::reading::scan::Scan;

@@ -7,73 +7,7 @@ use std::ops::Range;
 
 use crate::log::log::Log;
 use crate::log::opening::bounds::{Bounds, lost_start_damage};
-use crate::log::system::dir::{Listing, LogDir};
-use crate::log::types::{CommitPolicy, CorruptReason, Corruption, LogConfig, LogError, Offset};
-
-#[derive(Debug, Default)]
-pub(super) struct KeptBounds {
-    /// The content of the file when the log was opened.
-    pub(super) found: Option<Bounds>,
-    /// Whether closing the log saves the file.
-    is_kept: bool,
-    /// The offsets that are missing before the oldest segment. The file stays while there are any.
-    lost_start: Option<Range<Offset>>,
-}
-
-impl KeptBounds {
-    /// Reads the file of a log that is being opened.
-    pub(super) fn load(
-        dir: &LogDir,
-        listing: &Listing,
-        config: &LogConfig,
-    ) -> Result<KeptBounds, LogError> {
-        if !listing.has_bounds {
-            return Ok(KeptBounds::default());
-        }
-        // A node's checkpoint has the bounds of its logs, and a copy that isn't finished may be cut back.
-        if config.commit != CommitPolicy::OnAppend || dir.is_in_incomplete_copy() {
-            return Bounds::remove(dir).map(|()| KeptBounds::default());
-        }
-        let found = Bounds::load(dir)?;
-        let oldest = listing.segments.first();
-        let lost_start =
-            found.zip(oldest).and_then(|(found, oldest)| found.missing_before(oldest.base));
-        Ok(KeptBounds { found, is_kept: true, lost_start })
-    }
-
-    /// Gives a log that has lost all segments an empty one, and returns the new listing. The log then opens as damaged,
-    /// which a default log has to, or else its server and all named logs would be unavailable.
-    pub(super) fn ensure_segment(
-        &self,
-        dir: &LogDir,
-        listing: Listing,
-    ) -> Result<Listing, LogError> {
-        let Some(found) = self.found else { return Ok(listing) };
-        if !listing.segments.is_empty() {
-            return Ok(listing);
-        }
-        let base = found.start_without_segments();
-        for path in [dir.store_path(base), dir.index_path(base)] {
-            dir.replace_file(&path, |_| Ok(()))?;
-        }
-        dir.list()
-    }
-
-    /// Removes the file of an intact log that is about to change, unless it proves a loss.
-    pub(super) fn begin_writing(&self, dir: &LogDir) -> Result<(), LogError> {
-        match &self.lost_start {
-            Some(Range { start, end }) => tracing::warn!(
-                "the oldest segments in {} are missing, from offset {start} on; if that is intended, \
-                 `proglog truncate --before {end}` for this log accepts it. Otherwise restore a state from \
-                 before the loss, since a bucket and `backup --prune` remove those records, too",
-                dir.path.display()
-            ),
-            None if self.is_kept => Bounds::remove(dir)?,
-            None => {}
-        }
-        Ok(())
-    }
-}
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 impl Log {
     /// Makes closing the log save its bounds.

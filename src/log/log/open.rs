@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::kept_bounds::KeptBounds;
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::log::Log;
+use crate::log::opening::bounds_state::KeptBounds;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::SegmentReport;

@@ -4,6 +4,7 @@
 //! harmless changes.
 
 pub(in crate::log) mod bounds;
+pub(in crate::log) mod bounds_state;
 pub(in crate::log) mod damage;
 pub(in crate::log) mod examine;
 mod examine_pack;
