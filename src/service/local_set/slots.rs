@@ -73,6 +73,11 @@ impl Slots {
         let catalog = directory.catalog()?;
         let entry = catalog.find_stored(&entry.name, Some(entry.id))?;
         let log = peeked?;
+        // A log without any store can't be opened, and its slot would pass for that of an empty log.
+        if log.segments().is_empty() && !log.recovery().damage.is_empty() {
+            let dir = directory.logs.catalog().path_of(entry);
+            return Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into());
+        }
         let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
             let meter = self.default.meter.for_named_log();
             let config = directory.config_of(&entry.settings, &meter);
