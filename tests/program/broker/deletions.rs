@@ -167,6 +167,8 @@ fn a_log_that_has_lost_its_end_hides_no_new_record() {
     for name in ["0.store", "0.index"] {
         fs::write(folder.join(name), "").expect("emptied");
     }
+    // As after a crash, no saved bounds prove the loss. With them, the log would reject appends.
+    fs::remove_file(folder.join("18446744073709551615.index.new")).expect("removed");
     let log = Log::open(&folder, LogConfig::default()).expect("a log");
     let appended = log.append(&Append::new(&[NewRecord::new(b"new")])).expect("appended");
     assert_eq!(log.read(appended.first_offset).expect("a record").value, b"new");
