@@ -142,7 +142,7 @@ fn commands_and_kills_leave_no_outdated_bounds() {
 #[test]
 fn a_clean_stop_covers_a_log_that_the_server_has_not_opened() {
     let place = served();
-    let server = place.serve();
+    let server = place.serve_with("--segment-bytes 1KiB");
     append(&place, &format!("--log orders --server {}", server.grpc), 1).success();
     server.stop(Signal::KILL);
     place.run("logs create idle --segment-bytes 1KiB").success();
