@@ -32,6 +32,10 @@ impl KeptBounds {
         }
         let found = Bounds::load(dir)?;
         let oldest = listing.segments.first();
+        // A caller that starts a new log behind the old one's end uses no offset twice.
+        if oldest.is_none() && found.is_some_and(|found| found.end <= config.initial_offset) {
+            return Bounds::remove(dir).map(|()| KeptBounds::default());
+        }
         let lost_start =
             found.zip(oldest).and_then(|(found, oldest)| found.missing_before(oldest.base));
         Ok(KeptBounds { found, is_kept: true, lost_start })
