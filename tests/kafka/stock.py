@@ -9,17 +9,19 @@ from broker import NODE_FLAGS, ROOT, SHARED, consume, on_one_server_and_three_no
 from nodes import cluster, wait_until
 from programs import GRPC, HTTP, KAFKA, background, listens, run
 
+CLIENTS = f"python {ROOT}/tests/kafka/shared_clients.py {SHARED}/kafka/clients.py"
+
 
 def check_one_server() -> None:
     with server():
-        print(run(f"python {SHARED}/kafka/clients.py {KAFKA}").splitlines()[-1])
+        print(run(f"{CLIENTS} {KAFKA}").splitlines()[-1])
     run("proglog -d data verify --all")
 
 
 def check_three_nodes() -> None:
     with cluster("proglog", "--kafka-addr={kafka}") as nodes:
         follower = next(name for name in nodes.processes if name != nodes.leader())
-        print(run(f"python {SHARED}/kafka/clients.py {nodes.address(follower, 'kafka')}").splitlines()[-1])
+        print(run(f"{CLIENTS} {nodes.address(follower, 'kafka')}").splitlines()[-1])
 
 
 def check_a_ready_node_names_the_controller() -> None:
