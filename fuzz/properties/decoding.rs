@@ -55,7 +55,7 @@ pub(crate) fn linking(bytes: &[u8]) -> bool {
     let mut files = Vec::new();
     for (name, text) in ["a.proto", "b.proto", "c.proto", "d.proto"].into_iter().zip(parts) {
         let text = String::from_utf8_lossy(text).into_owned();
-        let is_named = files.is_empty() || text.len() % 2 == 0;
+        let is_named = files.is_empty() || text.len().is_multiple_of(2);
         files.push(SchemaText { path: name.to_owned(), text, is_named });
     }
     let style = Style { prints_defaults: true, has_debezium_types: false, is_searched: true };
