@@ -47,7 +47,7 @@ fn every_way_to_restore_rejects_a_half_copied_topic_until_it_is_finished_or_acce
     scene.source.run_bare("--dir accepted restore second").success();
 
     fs::rename(&away, &folder).expect("moved back");
-    for narrowed in ["--exclude t~1", "--exclude t", "--log t~0"] {
+    for narrowed in ["--exclude t~1", "--exclude t", "--log t~1"] {
         let run = original.run(&format!("backup {} {narrowed}", scene.source.log().display()));
         assert!(run.stderr.contains("topic t: the copy is unfinished"), "{}", run.stderr);
         assert_rejected(&scene.restore("t"), "incomplete_copy");
