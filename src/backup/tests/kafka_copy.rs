@@ -35,6 +35,7 @@ fn open_on(
         backup.create_all(&[(entry(), Offset(start))])?;
     }
     backup.mark_complete()?;
+    backup.mark_finished(&entry())?;
     let copy = backup.open_kafka_copy(&entry())?;
     Ok((backup, copy))
 }
