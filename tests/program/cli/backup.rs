@@ -93,12 +93,13 @@ fn folder_of(dir: &Path, log: &str) -> PathBuf {
     found.expect("a log").path()
 }
 
+/// Leaves out the note of where the source begins, which only informs.
 fn files(dir: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
     let mut found = BTreeMap::new();
     for path in dir.read_dir().expect("a directory").map(|entry| entry.expect("a name").path()) {
         if path.is_dir() {
             found.extend(files(&path));
-        } else {
+        } else if !path.ends_with("logs/source-starts") {
             let modified = path.metadata().and_then(|it| it.modified()).expect("a time");
             found.insert(path.clone(), (fs::read(path).expect("a file"), modified));
         }
@@ -236,15 +237,19 @@ fn logs_that_fail_do_not_stop_the_others() {
         source.in_copy("--log b-mismatch append line");
         source.append("c-damage", 20..27);
         source.damage(21);
-        fs::remove_dir_all(folder_of(&source.place.log(), "d-lost")).expect("removed");
         source.append("e-intact", 30..32);
         source.run("--log e-intact cursors set mailer 2");
+        let lost = folder_of(&source.place.log(), "d-lost");
+        let away = source.place.log().with_file_name("away");
+        fs::rename(&lost, &away).expect("moved");
         let output = source.back_up("");
         assert_eq!(output.exit, Some(5), "{}", output.stderr);
         for log in &logs[..4] {
             let is_named = |line: &str| line.starts_with("error: ") && line.contains(log);
             assert!(output.stderr.lines().any(is_named), "{}", output.stderr);
         }
+        // No command that reads the directory exits with 0 while it lacks a log.
+        fs::rename(&away, &lost).expect("moved back");
         source.assert_equal("e-intact");
         source.back_up(" --exclude a-gap --exclude b-mismatch,c-damage,d-lost").success();
     });

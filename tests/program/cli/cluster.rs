@@ -156,8 +156,11 @@ fn a_node_that_has_lost_files_is_rejected_with_advice_that_saves_the_rest() {
         let verified = place.run("verify");
         assert_rejected(&verified, 3, &advice);
         assert!(verified.stdout.contains(finding), "{}", verified.stdout);
-        let info = place.run("info").success();
-        assert!(info.contains("state:         damaged"), "{names:?}: {info}");
+        let info = place.run("info");
+        assert!(info.stdout.contains("state:         damaged"), "{names:?}: {}", info.stdout);
+        if finding.starts_with("records") {
+            assert_rejected(&info, 3, &["The result may lack records"]);
+        }
         // Without flags, it must not become a standalone server.
         let started = place.run(SERVE.trim_end_matches(" --peer-addr 127.0.0.1:0"));
         assert_rejected(&started, 3, &[&[finding], &advice[..]].concat());
