@@ -89,12 +89,12 @@ fn stored_bytes(dir: &Path) -> usize {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn a_restored_copy_that_is_larger_than_its_limit_keeps_what_its_source_kept() {
+fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
     for flags in [&[][..], &[FLAG]] {
         let mut broker = start(flags, "--compact --retain-bytes 500000 --segment-bytes 1KiB");
         start_after_retention(&broker);
-        // The backup compacts its copy, and so stores a batch's value once in each of several blocks.
-        produce(&broker, 4, 30);
+        produce(&broker, 4, 10);
+        // The backup compacts its copy, and so rewrites all records.
         run(&broker, &format!("topics set {TOPIC} --compress=false"));
         let backup = tempfile::tempdir().expect("a directory");
         run(&broker, &format!("backup --prune {}", backup.path().display()));
@@ -102,16 +102,18 @@ fn a_restored_copy_that_is_larger_than_its_limit_keeps_what_its_source_kept() {
         let dir = broker.0.log_dir(0);
         fs::remove_dir_all(&dir).expect("removed");
         run_in(&dir, &format!("restore {}", backup.path().display()));
-        assert!(stored_bytes(&dir) > 1_000_000, "the copy isn't larger");
+        assert!(stored_bytes(&dir) < 1_000_000, "the copy was EXPANDED");
 
         broker.0.start_one(0);
         block_on(broker.0.wait_for_status(0, "/readyz", 200));
         assert_eq!(start_after_retention(&broker), 0, "the copy has LOST records");
         assert_eq!(run(&broker, "info").contains("to 0.1.4 is possible"), flags == [FLAG]);
         run(&broker, &format!("topics set {TOPIC} --compact=false"));
+        // Records that arrive before retention has seen the change would count nothing.
+        start_after_retention(&broker);
         produce(&broker, 3, 1);
         until("new records displace old ones", || (start_of(&broker, TOPIC) > 0).then_some(()));
-        assert!(start_after_retention(&broker) <= 3 * 30);
+        assert!(start_after_retention(&broker) <= 3 * 10);
     }
 }
 
@@ -242,7 +244,10 @@ fn a_leader_without_the_flag_compresses_a_limited_log_like_the_others_and_is_nam
     let create = format!("topics create {TOPIC} --retain-bytes 1MiB --segment-bytes 64KiB");
     block_on(servers.run(2, &create)).expect("created");
     produce_plain(&mut Connection::to(&servers.kafka[2]), 30);
-    until("c has compressed", || (counted_and_waiting(&servers, 2) == [0, 0]).then_some(()));
+    // The newest segment may stay plain, once the log fits its limit.
+    until("c has compressed", || {
+        matches!(counted_and_waiting(&servers, 2), [0, 0 | 1]).then_some(())
+    });
     assert_eq!(Connection::to(&servers.kafka[2]).offset_at(TOPIC, EARLIEST), Ok(0), "LOST");
 }
 

@@ -41,7 +41,7 @@ fn removed_by_retention(lowest: u64, end: u64) -> String {
 enum Setup {
     /// Segments roll and merge all the time, and retention removes the oldest.
     SmallSegments,
-    /// The size limit is far below one segment, which never fills up. The log has records before any server has
+    /// The size limit is far below one segment, which never fills up. The log has a pack before any server has
     /// seen it, so the limit counts as one from before version 0.1.5, and must not remove anything.
     TinyLimit,
     /// Small segments without a limit, on a disk that is nearly full while they are packed.
@@ -277,6 +277,7 @@ fn run_rounds(setup: Setup) {
     run.place.run(&format!("logs create {LOG} --compact --compress {limits}")).success();
     if setup == Setup::TinyLimit {
         run.append(10);
+        run.place.run("pack").success();
     }
     for number in 0..n_rounds {
         run.round(number);
