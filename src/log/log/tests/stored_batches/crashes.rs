@@ -2,7 +2,7 @@
 
 use super::memory_disk::End;
 use super::*;
-use crate::log::{PackOptions, SyncPolicy};
+use crate::log::{FindingKind, PackOptions, SyncPolicy};
 
 /// Appends the samples, with rolls and a pass among them. Counts the records that are durable for certain.
 fn work(
@@ -63,7 +63,15 @@ fn crash_at_each_call(seed: u64, sync: SyncPolicy) {
                 assert_eq!(log.read(offset).unwrap(), all[records.len()], "ANOTHER TIME: {what}");
             }
             log.close().unwrap();
-            assert_eq!(verdict(&disk), Verdict::Sound, "{what}");
+            let report = verify_on(Arc::new(disk.clone()), Path::new(DIR), &|_| {}).unwrap();
+            // A power cut may keep the final length of an index, and lose sectors before its end. Entries are only hints.
+            let has_only_stale_entries = end == End::PowerCut
+                && report.findings.iter().all(|finding| finding.kind == FindingKind::StaleIndex);
+            assert!(
+                report.verdict() == Verdict::Sound || has_only_stale_entries,
+                "{what}: {:?}",
+                report.findings
+            );
         }
         if is_complete {
             assert!(n_calls > 30, "the work does nothing");
