@@ -19,16 +19,18 @@ impl BackupPass<'_> {
         }
         let complete = finished.iter().filter(|log| log.is_complete).map(|log| &log.entry.name);
         let complete = BTreeSet::from_iter(complete);
-        // A run that leaves out partitions vouches only for the copies that it has begun itself.
+        // A run that leaves out partitions can't vouch for a copy that an earlier run has left marked.
         let partition = self.options.only.iter().filter(|only| only.as_str() != only.topic());
         let narrowed = excluded.iter().map(|log| &log.name).chain(partition);
         let narrowed = BTreeSet::from_iter(narrowed.map(|name| name.topic()));
         let created = self.created.lock().clone();
-        let continued =
-            finished.iter().map(|log| &log.entry).filter(|log| !created.contains(&log.id));
-        let continued =
-            continued.map(|log| &log.name).filter(|name| narrowed.contains(name.topic()));
-        let lacking = listed.iter().filter(|name| !complete.contains(name)).chain(continued);
+        let doubtful = finished.iter().map(|log| &log.entry).filter(|log| {
+            narrowed.contains(log.name.topic())
+                && !created.contains(&log.id)
+                && self.backup.is_unfinished(log)
+        });
+        let doubtful = doubtful.map(|log| &log.name);
+        let lacking = listed.iter().filter(|name| !complete.contains(name)).chain(doubtful);
         let unfinished = BTreeSet::from_iter(lacking.map(|name| name.topic()));
         for log in finished.iter().filter(|log| !unfinished.contains(log.entry.name.topic())) {
             self.own(self.backup.mark_finished(&log.entry))?;

@@ -32,9 +32,13 @@ impl BackupDir {
         reader.file.folder.log_dir(&log.name, log.id).mark_complete()
     }
 
+    pub(crate) fn is_unfinished(&self, log: &LogEntry) -> bool {
+        self.logs.catalog().is_unfinished(log)
+    }
+
     pub(crate) fn unfinished_topics(&self) -> Result<Vec<String>, LogError> {
         let catalog = self.catalog()?;
-        let marked = catalog.logs().filter(|log| self.logs.catalog().is_unfinished(log));
+        let marked = catalog.logs().filter(|log| self.is_unfinished(log));
         let topics = BTreeSet::from_iter(marked.map(|log| log.name.topic().to_owned()));
         Ok(Vec::from_iter(topics))
     }

@@ -57,6 +57,15 @@ fn every_way_to_restore_rejects_a_half_copied_topic_until_it_is_finished_or_acce
 }
 
 #[test]
+fn a_backup_that_always_leaves_out_a_partition_finishes_the_copy_of_a_new_one() {
+    let (scene, original) = with_original("topics create t --partitions 2");
+    assert_eq!(back_up(&original, &scene, " --exclude t~1"), Some(0));
+    original.run("topics set t --partitions 3").success();
+    assert_eq!(back_up(&original, &scene, " --exclude t~1"), Some(0));
+    scene.source.run_bare("--dir new restore log").success();
+}
+
+#[test]
 fn a_copy_that_ends_before_its_own_cursor_is_rejected() {
     let (scene, original) = with_original("topics create t");
     fill(&original, "t", 0..3);
