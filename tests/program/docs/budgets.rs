@@ -61,7 +61,8 @@ const BUDGETS: &[(&str, usize)] = &[
     ("topics.md", 2400),
     ("transactions.md", 1100),
     ("tutorial.md", 700),
-    ("undo.md", 950),
+    // Raised from 950 for what to do about a damaged backup, and what a size limit removes after a restore.
+    ("undo.md", 1050),
     // Raised from 800 for what the users of the Go original have to know.
     ("upgrading.md", 900),
 ];
