@@ -130,9 +130,12 @@ def check_a_disk_that_another_program_fills_removes_no_key() -> None:
         run("--log", "table", "cursors", "set", "reader", "120", "--hold", *target)
         for _ in range(10):
             run("--log", "table", "append", "--format", "json", *target, lines=updates(10, 1))
+        # A full disk has no room to delete the hold, and a running server would compact as soon as it is gone.
+        server.stop("a")
+        run("-d", "a/data", "--log", "table", "cursors", "delete", "reader")
         server.take_bytes("a")
+        start(server, "--compact-delay=1h")
         wait_until("appends are rejected", lambda: "rejected" in run("--log", "table", "info", *target))
-        run("--log", "table", "cursors", "delete", "reader", *target)
         wait_until("info says why", lambda: "packing fails" in run("--log", "table", "info", *target))
         assert n_keys(*target) == 20, "keys are LOST"
         os.remove("a/other-data")
