@@ -7,8 +7,8 @@ use crate::log::catalog::codec::encode;
 use crate::log::catalog::members::{ClassicSubscription, StoredGroup};
 use crate::log::catalog::tail::replay;
 use crate::log::format::checksum;
+use crate::log::node::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
 use crate::log::producers::file::SavedTable;
-use crate::log::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
 use crate::log::restore::Chunk;
 use crate::log::{Catalog, LogName};
 

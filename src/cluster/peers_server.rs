@@ -18,7 +18,7 @@ use super::raft::{ChangeError, boundary_checkpoint};
 use super::requests::forwarded;
 use super::runtime::machine::{now_us, spawn_blocking};
 use crate::cluster::requests::{bucket, truncation};
-use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
+use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{Log, LogError, LogId, Offset};
 use crate::service::{Record, ServiceError};
 use crate::wire::peers::peers_server::Peers;

@@ -20,7 +20,7 @@ pub use super::runtime::simulated_machine::Machine;
 pub use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Restore, Scope};
 use crate::log::fs::FileSystem;
-use crate::log::replica::{Replica, ReplicaConfig};
+use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::{Log, LogError, LogId, Offset, PackOptions, Packed};
 use crate::service::{BucketAction, BucketSettings, ServedBucket, ServiceError};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
 use crate::log::catalog_reader::{CatalogReader, existing_dir};
-use crate::log::member::MemberLog;
+use crate::log::node::wal::MemberLog;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;

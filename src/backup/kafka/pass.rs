@@ -26,7 +26,7 @@ use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::log::backup::kafka_source::KafkaSource;
-use crate::log::replica::MAX_FRAME_BYTES;
+use crate::log::node::replica::MAX_FRAME_BYTES;
 use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
 
 /// What the passes of one run share.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
-use crate::log::member::MemberLog;
+use crate::log::node::wal::MemberLog;
 use crate::log::{self, LogError, LogReader};
 
 /// The number of subdirectories that are searched for logs.

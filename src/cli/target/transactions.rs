@@ -2,7 +2,7 @@
 
 use super::Target;
 use crate::cli::reporting::failure::Failure;
-use crate::log::replica::Ballast;
+use crate::log::node::replica::Ballast;
 use crate::log::{Change, TransactionChange};
 use crate::text::transaction_summary::TransactionSummary;
 

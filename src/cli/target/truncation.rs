@@ -8,7 +8,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
 use crate::cli::system::named_log;
-use crate::log::replica::Ballast;
+use crate::log::node::replica::Ballast;
 use crate::log::{
     Change, Eviction, LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo,
     counted_for_hold, held_before,

@@ -12,8 +12,8 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{list_of_one, read_list};
 use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::files;
-use crate::log::member::{Boundary, EntryId, MemberLog, Seat};
-use crate::log::replica::{Replica, ReplicaConfig};
+use crate::log::node::replica::{Replica, ReplicaConfig};
+use crate::log::node::wal::{Boundary, EntryId, MemberLog, Seat};
 use crate::log::{self, CatalogReader, LogError, Offset};
 
 /// The cluster that a directory belongs to.

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::member::{EntryId, Lag, MemberLog};
+use crate::log::node::wal::{EntryId, Lag, MemberLog};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

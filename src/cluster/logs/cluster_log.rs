@@ -10,7 +10,7 @@ use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::Request;
 use crate::cluster::requests::router::{Reply, Submission};
 use crate::cluster::requests::{change_router, peer_copy, truncation};
-use crate::log::replica::AppliedLog;
+use crate::log::node::replica::AppliedLog;
 use crate::log::{CommittedLog, Durability, Frames, Log, LogError, LogId, LogName, Offset};
 use crate::service::reads::{self, LocalCopy};
 use crate::service::{

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use self::rewrite::repair_segment;
 use super::frontend::Frontend;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::replica::RepairError;
+use crate::log::node::replica::RepairError;
 use crate::log::{LogError, LogId, Offset};
 use crate::service::check_again;
 use crate::service::vitals::{Finding, ScrubState};

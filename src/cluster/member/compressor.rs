@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::cluster::peers::protocol::COMPRESSION_PROTOCOL;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::replica::compress_round;
+use crate::log::node::replica::compress_round;
 
 /// The most rounds that are skipped after an attempt has failed.
 const MAX_SKIPPED: u32 = 128;

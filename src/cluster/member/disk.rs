@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
-use crate::log::replica::{Growth, Replica};
+use crate::log::node::replica::{Growth, Replica};
 use crate::service::{
     DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, TemporaryBytes, Usage, Watermarks,
 };

@@ -9,8 +9,8 @@ use super::local_member::Member;
 use crate::cluster::peers::fencing::FenceReason;
 use crate::cluster::peers::peer_table::{DIVERGED, GOSSIP_MAX_AGE};
 use crate::log::LogError;
-use crate::log::member::EntryId;
-use crate::log::replica::Fingerprint;
+use crate::log::node::replica::Fingerprint;
+use crate::log::node::wal::EntryId;
 use crate::wire::peers::{self, NodeInfo};
 
 pub(crate) fn to_message(fingerprint: Fingerprint) -> peers::Fingerprint {

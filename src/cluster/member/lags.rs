@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::cluster::runtime::machine::now_us;
 use crate::locks::Mutex;
-use crate::log::member::Lag;
+use crate::log::node::wal::Lag;
 
 /// The last results, by node ID.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::locks::Mutex;
-use crate::log::replica::Checkpoint;
+use crate::log::node::replica::Checkpoint;
 
 /// How long a copy may take before the status mentions it.
 const REPORT_AFTER: Duration = Duration::from_secs(2);

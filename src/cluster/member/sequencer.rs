@@ -27,7 +27,7 @@ use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
 use super::request::Request;
 use crate::cluster::raft::{Consensus, ProposeError};
-use crate::log::replica::Growth;
+use crate::log::node::replica::Growth;
 use crate::log::restore::RestoreStep;
 use crate::log::{Change, GroupChange, TransactionChange};
 use crate::service::vitals::{RequestWait, Waits};

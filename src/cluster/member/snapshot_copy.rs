@@ -12,7 +12,7 @@ use tonic::Status;
 use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
 use super::snapshot_fetch::{Source, blocking};
-use crate::log::replica::{Checkpoint, Extent, LogCopy, Replica};
+use crate::log::node::replica::{Checkpoint, Extent, LogCopy, Replica};
 use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset};
 use crate::wire::peers;
 

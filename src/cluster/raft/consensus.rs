@@ -27,8 +27,8 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::cluster::runtime::thread::TaskThread;
-use crate::log::member::MemberLog;
-use crate::log::replica::{EntryKind, Replica};
+use crate::log::node::replica::{EntryKind, Replica};
+use crate::log::node::wal::MemberLog;
 use crate::log::{LogError, LogId};
 
 /// How long to wait for the commit of a membership change or a truncation. There may never be a quorum.

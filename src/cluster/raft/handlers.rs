@@ -14,7 +14,7 @@ use tonic::Status;
 use super::types::cause_of;
 use super::types::entry_id;
 use super::{Consensus, messages};
-use crate::log::replica::Checkpoint;
+use crate::log::node::replica::Checkpoint;
 use crate::wire::peers;
 
 /// How many responses may wait to be sent.

@@ -16,8 +16,8 @@ use super::membership_codec;
 use super::types::{Data, Types, entry_id, log_id, log_vote, raft_vote};
 use crate::cluster::peers::leader_causes::LeaderCauses;
 use crate::log::Offset;
-use crate::log::member::{Boundary, EntryId, Vote};
-use crate::log::replica::{Checkpoint, EntryKind, WalEntry};
+use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
+use crate::log::node::wal::{Boundary, EntryId, Vote};
 use crate::wire::peers::{self, Done, Route, append_entries_response, entry};
 
 fn missing(part: &str) -> Status {

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use super::Consensus;
 use super::types::{Data, Types, cause_of};
 use crate::cluster::peers::peer::Peer;
-use crate::log::replica::{EntryKind, WalEntry};
+use crate::log::node::replica::{EntryKind, WalEntry};
 use crate::log::{LogError, Offset};
 use crate::wire::peers::{Member, Role};
 

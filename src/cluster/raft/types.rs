@@ -11,8 +11,10 @@ use openraft::{Entry, EntryPayload};
 
 use super::membership_codec;
 use crate::cluster::peers::peer::Peer;
-use crate::log::member::{self, Control, EntryId, MemberLog, Payload, StoredEntry, StoredPayload};
-use crate::log::replica::{EntryKind, WalEntry};
+use crate::log::node::replica::{EntryKind, WalEntry};
+use crate::log::node::wal::{
+    self, Control, EntryId, MemberLog, Payload, StoredEntry, StoredPayload,
+};
 use crate::log::{LogError, NewRecord};
 
 openraft::declare_raft_types!(
@@ -68,13 +70,13 @@ pub(crate) fn entry_id(id: LogIdOf<Types>) -> EntryId {
     EntryId { index: id.index, term: id.leader_id.term }
 }
 
-pub(crate) fn log_vote(vote: &VoteOf<Types>) -> member::Vote {
+pub(crate) fn log_vote(vote: &VoteOf<Types>) -> wal::Vote {
     let LeaderId { term, voted_for } = vote.leader_id;
-    member::Vote { term, node: Some(voted_for), committed: vote.committed }
+    wal::Vote { term, node: Some(voted_for), committed: vote.committed }
 }
 
 /// `None` for a vote that names no node, which openraft never casts.
-pub(crate) fn raft_vote(vote: member::Vote) -> Option<VoteOf<Types>> {
+pub(crate) fn raft_vote(vote: wal::Vote) -> Option<VoteOf<Types>> {
     let leader_id = LeaderId { term: vote.term, voted_for: vote.node? };
     Some(VoteOf::<Types> { leader_id, committed: vote.committed })
 }
@@ -113,7 +115,7 @@ pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), 
                 Payload::Batch { records: record.as_slice(), expected_offset: None }
             }
         };
-        member::Entry { id: entry_id(entry.log_id), payload }
+        wal::Entry { id: entry_id(entry.log_id), payload }
     });
     wal.append(&entries.collect::<Vec<_>>()).map(drop)
 }

@@ -6,7 +6,7 @@ use crate::cluster::member::outcome::{from_rejection, no_leader};
 use crate::cluster::member::request::from_log;
 use crate::cluster::peers::channels::Lane;
 use crate::log::Offset;
-use crate::log::replica::AppliedLog;
+use crate::log::node::replica::AppliedLog;
 use crate::service::{LogRef, ServiceError};
 use crate::wire::peers::TruncateRequest;
 

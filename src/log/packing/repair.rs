@@ -11,7 +11,7 @@
 //!    Otherwise one of them could have a value whose delete marker another lacks.
 //! 5. The pack counts no more towards a size limit than the old segment did.
 //!
-//! `log/replica/repair.rs` adds the rules that concern a node's checkpoint.
+//! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
 
 use std::io;
 use std::ops::Range;

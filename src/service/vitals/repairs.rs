@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::finding::Finding;
 use crate::locks::Mutex;
 use crate::log::Offset;
-use crate::log::replica::RepairError;
+use crate::log::node::replica::RepairError;
 use crate::wire::peers::Repair;
 
 /// The first and the longest pause after a failure. The pause doubles with each further failure.

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
-use crate::log::member::MemberLog;
+use crate::log::node::wal::MemberLog;
 use crate::log::{Checksums, LogError, LogReader, Offset, ReadStop, Recovery};
 use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;

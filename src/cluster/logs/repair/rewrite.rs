@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use crate::cluster::logs::frontend::Frontend;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
-use crate::log::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
+use crate::log::node::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
 use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
 use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack, limit_of_compaction};
 

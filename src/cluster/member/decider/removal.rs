@@ -3,7 +3,7 @@
 
 use super::Decider;
 use crate::cluster::member::outcome::Outcome;
-use crate::log::replica::{Command, Extent};
+use crate::log::node::replica::{Command, Extent};
 use crate::log::{Change, Eviction, LogError, Offset, SegmentInfo};
 use crate::service::{Deletion, LogRef, kept_for_hold};
 

@@ -1,7 +1,7 @@
 //! Decides the steps of a restore, which `log/restore` explains.
 
 use super::Decider;
-use crate::log::replica::Command;
+use crate::log::node::replica::Command;
 use crate::log::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::{Change, LogError, LogId, LogName};
 

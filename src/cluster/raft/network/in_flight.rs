@@ -9,7 +9,7 @@ use openraft::type_config::alias::{EntryOf, LogIdOf};
 use tokio::time::Instant;
 
 use crate::cluster::raft::types::{Data, Types};
-use crate::log::replica::WalEntry;
+use crate::log::node::replica::WalEntry;
 
 /// Backpressure: nothing more is sent while this many requests, or this many bytes of records, are in flight.
 const MAX_MESSAGES: usize = 16;
@@ -110,7 +110,7 @@ impl InFlightRequests {
 mod tests {
     use super::*;
     use crate::cluster::raft::types::log_id;
-    use crate::log::member::EntryId;
+    use crate::log::node::wal::EntryId;
 
     fn sent(indexes: (u64, u64), n_bytes: usize) -> SentRange {
         let id = |index| Some(log_id(EntryId { index, term: 1 }));

@@ -13,7 +13,7 @@ use crate::cluster::peers::protocol::COMPRESSION_PROTOCOL;
 use crate::cluster::raft::messages;
 use crate::cluster::raft::types::{Data, Types};
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::replica::WalEntry;
+use crate::log::node::replica::WalEntry;
 use crate::wire::peers;
 
 impl Link {
@@ -64,8 +64,8 @@ mod tests {
     use crate::cluster::raft::tests::alone;
     use crate::cluster::raft::types::log_id;
     use crate::log::LogId;
-    use crate::log::member::EntryId;
-    use crate::log::replica::{Command, EntryKind, Round, compress_round};
+    use crate::log::node::replica::{Command, EntryKind, Round, compress_round};
+    use crate::log::node::wal::EntryId;
     use crate::wire::peers::{NodeInfo, entry};
 
     fn plain_round() -> Vec<u8> {

@@ -21,7 +21,7 @@ use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
 use crate::cluster::raft::types::Types;
-use crate::log::replica::Checkpoint;
+use crate::log::node::replica::Checkpoint;
 use crate::wire::peers::InstallSnapshotRequest;
 
 type Appended = Result<AppendResult<Types>, RPCError<Types>>;

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::shared_log::SharedLog;
 use crate::cluster::raft::types::{self, Types};
 use crate::cluster::runtime::machine::start_worker;
-use crate::log::member::{Evicted, MemberLog};
+use crate::log::node::wal::{Evicted, MemberLog};
 
 /// Entries to be written.
 struct Write {

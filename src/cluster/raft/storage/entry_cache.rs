@@ -67,8 +67,8 @@ mod tests {
 
     use super::*;
     use crate::cluster::raft::types::{Data, log_id};
-    use crate::log::member::EntryId;
-    use crate::log::replica::EntryKind;
+    use crate::log::node::replica::EntryKind;
+    use crate::log::node::wal::EntryId;
 
     fn entries(indexes: Range<u64>, n_bytes: usize) -> Vec<EntryOf<Types>> {
         let frames = vec![0; n_bytes];

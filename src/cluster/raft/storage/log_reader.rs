@@ -15,7 +15,7 @@ use crate::cluster::peers::local_damage::is_local_failure;
 use crate::cluster::raft::network::links::Links;
 use crate::cluster::raft::types::{Data, Types, log_id, raft_entry, raft_vote};
 use crate::log::LogError;
-use crate::log::member::{EntryId, MemberLog};
+use crate::log::node::wal::{EntryId, MemberLog};
 
 /// openraft reads the next message before it learns that the first one has failed.
 const N_KEPT_MESSAGES: usize = 2;

@@ -21,8 +21,8 @@ use super::entry_cache::EntryCache;
 use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
-use crate::log::member::{EntryId, MemberLog};
-use crate::log::replica::{Checkpoint, FrameSource, Replica, WalEntry};
+use crate::log::node::replica::{Checkpoint, FrameSource, Replica, WalEntry};
+use crate::log::node::wal::{EntryId, MemberLog};
 use crate::log::{LogError, LogId, Offset};
 
 /// The read size for one replication request, counted without compression. A larger batch is sent alone.

@@ -12,7 +12,7 @@ use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMe
 use super::shared_log::{SharedLog, blocking};
 use crate::cluster::raft::messages::{snapshot, snapshot_meta};
 use crate::cluster::raft::types::Types;
-use crate::log::replica::Checkpoint;
+use crate::log::node::replica::Checkpoint;
 
 /// The most entries that are applied in one go. Fewer are if the next ones have to be read first.
 const MAX_APPLIED_TOGETHER: usize = 256;

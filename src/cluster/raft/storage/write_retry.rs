@@ -6,7 +6,7 @@ use std::mem;
 use super::shared_log::{SharedLog, blocking};
 use crate::cluster::runtime::machine::may_sleep;
 use crate::log::LogError;
-use crate::log::member::MemberLog;
+use crate::log::node::wal::MemberLog;
 
 impl SharedLog {
     /// Runs a write, and retries it while the disk is full: first with less ballast, then each second. `call`

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use crate::cluster::Peer;
 use crate::locks::Mutex;
-use crate::log::member::{Boundary, MemberLog};
-use crate::log::replica::{EntryKind, Replica, ReplicaConfig};
+use crate::log::node::replica::{EntryKind, Replica, ReplicaConfig};
+use crate::log::node::wal::{Boundary, MemberLog};
 use crate::log::{LogConfig, Offset};
 use crate::service::{Batch, NewRecord};
 use openraft::async_runtime::watch::WatchReceiver;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::log::member::StoredPayload;
-use crate::log::replica::Replica;
+use crate::log::node::replica::Replica;
+use crate::log::node::wal::StoredPayload;
 use crate::log::{Offset, Record, Verdict};
 use crate::service::{Batch, NewRecord};
 

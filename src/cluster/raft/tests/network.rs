@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::cluster::Peer;
 use crate::locks::Mutex;
-use crate::log::replica::Checkpoint;
+use crate::log::node::replica::Checkpoint;
 use openraft::Raft;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};

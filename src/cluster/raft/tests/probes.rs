@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::log::Offset;
-use crate::log::member::EntryId;
+use crate::log::node::wal::EntryId;
 use openraft::raft::AppendEntriesRequest;
 use openraft::type_config::alias::VoteOf;
 use openraft::{Config, RaftMetrics};

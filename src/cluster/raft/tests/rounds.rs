@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::log::Origin;
-use crate::log::replica::{Command, Replica, Round};
+use crate::log::node::replica::{Command, Replica, Round};
 use crate::log::{LogId, Offset};
 use crate::service::{Batch, NewRecord};
 

@@ -10,8 +10,8 @@
 use std::sync::Arc;
 
 use crate::log::fs::OsFileSystem;
-use crate::log::member::{Boundary, EntryId, MemberLog};
-use crate::log::replica::{Checkpoint, Replica, ReplicaConfig};
+use crate::log::node::replica::{Checkpoint, Replica, ReplicaConfig};
+use crate::log::node::wal::{Boundary, EntryId, MemberLog};
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};

@@ -10,7 +10,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::progress;
 use crate::cli::system::blocking_client::BlockingClient;
-use crate::log::replica::Extent;
+use crate::log::node::replica::Extent;
 use crate::log::restore::newer::{self, Tail};
 use crate::log::restore::source::{ChunkReader, SourceLog, Tally};
 use crate::log::restore::{Chunk, ChunkHead, RestoredLog};

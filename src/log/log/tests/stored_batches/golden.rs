@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use super::*;
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
 use crate::log::format::pack::{HEAD_BYTES, PackHead, split_frame};
-use crate::log::member::Boundary;
-use crate::log::replica::{Command, Round};
+use crate::log::node::replica::{Command, Round};
+use crate::log::node::wal::Boundary;
 use crate::log::{LogId, PackOptions, StoredFrame};
 
 fn golden(name: &str) -> PathBuf {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::history::{self, History, seen_in};
 use super::node::{self, IDS, apply_all, receive};
 use crate::log::fs::OsFileSystem;
-use crate::log::member::{Boundary, StoredPayload};
-use crate::log::replica::{Command, Replica, ReplicaConfig, WalEntry};
+use crate::log::node::replica::{Command, Replica, ReplicaConfig, WalEntry};
+use crate::log::node::wal::{Boundary, StoredPayload};
 use crate::log::{LogId, LogSettings, Offset};
 
 /// Each command once before the checkpoint, and once after it.

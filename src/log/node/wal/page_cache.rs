@@ -41,7 +41,7 @@ impl MemberLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::member::{Boundary, Entry, EntryId, Payload};
+    use crate::log::node::wal::{Boundary, Entry, EntryId, Payload};
     use crate::log::{LogConfig, NewRecord};
 
     #[test]

@@ -3,7 +3,7 @@
 use super::history::{History, seen_in};
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, follow, for_each_end, n_entries, restart, seeds};
-use crate::log::replica::{Checkpoint, LogCopy, Replica};
+use crate::log::node::replica::{Checkpoint, LogCopy, Replica};
 use crate::log::{LogError, LogId};
 
 const N_ROUNDS: usize = 36;

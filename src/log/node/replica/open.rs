@@ -15,7 +15,7 @@ use crate::log::catalog::{Checkpoint, LogsFolder};
 use crate::log::checking::{losses, replacement, replica as checks};
 use crate::log::format::item::FileKind;
 use crate::log::format::message::DecodeError;
-use crate::log::member::{Boundary, MemberLog, StoredPayload};
+use crate::log::node::wal::{Boundary, MemberLog, StoredPayload};
 use crate::log::open_logs::OpenLogs;
 use crate::log::producers::ProducerBudget;
 use crate::log::raft::RaftDir;

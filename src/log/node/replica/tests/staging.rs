@@ -6,8 +6,8 @@ use std::sync::Arc;
 use crate::log::catalog::{
     Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredLog, codec, tail,
 };
-use crate::log::member::Boundary;
-use crate::log::replica::{Command, Round};
+use crate::log::node::replica::{Command, Round};
+use crate::log::node::wal::Boundary;
 use crate::log::restore::ChunkHead;
 use crate::log::types::{LogId, LogName, Offset};
 

@@ -13,7 +13,7 @@ use crate::log::catalog::{Checkpoint, Extent, LogsFolder, StoredLog};
 use crate::log::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::checking::losses;
 use crate::log::log::Log;
-use crate::log::member::{Boundary, Identity, MemberLog};
+use crate::log::node::wal::{Boundary, Identity, MemberLog};
 use crate::log::opening::bounds::Bounds;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;

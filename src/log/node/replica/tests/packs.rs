@@ -10,7 +10,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, apply_all, follow, for_each_end, n_entries, receive, seeds};
 use super::random::Random;
 use crate::log::Origin;
-use crate::log::replica::{Checkpoint, Command, Extent, LogCopy, Replica};
+use crate::log::node::replica::{Checkpoint, Command, Extent, LogCopy, Replica};
 use crate::log::{
     Header, LogError, LogId, LogName, LogSettings, NewRecord, Offset, PackOptions, PackStatus,
     Packed, Verdict, verify_on,

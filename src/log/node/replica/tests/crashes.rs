@@ -9,8 +9,8 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, follow, for_each_end, receive, restart, seeds};
 use super::random::Random;
 use crate::log::fs::{Access, FileSystem};
-use crate::log::member::Boundary;
-use crate::log::replica::{Command, Replica};
+use crate::log::node::replica::{Command, Replica};
+use crate::log::node::wal::Boundary;
 use crate::log::{Commit, LogError, LogId, Observer, ObserverHandle, Offset, Recovery};
 
 const N_ROUNDS: usize = 30;

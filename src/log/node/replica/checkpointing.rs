@@ -7,7 +7,7 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use super::producers::TableCopies;
 use crate::log::catalog::{Checkpoint, StoredLog};
-use crate::log::member::Boundary;
+use crate::log::node::wal::Boundary;
 use crate::log::raft::RaftDir;
 use crate::log::types::{LogError, Offset, check_removal};
 

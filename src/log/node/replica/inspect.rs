@@ -13,7 +13,7 @@ use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
-use crate::log::member::{Entry, MemberLog, Payload, Seat, Summary};
+use crate::log::node::wal::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::raft::RaftDir;
 use crate::log::reading::scan::Scan;
 use crate::log::system::dir::LogDir;

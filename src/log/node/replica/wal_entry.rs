@@ -11,7 +11,7 @@ use super::round::{Command, Round};
 use crate::log::format::frame;
 use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::format::record::NewRecord;
-use crate::log::member::{StoredEntry, StoredPayload};
+use crate::log::node::wal::{StoredEntry, StoredPayload};
 use crate::log::segments::index::ENTRY_BYTES;
 use crate::log::types::{LogId, Offset};
 use crate::log::writing::received::count_compressed;

@@ -6,8 +6,8 @@ use super::history::{Model, seen_in};
 use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, for_each_end};
 use super::random::Random;
-use crate::log::member::{Boundary, Control, Entry, EntryId, MemberLog, Payload, Vote};
-use crate::log::replica::Replica;
+use crate::log::node::replica::Replica;
+use crate::log::node::wal::{Boundary, Control, Entry, EntryId, MemberLog, Payload, Vote};
 use crate::log::{
     Append, CursorUpdate, Log, LogConfig, LogError, LogId, LogName, LogSet, LogSettings, NewRecord,
     Offset, SyncPolicy,

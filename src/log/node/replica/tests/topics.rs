@@ -3,8 +3,8 @@
 use super::history::History;
 use super::memory_disk::MemoryDisk;
 use super::node::{self, follow, for_each_end, receive, restart};
-use crate::log::member::EntryId;
-use crate::log::replica::{Command, EntryKind, WalEntry};
+use crate::log::node::replica::{Command, EntryKind, WalEntry};
+use crate::log::node::wal::EntryId;
 use crate::log::{Catalog, Change, LogName, LogSettings, SettingsChange, TopicAction, TopicChange};
 
 /// The number of partitions before each round of [`history`], and after the last one.

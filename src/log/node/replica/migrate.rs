@@ -7,7 +7,7 @@ use super::config::{READ_BYTES, ReplicaConfig};
 use super::create::{commit, create_wal, stored_end};
 use super::wal_entry::{EntryKind, WalEntry};
 use crate::log::catalog::Checkpoint;
-use crate::log::member::{
+use crate::log::node::wal::{
     Control, Entry, Identity, MemberLog, Payload, StoredEntry, StoredPayload,
 };
 use crate::log::system::dir::LogDir;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use crate::log::catalog::Checkpoint;
-use crate::log::member::Boundary;
-use crate::log::replica::round::{Command, Round};
+use crate::log::node::replica::round::{Command, Round};
+use crate::log::node::wal::Boundary;
 use crate::log::{LogId, LogName, Offset};
 
-const ROUND: &[u8] = include_bytes!("../../../../tests/data/round-with-deletion");
-const CHECKPOINT: &[u8] = include_bytes!("../../../../tests/data/checkpoint-with-deletion");
+const ROUND: &[u8] = include_bytes!("../../../../../tests/data/round-with-deletion");
+const CHECKPOINT: &[u8] = include_bytes!("../../../../../tests/data/checkpoint-with-deletion");
 
 #[test]
 fn a_round_with_a_deletion_is_written_and_read_as_ever() {

@@ -7,12 +7,12 @@ use super::history::{self, History};
 use super::memory_disk::MemoryDisk;
 use super::node;
 use crate::log::catalog::{BucketState, Eviction, ObjectId};
-use crate::log::member::Boundary;
-use crate::log::replica::{Checkpoint, Command, Replica, Round};
+use crate::log::node::replica::{Checkpoint, Command, Replica, Round};
+use crate::log::node::wal::Boundary;
 use crate::log::{Catalog, LogError, LogId, LogName, LogReader, Offset, PackOptions};
 
-const ROUND: &[u8] = include_bytes!("../../../../tests/data/round-with-bucket");
-const CHECKPOINT: &[u8] = include_bytes!("../../../../tests/data/checkpoint-with-bucket");
+const ROUND: &[u8] = include_bytes!("../../../../../tests/data/round-with-bucket");
+const CHECKPOINT: &[u8] = include_bytes!("../../../../../tests/data/checkpoint-with-bucket");
 
 const EVICTION: Eviction = Eviction {
     start: Offset(1),

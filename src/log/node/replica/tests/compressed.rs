@@ -10,11 +10,11 @@ use super::node::{self, IDS, apply_all, receive_round};
 use super::random::Random;
 use crate::log::LogId;
 use crate::log::fs::OsFileSystem;
-use crate::log::member::Boundary;
-use crate::log::replica::compressed_round::MAX_PLAIN_BYTES;
-use crate::log::replica::{
+use crate::log::node::replica::compressed_round::MAX_PLAIN_BYTES;
+use crate::log::node::replica::{
     Command, EntryKind, Replica, ReplicaConfig, Round, WalEntry, compress_round,
 };
+use crate::log::node::wal::Boundary;
 
 const N_RECORDS: u64 = 100;
 

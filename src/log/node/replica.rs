@@ -73,7 +73,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 pub(crate) use crate::log::format::frame_source::FrameSource;
-use crate::log::member::MemberLog;
+use crate::log::node::wal::MemberLog;
 use crate::log::open_logs::OpenLogs;
 pub(crate) use crate::log::packing::repair::SegmentRepair;
 pub(crate) use crate::log::packing::repair_error::RepairError;
