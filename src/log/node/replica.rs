@@ -8,7 +8,7 @@
 //! - `round`, `compressed_round`, `wal_entry`: the commands, and how the WAL holds them
 //! - `applied_log`, `log_files`, `apply`: one log, opening and closing it, and the applier
 //! - `fingerprint`: what nodes compare to detect divergence
-//! - `checkpointing`, `rollback`: checkpoints, purging the WAL, and cutting a log back
+//! - `checkpointing`, `cut_back`: checkpoints, purging the WAL, and cutting a log back
 //! - `producers`: completing and saving the producer tables
 //! - `outcomes`: saving the aborts of transactions, and the file with them that comes with a snapshot
 //! - `lost_files`: files and directories that vanish while the node runs
@@ -35,6 +35,7 @@ mod checkpointing;
 mod compressed_round;
 mod config;
 mod create;
+mod cut_back;
 mod deletion;
 mod fingerprint;
 mod inspect;
@@ -47,7 +48,6 @@ mod packing;
 mod producers;
 mod repair;
 mod replacing;
-mod rollback;
 mod round;
 #[cfg(feature = "program")]
 mod scrub;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::applied_log::AppliedLog;
 use super::ballast::Ballast;
 use super::config::{READ_BYTES, ReplicaConfig};
-use super::rollback::roll_back;
+use super::cut_back::roll_back;
 use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
 use crate::locks::Mutex;

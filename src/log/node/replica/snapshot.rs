@@ -16,9 +16,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
+use super::cut_back::roll_back;
 use super::log_files::open_unsynced;
 use super::replacing;
-use super::rollback::roll_back;
 use super::{Replica, State};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
