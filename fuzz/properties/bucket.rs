@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use crate::log::bucket::{Increment, Key, Manifest, PackReader, Root};
 use crate::log::catalog::ObjectId;
+use crate::log::copies::bucket::{Increment, Key, Manifest, PackReader, Root};
 use crate::log::fuzzing_catalog::as_item;
 use crate::log::types::Offset;
 

@@ -25,7 +25,7 @@ use super::outcome::{Copied, Outcome};
 use super::session::{Options, RECREATED, Session, open_backup};
 use super::source::{self, Bounds, Cut, Source};
 use crate::locks::Mutex;
-use crate::log::backup::BackupDir;
+use crate::log::copies::backup::BackupDir;
 use crate::log::{Catalog, LogEntry, LogError, LogId, LogName, Offset};
 
 /// How often a pass begins again because the source's compaction has overtaken it. Each attempt copies only what is new.

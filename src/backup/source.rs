@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::error::BackupError;
-use crate::log::backup::cut::{Decided, StableOffsets};
-use crate::log::backup::kept_ids::KeptIds;
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::cut::{Decided, StableOffsets};
+use crate::log::copies::backup::kept_ids::KeptIds;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     Baselines, CatalogReader, Frames, LogEntry, LogError, LogId, LogName, LogReader, Offset,
 };

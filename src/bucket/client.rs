@@ -9,7 +9,9 @@ use bytes::Bytes;
 use super::s3::S3;
 use super::store::{Condition, Object, Response, Store};
 use super::url::BucketUrl;
-use crate::log::bucket::{Increment, Key, Manifest, PackReader, Root, StoredPack, damaged_pack};
+use crate::log::copies::bucket::{
+    Increment, Key, Manifest, PackReader, Root, StoredPack, damaged_pack,
+};
 use crate::log::{LogError, LogId, ObjectId};
 
 /// The most objects that S3 deletes with one request.

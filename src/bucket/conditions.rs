@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::client::Bucket;
 use super::store::Condition;
-use crate::log::bucket::Key;
+use crate::log::copies::bucket::Key;
 use crate::log::{LogError, ObjectId};
 
 /// The beginning of the object that a check leaves under the name of a manifest.

@@ -7,7 +7,9 @@ use futures_util::{Stream, StreamExt, stream};
 
 use super::client::{Bucket, VersionedRoot};
 use super::states;
-use crate::log::bucket::{Key, Manifest, PackInfo, PackReader, StoredIncrement, StoredPack};
+use crate::log::copies::bucket::{
+    Key, Manifest, PackInfo, PackReader, StoredIncrement, StoredPack,
+};
 use crate::log::{Catalog, LogError, LogId, Offset};
 
 /// How many packs, and how many increments, are downloaded at a time. Each may have 64 MiB.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::client::Bucket;
-use crate::log::bucket::{Increment, IncrementEntry, Key, StoredIncrement};
+use crate::log::copies::bucket::{Increment, IncrementEntry, Key, StoredIncrement};
 use crate::log::{LogError, LogId, Offset};
 
 /// The size of the first request for a table of contents, which is enough for about 400 logs.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::client::Bucket;
 use super::conditions::CHECK_TEXT;
 use super::store::Condition;
-use crate::log::bucket::{Committed, Key, Manifest, Root};
+use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
 use crate::log::{BucketState, LogError, ObjectId};
 
 impl Bucket {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::arrival::{Arrival, FAILURE_TIME};
 use super::client::Bucket;
 use crate::locks::Mutex;
-use crate::log::bucket::Manifest;
+use crate::log::copies::bucket::Manifest;
 use crate::log::{LogError, ObjectId};
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! A backup in an S3 bucket: the requests, and all that needs no server. `log::bucket` has the formats of the objects,
+//! A backup in an S3 bucket: the requests, and all that needs no server. `log::copies::bucket` has the formats of the objects,
 //! and `service/logs/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation

@@ -20,7 +20,7 @@ use super::arrival::{Arrival, FAILURE_TIME};
 use super::client::Bucket;
 use crate::locks::Mutex;
 use crate::log::LogError;
-use crate::log::bucket::{Key, PackInfo};
+use crate::log::copies::bucket::{Key, PackInfo};
 
 const PIECE_BYTES: u64 = 256 << 10;
 pub(super) const MAX_READ_AHEAD_PIECES: u64 = 32;

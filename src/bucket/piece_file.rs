@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::arrival::Arrival;
 use super::piece_cache::{Layout, MAX_READ_AHEAD_PIECES, PieceCache};
 use crate::locks::Mutex;
-use crate::log::bucket::{PackBytes, PackInfo, PackReader, StoredPack};
+use crate::log::copies::bucket::{PackBytes, PackInfo, PackReader, StoredPack};
 use crate::log::{LogError, LogId};
 
 /// Whether a reader is likely to continue where it has ended.

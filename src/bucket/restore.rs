@@ -23,9 +23,9 @@ use super::client::{Bucket, VersionedRoot};
 use super::download::{self, IncrementPack};
 use super::states;
 use super::takeover::{Inventory, LostObject};
-use crate::log::backup::kept_ids::KeptIds;
-use crate::log::backup::{self, BackupDir};
-use crate::log::bucket::{BucketCopy, Committed, Key, Manifest, Save};
+use crate::log::copies::backup::kept_ids::KeptIds;
+use crate::log::copies::backup::{self, BackupDir};
+use crate::log::copies::bucket::{BucketCopy, Committed, Key, Manifest, Save};
 use crate::log::fs::FileSystem;
 use crate::log::{
     BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogEntry, LogError, LogId,

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::client::Bucket;
-use crate::log::bucket::{Committed, Key, Root};
+use crate::log::copies::bucket::{Committed, Key, Root};
 use crate::log::{LogError, ObjectId};
 use crate::text::time::display_time;
 

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::client::Bucket;
 use crate::log::LogError;
-use crate::log::bucket::{Key, Manifest, Root};
+use crate::log::copies::bucket::{Key, Manifest, Root};
 
 /// Sweeps after `root` was committed with the `current` manifest. Deletes nothing if a manifest can't be read.
 /// Returns the number of deleted objects.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::client::Bucket;
 use super::{download, states};
-use crate::log::bucket::{Key, Manifest};
+use crate::log::copies::bucket::{Key, Manifest};
 use crate::log::{LogEntry, LogError, ObjectId};
 use crate::text::time::display_time;
 

@@ -8,7 +8,7 @@ use futures_util::StreamExt;
 use super::client::Bucket;
 use super::download::{self, IncrementPack};
 use super::states;
-use crate::log::bucket::{Manifest, PackReader, Root};
+use crate::log::copies::bucket::{Manifest, PackReader, Root};
 use crate::log::{Catalog, LogError, LogId, Offset};
 
 /// What was read.

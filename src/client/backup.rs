@@ -5,8 +5,8 @@ use tonic::Response;
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::log::backup::kept_ids::{KeptId, KeptIds};
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::kept_ids::{KeptId, KeptIds};
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{
     Baselines, CursorStatus, LogEntry, LogId, LogName, LogSettings, Numbers, Offset,
     TransactionChange, TransactionOutcome,

@@ -1,11 +1,11 @@
-//! The check and the three steps of restoring topics, which `log/restore` explains. Each can safely be retried.
+//! The check and the three steps of restoring topics, which `log/copies/restore` explains. Each can safely be retried.
 
 use tonic::{Code, Status};
 
 use super::attempt::AttemptFailure;
 use super::connection::Connection;
 use super::{Client, ClientError};
-use crate::log::restore::RestoredLog;
+use crate::log::copies::restore::RestoredLog;
 use crate::log::{LogId, Offset};
 use crate::service::UPGRADE_NEEDED;
 use crate::wire::status::with_code;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use crate::client::kafka::{KafkaError, KafkaErrorKind};
-use crate::log::backup::kafka_record::Unstorable;
+use crate::log::copies::backup::kafka_record::Unstorable;
 use crate::log::{CatalogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 use crate::text::words::{offset_range, quoted};

@@ -11,7 +11,7 @@ use crate::backup::mismatch;
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind, PartitionRange};
 use crate::log::Offset;
-use crate::log::backup::kafka_copy::Found;
+use crate::log::copies::backup::kafka_copy::Found;
 
 /// The search for Kafka's newest record looks at this many offsets first, and then at this many times as many.
 const WINDOW_FACTOR: u64 = 4;

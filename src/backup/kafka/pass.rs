@@ -25,7 +25,7 @@ use crate::backup::error::kafka::{BEHIND, UNAVAILABLE};
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
-use crate::log::backup::kafka_source::KafkaSource;
+use crate::log::copies::backup::kafka_source::KafkaSource;
 use crate::log::node::replica::MAX_FRAME_BYTES;
 use crate::log::{Catalog, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName};
 

@@ -9,8 +9,8 @@ use crate::client::kafka::{
     Chunk, Chunks, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind, PartitionRange,
 };
 use crate::log::Offset;
-use crate::log::backup::kafka_copy::KafkaCopy;
-use crate::log::backup::kafka_record::KafkaRecord;
+use crate::log::copies::backup::kafka_copy::KafkaCopy;
+use crate::log::copies::backup::kafka_record::KafkaRecord;
 use crate::text::time::now_us;
 
 /// The same record, in the terms of the log.

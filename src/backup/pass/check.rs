@@ -6,8 +6,8 @@ use std::ops::Range;
 use super::{BackupPass, Checked, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::{mismatch, source};
-use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::backup::{LogCopy, MAX_GAP_RECORDS};
+use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
 
 impl BackupPass<'_> {

@@ -8,7 +8,7 @@ use super::{BackupPass, Checked, Compared, Finished};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::{Copied, Outcome};
-use crate::log::backup::LogCopy;
+use crate::log::copies::backup::LogCopy;
 use crate::log::{Cursor, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::text::time::now_us;
 

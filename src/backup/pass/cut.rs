@@ -1,4 +1,4 @@
-//! Makes a backup a cut, by the rule of `src/log/backup/cut.rs`.
+//! Makes a backup a cut, by the rule of `src/log/copies/backup/cut.rs`.
 //!
 //! The source's catalog, as the pass has first read it, defines the cut. The copy's catalog gets its cursors and its
 //! numbers in one write, after all frames. Until then, the frames of newer transactions count as undecided in the copy,
@@ -11,8 +11,8 @@ use crate::backup::error::BackupError;
 use crate::backup::mismatch;
 use crate::backup::outcome::Outcome;
 use crate::backup::source::{Bounds, Cut};
-use crate::log::backup::LogCopy;
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::LogCopy;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{LogEntry, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 use crate::text::time::now_us;

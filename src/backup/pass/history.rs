@@ -21,8 +21,8 @@ use std::ops::Range;
 use super::{BackupPass, Compared};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
-use crate::log::backup::LogCopy;
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::LogCopy;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{Frames, LogEntry, LogError, Offset, RecordRef};
 use crate::text::error_class::ErrorClass;
 

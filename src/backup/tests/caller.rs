@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::backup::{BackupError, Bounds, Cut, Observer, Source, SourceError};
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 

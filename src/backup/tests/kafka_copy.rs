@@ -8,9 +8,9 @@ use std::sync::Arc;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, pass};
-use crate::log::backup::BackupDir;
-use crate::log::backup::kafka_copy::{Found, KafkaCopy};
-use crate::log::backup::kafka_record::{KafkaRecord, Unstorable};
+use crate::log::copies::backup::BackupDir;
+use crate::log::copies::backup::kafka_copy::{Found, KafkaCopy};
+use crate::log::copies::backup::kafka_record::{KafkaRecord, Unstorable};
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{
     CatalogReader, DEFAULT_MAX_RECORD_BYTES, LogConfig, LogEntry, LogError, LogId, LogName,

@@ -10,9 +10,9 @@ use super::{BACKUP, MemoryDisk, pass};
 use crate::backup::{
     BackupError, BackupPass, Bounds, Cut, Options, Outcome, Session, Source, Stop,
 };
-use crate::log::backup::BackupDir;
-use crate::log::backup::outcomes::SourceOutcomes;
-use crate::log::backup::test_source::{TestSource, describe};
+use crate::log::copies::backup::BackupDir;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::test_source::{TestSource, describe};
 use crate::log::{CatalogReader, Frames, LogEntry, LogId, LogName, Offset};
 
 /// A source that changes before each read of one log's records.

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{BACKUP, End, MemoryDisk, Random, pass};
-use crate::log::backup::BackupDir;
-use crate::log::backup::test_source::TestSource;
+use crate::log::copies::backup::BackupDir;
+use crate::log::copies::backup::test_source::TestSource;
 use crate::log::{CatalogReader, LogEntry, LogError, LogId, LogName, Offset};
 
 /// The copies of the topic `in`: the end and the number of cursors of each partition.

@@ -9,7 +9,7 @@ use super::disk_call::Call;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, Options, pass, with_options, with_pass};
-use crate::log::backup::test_source::{TestSource, describe};
+use crate::log::copies::backup::test_source::{TestSource, describe};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, StorageFile};
 use crate::log::{CatalogReader, LogError};
 

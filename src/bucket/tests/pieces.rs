@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Access, PieceCache, PieceFile};
-use crate::log::bucket::testing::{TIME_US, pack};
-use crate::log::bucket::{PackBytes, StoredPack};
+use crate::log::copies::bucket::testing::{TIME_US, pack};
+use crate::log::copies::bucket::{PackBytes, StoredPack};
 use crate::log::{CommittedLog, Log, LogConfig, LogError, LogId, ObjectId, Offset};
 
 const LOG: LogId = LogId(0xA1);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::responder::{ETAG, KEY_ID, RESET, Responder, SECRET, TOKEN, error, response, written};
 use crate::bucket::Bucket;
-use crate::log::bucket::testing::golden;
-use crate::log::bucket::{Key, Root};
+use crate::log::copies::bucket::testing::golden;
+use crate::log::copies::bucket::{Key, Root};
 use crate::log::{LogError, LogId, ObjectId, Offset};
 
 const PACK: Key =

@@ -3,8 +3,8 @@
 use super::responder::{ETAG, RESET, Responder, error, response, written};
 use crate::bucket::memory::MemoryBucket;
 use crate::bucket::verify;
-use crate::log::bucket::testing::golden;
-use crate::log::bucket::{Committed, Key, Manifest, Root};
+use crate::log::copies::bucket::testing::golden;
+use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
 use crate::log::{LogError, ObjectId};
 
 fn root(cycle: u64) -> Root {

@@ -8,7 +8,7 @@ use tokio::task::yield_now;
 use tokio::time;
 
 use super::responder::{Request, Responder, response};
-use crate::log::bucket::Key;
+use crate::log::copies::bucket::Key;
 
 async fn accept(listener: TcpListener) -> BufReader<TcpStream> {
     let (stream, _) = listener.accept().await.unwrap();

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{find_missing, sweep};
-use crate::log::bucket::testing::pack;
-use crate::log::bucket::{
+use crate::log::copies::bucket::testing::pack;
+use crate::log::copies::bucket::{
     BucketCopy, Committed, Key, Manifest, ManifestLog, Root, StoredIncrement, StoredPack,
 };
 use crate::log::{LogError, LogId, ObjectId, Offset};

@@ -25,7 +25,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::system::rescue;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::Target;
-use crate::log::{CatalogReader, LogName, backup};
+use crate::log::{CatalogReader, LogName, copies::backup};
 
 const DETAILS: &str = "\
 DEST becomes an ordinary directory with all logs, or only the log that --log names. The next run

@@ -21,7 +21,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::reporting::retention_notes::note_restored_retention;
 use crate::cli::system::rescue;
 use crate::log::LogName;
-use crate::log::backup::is_incomplete;
+use crate::log::copies::backup::is_incomplete;
 
 const DETAILS: &str = "\
 Copies all logs with their settings and cursors into the directory of --dir, which has to be new or

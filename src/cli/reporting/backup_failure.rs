@@ -12,9 +12,9 @@ use crate::backup::KafkaCopyError;
 use crate::backup::{BackupError, SourceError};
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaErrorKind;
-use crate::log::backup::MAX_GAP_RECORDS;
+use crate::log::copies::backup::MAX_GAP_RECORDS;
 #[cfg(feature = "program")]
-use crate::log::backup::kafka_record::Unstorable;
+use crate::log::copies::backup::kafka_record::Unstorable;
 use crate::log::{LogError, LogName, Offset};
 use crate::text::error_class::ErrorClass;
 

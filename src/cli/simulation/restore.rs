@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::cluster::ClusterLogSet;
-use crate::log::restore::source::{Alterations, SourceLog};
-use crate::log::restore::{RestoreStep, RestoredLog};
+use crate::log::copies::restore::source::{Alterations, SourceLog};
+use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{CatalogReader, LogError, LogName, Offset};
 use crate::service::ServiceError;
 use crate::wire::v1::RestoreChunk;

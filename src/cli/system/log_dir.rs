@@ -45,7 +45,7 @@ pub(crate) fn check(log: &LogReader, dir: &Path) -> Result<(), Failure> {
 
 /// Fails if a directory is a first backup or a restore that hasn't finished. It would pass for a whole one.
 pub(crate) fn check_complete(dir: &Path) -> Result<(), Failure> {
-    if !log::backup::is_incomplete(dir) {
+    if !log::copies::backup::is_incomplete(dir) {
         return Ok(());
     }
     let name = dir.display();

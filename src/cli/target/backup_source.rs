@@ -9,7 +9,7 @@ use super::directory::Directory;
 use crate::backup::{BackupError, Bounds, Cut, Source};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
-use crate::log::backup::outcomes::SourceOutcomes;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::{CatalogReader, Frames, LogEntry, LogError, LogId, LogName, Offset};
 
 impl Target {

@@ -14,7 +14,7 @@ use crate::cluster::member::request::Request;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::bucket;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
-use crate::log::restore::RestoreStep;
+use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, TopicChange,
     TransactionChange,

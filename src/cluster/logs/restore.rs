@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::frontend::Frontend;
 use crate::cluster::member::request::Request;
 use crate::log::LogError;
-use crate::log::restore::RestoreStep;
+use crate::log::copies::restore::RestoreStep;
 use crate::service::ServiceError;
 use crate::wire::peers;
 use crate::wire::v1::RestoreDisk;

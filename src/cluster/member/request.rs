@@ -4,8 +4,8 @@ use crate::cluster::peers::protocol::{
     COMPRESSION_PROTOCOL, DEFINITIONS_PROTOCOL, TOPICS_PROTOCOL, TRANSACTIONS_PROTOCOL,
     WAL_PROTOCOL, protocol_of,
 };
+use crate::log::copies::restore::RestoreStep;
 use crate::log::producers::Claim;
-use crate::log::restore::RestoreStep;
 use crate::log::{
     BatchCodec, Change, CursorUpdate, DefinitionChange, Expected, GroupChange, LogId, LogName,
     Offset, ProducerStamp, SegmentInfo, SettingKey, SettingsChange, StoredFeature, TopicAction,

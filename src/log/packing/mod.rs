@@ -96,7 +96,7 @@
 //! - `purged_to` (stored) is the offset after the last marker that was really purged. A merged pack gets the highest
 //!   value of its inputs. When a backup or another node copies a pack, it gets this value with the records. If the
 //!   copy's own `clean_to` is lower, the copy may hold an old value whose delete marker it will never receive. It then
-//!   can't be continued, and the log has to be copied again from the start (see `log/receiver.rs`).
+//!   can't be continued, and the log has to be copied again from the start (see `log/copies/receiver.rs`).
 //!
 //! # An example
 //!

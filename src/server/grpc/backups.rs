@@ -11,7 +11,7 @@ use super::log_service::LogService;
 use super::response_memory::ResponseMemory;
 use super::status::status;
 use super::target;
-use crate::log::backup::kept_ids::KeptId;
+use crate::log::copies::backup::kept_ids::KeptId;
 use crate::log::{
     Baselines, Catalog, CursorStatus, Frames, LogEntry, LogName, Offset, TransactionOutcome,
 };

@@ -4,7 +4,7 @@ use tonic::{Request, Status};
 
 use super::status::status;
 use super::{access, target};
-use crate::log::restore::{RestoreStep, RestoredLog};
+use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{Cursor, LogError};
 use crate::server::admission::{Action, Admission, Caller};
 use crate::service::Logs;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::sync::{RwLock, Semaphore};
 
 use super::slots::Slots;
-use crate::log::restore::RestoreStep;
+use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, StoredFeature, TopicChange, TransactionChange,

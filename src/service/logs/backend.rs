@@ -9,7 +9,7 @@ use super::backlog::Backlogs;
 use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
-use crate::log::restore::RestoreStep;
+use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
     Offset, PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,

@@ -1,9 +1,9 @@
-//! Reads the first two steps of a cut, as `src/log/backup/cut.rs` describes them, for both kinds of backup.
+//! Reads the first two steps of a cut, as `src/log/copies/backup/cut.rs` describes them, for both kinds of backup.
 
 use std::sync::Arc;
 
 use super::service::Logs;
-use crate::log::backup::cut::StableOffsets;
+use crate::log::copies::backup::cut::StableOffsets;
 use crate::log::{Catalog, LogEntry};
 use crate::service::ServiceError;
 

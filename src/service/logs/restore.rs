@@ -1,11 +1,11 @@
-//! The calls of `Logs` that restore topics, which `log/restore` explains.
+//! The calls of `Logs` that restore topics, which `log/copies/restore` explains.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::backend::LogTable;
 use super::service::Logs;
-use crate::log::restore::{RestoreStep, RestoredLog};
+use crate::log::copies::restore::{RestoreStep, RestoredLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
 };

@@ -10,7 +10,7 @@ use super::KafkaPass;
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::BEHIND;
 use crate::backup::error::kafka::KafkaCopyError;
-use crate::log::backup::kafka_source::Progress;
+use crate::log::copies::backup::kafka_source::Progress;
 use crate::log::{Catalog, LogEntry, Offset};
 use crate::text::time::now_us;
 

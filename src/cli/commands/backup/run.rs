@@ -17,7 +17,7 @@ use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::stop::Stop;
 use crate::locks::Mutex;
 use crate::log::LogEntry;
-use crate::log::backup::BackupDir;
+use crate::log::copies::backup::BackupDir;
 use crate::text::error_class::ErrorClass;
 
 /// The pause between two passes of `--follow`.

@@ -9,7 +9,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::{binary_bytes, print_json, print_result, print_table};
 use crate::log::LogName;
-use crate::log::bucket::BucketCopy;
+use crate::log::copies::bucket::BucketCopy;
 use crate::service::BucketStatus;
 use crate::text::printable::printable;
 use crate::text::time::display_time;

@@ -9,7 +9,7 @@ use crate::backup::Source;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
-use crate::log::backup::source_starts::SourceStart;
+use crate::log::copies::backup::source_starts::SourceStart;
 use crate::log::{CatalogReader, LogEntry, LogName, Offset};
 use crate::text::words::{counted, named, offset_range};
 

@@ -9,7 +9,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
-use crate::log::backup::set_aside::TopicCopy;
+use crate::log::copies::backup::set_aside::TopicCopy;
 use crate::log::{CatalogReader, DeletedRecords, LogEntry, LogError, LogId, LogName, Offset};
 use crate::text::time::display_time;
 use crate::text::words::{counted, named, offset_range, quoted};

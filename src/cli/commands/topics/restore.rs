@@ -1,4 +1,4 @@
-//! `proglog topics restore`: brings topics from a directory into a running server. `log/restore` explains the steps.
+//! `proglog topics restore`: brings topics from a directory into a running server. `log/copies/restore` explains the steps.
 //!
 //! A dry run takes the same way as a real one. Only `transfer` differs: it verifies each chunk instead of sending it.
 
@@ -25,7 +25,7 @@ use crate::cli::commands::restore::source::Choice;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
-use crate::log::restore::source::SourceLog;
+use crate::log::copies::restore::source::SourceLog;
 use crate::log::{LogError, LogName};
 
 pub(super) fn run(

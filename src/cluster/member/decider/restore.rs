@@ -1,8 +1,8 @@
-//! Decides the steps of a restore, which `log/restore` explains.
+//! Decides the steps of a restore, which `log/copies/restore` explains.
 
 use super::Decider;
+use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::node::replica::Command;
-use crate::log::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::{Change, LogError, LogId, LogName};
 
 impl Decider {

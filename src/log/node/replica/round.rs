@@ -9,13 +9,13 @@ use crate::log::catalog::{
     Baselines, BucketState, Catalog, Cursor, Definition, Edit, Eviction, Extent, LogEntry,
     LogSettings, TransactionState,
 };
+use crate::log::copies::restore::ChunkHead;
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::format::record::NewRecord;
 use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
-use crate::log::restore::ChunkHead;
 use crate::log::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::writing::batch::Origin;

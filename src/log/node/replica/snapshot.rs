@@ -22,10 +22,10 @@ use super::replacing;
 use super::{Replica, State};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
+use crate::log::copies::receiver::Receiver;
 use crate::log::open_logs::Files;
 use crate::log::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::reading::frames::Frames;
-use crate::log::receiver::Receiver;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 
 use super::respond;
-use crate::log::restore::RestoreStep;
+use crate::log::copies::restore::RestoreStep;
 use crate::log::{
     Catalog, Change, CursorStatus, Log, LogConfig, LogId, LogName, LogSettings, Offset,
     ProducerEpoch, TopicAction, TopicChange, TransactionChange,

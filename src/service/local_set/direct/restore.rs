@@ -1,9 +1,9 @@
-//! The steps of a restore on a standalone server, which `log/restore` explains.
+//! The steps of a restore on a standalone server, which `log/copies/restore` explains.
 //!
 //! Each step excludes all other changes of logs. So no chunk overlaps with its own retry, or arrives after publishing.
 
 use super::Direct;
-use crate::log::restore::{Chunk, RestoreStep, RestoredLog};
+use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
 use crate::service::local_set::slots::Slots;
 use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};

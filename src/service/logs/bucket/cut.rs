@@ -1,5 +1,5 @@
 //! The cut that a cycle uploads: one version of the catalog, and the offsets that the logs had after it.
-//! `src/log/backup/cut.rs` has the rule that makes it consistent.
+//! `src/log/copies/backup/cut.rs` has the rule that makes it consistent.
 //!
 //! A log *misses* the cut if its records are removed before their upload, or if the upload of a pack fails. The cut is
 //! then abandoned for a newer one. If that happens too often in a row, the cut is finished with the log marked as
@@ -14,8 +14,8 @@ use futures_util::{StreamExt, stream};
 
 use super::context::Context;
 use super::pressure::{self, EarlyPacks};
-use crate::log::backup::cut::Decided;
-use crate::log::bucket::{BucketCopy, Key, Manifest, ManifestLog};
+use crate::log::copies::backup::cut::Decided;
+use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
 };

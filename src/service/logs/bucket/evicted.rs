@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::served::ServedBucket;
 use crate::bucket::{Arrival, PieceFile};
-use crate::log::bucket::{BucketCopy, Manifest, StoredPack};
+use crate::log::copies::bucket::{BucketCopy, Manifest, StoredPack};
 use crate::log::{Catalog, LogError, LogId, LogName, ObjectId, Offset};
 
 /// The result of an attempt that may need a download.

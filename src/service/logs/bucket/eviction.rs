@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use super::context::Context;
 use super::losses::{Losses, check_packs};
 use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
-use crate::log::bucket::Manifest;
+use crate::log::copies::bucket::Manifest;
 use crate::log::{
     CatalogError, LogEntry, LogError, LogId, ONLY_GAPS, Offset, SegmentInfo, UnsafeRemoval,
     check_removal,

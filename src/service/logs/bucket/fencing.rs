@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::context::Context;
 use super::served::{Goal, ServedBucket};
 use crate::bucket::{VersionedRoot, find_missing};
-use crate::log::bucket::{Manifest, Root};
+use crate::log::copies::bucket::{Manifest, Root};
 use crate::log::{BucketState, Catalog, Change, LogError, ObjectId};
 use crate::service::ServiceError;
 

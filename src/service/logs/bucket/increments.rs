@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use crate::bucket::Bucket;
-use crate::log::bucket::{Manifest, PackInfo};
+use crate::log::copies::bucket::{Manifest, PackInfo};
 use crate::log::{LogId, ObjectId, Offset};
 
 /// The most packs that are remembered of an increment, so that the memory doesn't grow with the number of logs.

@@ -1,11 +1,11 @@
 //! Reads a log's frames from the disk, and makes a pack of them. All of this blocks.
 //!
 //! An existing copy is continued only by frames of which compaction has removed none. Otherwise it could keep a value
-//! whose delete marker it never gets. A compacted log is copied anew, by the two rules of `log/receiver.rs`.
+//! whose delete marker it never gets. A compacted log is copied anew, by the two rules of `log/copies/receiver.rs`.
 
 use std::ops::Range;
 
-use crate::log::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
+use crate::log::copies::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
 use crate::log::{CommittedLog, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::text::time::now_us;

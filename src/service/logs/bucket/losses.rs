@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::cut::Cut;
 use crate::bucket::Bucket;
-use crate::log::bucket::{Key, Manifest};
+use crate::log::copies::bucket::{Key, Manifest};
 use crate::log::{LogError, LogId, Offset};
 
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::served::ServedBucket;
-use crate::log::bucket::StoredPack;
+use crate::log::copies::bucket::StoredPack;
 use crate::log::{LogEntry, LogError, Offset, SegmentInfo, SegmentSize};
 use crate::service::logs::backend::ServedLog;
 use crate::service::retention::enforcer::RetainedLog;

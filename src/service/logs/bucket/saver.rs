@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use super::cut::Cut;
 use super::served::ServedBucket;
-use crate::log::bucket::{Committed, Manifest, Root, Save};
+use crate::log::copies::bucket::{Committed, Manifest, Root, Save};
 use crate::service::Logs;
 use crate::text::time::now_us;
 

@@ -3,7 +3,7 @@
 use super::cut::Cut;
 use super::served::{Progress, ServedBucket};
 use crate::log::LogError;
-use crate::log::bucket::{Manifest, Root};
+use crate::log::copies::bucket::{Manifest, Root};
 use crate::service::ServiceError;
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::losses::Losses;
 use crate::bucket::{Bucket, find_missing, sweep};
-use crate::log::bucket::{Manifest, Root};
+use crate::log::copies::bucket::{Manifest, Root};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 

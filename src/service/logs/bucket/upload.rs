@@ -14,7 +14,7 @@ use super::cut::{Cut, CutLog};
 use super::increments::Increments;
 use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
 use super::served::ServedBucket;
-use crate::log::bucket::{
+use crate::log::copies::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
 use crate::log::{LogError, LogId, ONLY_GAPS, ObjectId, Offset, max_segment_bytes};

@@ -15,7 +15,7 @@ use super::status::Reporter;
 use super::sweeper::{Listing, Sweeper};
 use super::upload::{Upload, Work};
 use crate::log::LogError;
-use crate::log::bucket::{Key, Manifest, Root, Save};
+use crate::log::copies::bucket::{Key, Manifest, Root, Save};
 use crate::service::{Logs, ServiceError};
 
 /// After so many abandoned cuts in a row, the next one is finished without the logs that miss it.

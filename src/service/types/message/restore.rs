@@ -2,7 +2,7 @@
 
 use bytesize::ByteSize;
 
-use crate::log::restore::{Chunk, ChunkHead, RestoreStep, RestoredLog};
+use crate::log::copies::restore::{Chunk, ChunkHead, RestoreStep, RestoredLog};
 use crate::log::{CatalogError, LogId, LogName, Offset};
 use crate::wire::v1;
 

@@ -8,7 +8,7 @@ use clap::{ArgMatches, Args};
 use crate::cli::commands::restore::source::parse_id;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
-use crate::log::restore::source::Alterations;
+use crate::log::copies::restore::source::Alterations;
 use crate::log::{LogId, LogName, SettingKey, SettingsChange};
 use crate::text::partitioner::Partitioner;
 

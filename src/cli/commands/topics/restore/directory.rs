@@ -10,9 +10,9 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
+use crate::log::copies::restore::RestoredLog;
+use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::fs::DirLock;
-use crate::log::restore::RestoredLog;
-use crate::log::restore::source::{Alterations, SourceLog};
 use crate::log::{CatalogReader, LogError, LogName, Offset};
 
 pub(super) struct SourceDir {

@@ -6,7 +6,7 @@ use crate::cli::commands::restore::source::Choice;
 use crate::cli::parsing::settings::home;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::log::restore::source::{Alterations, SourceLog};
+use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::{CatalogError, CatalogReader, LogError, LogName};
 use crate::text::partitioner::{KeyCheck, Router};
 

@@ -3,8 +3,8 @@
 use tempfile::TempDir;
 
 use super::*;
+use crate::log::copies::receiver::Receiver;
 use crate::log::fs::{Access, FileSystem, OsFileSystem};
-use crate::log::receiver::Receiver;
 use crate::log::{Append, Consent, PackOptions, SyncPolicy, repair, verify};
 
 /// These logs are in real directories, since their indexes are too large for the simulated disk.

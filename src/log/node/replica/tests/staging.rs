@@ -6,9 +6,9 @@ use std::sync::Arc;
 use crate::log::catalog::{
     Catalog, Checkpoint, Cursor, Edit, LogEntry, LogSettings, StoredLog, codec, tail,
 };
+use crate::log::copies::restore::ChunkHead;
 use crate::log::node::replica::{Command, Round};
 use crate::log::node::wal::Boundary;
-use crate::log::restore::ChunkHead;
 use crate::log::types::{LogId, LogName, Offset};
 
 fn assert_golden(name: &str, bytes: &[u8]) {

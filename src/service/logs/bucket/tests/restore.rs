@@ -14,7 +14,7 @@ use super::scene::{
 };
 use super::{DIR, config};
 use crate::bucket::{Restore, Scope};
-use crate::log::backup::is_incomplete;
+use crate::log::copies::backup::is_incomplete;
 use crate::log::fs::{FileSystem, OsFileSystem};
 use crate::log::{LogError, LogSet, LogSettings, Offset};
 use crate::service::logs::bucket::served::Goal;

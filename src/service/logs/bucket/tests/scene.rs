@@ -14,7 +14,7 @@ use super::random::Random;
 use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{Bucket, Restore, Scope, verify};
 use crate::locks::Mutex;
-use crate::log::bucket::{BucketCopy, Manifest, Root};
+use crate::log::copies::bucket::{BucketCopy, Manifest, Root};
 use crate::log::{CursorUpdate, LogError, LogSettings, Offset, SettingsChange};
 use crate::service::logs::bucket::served::Goal;
 use crate::service::logs::bucket::writer::Writer;

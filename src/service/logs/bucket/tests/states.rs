@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::producers::name;
 use super::scene::{FAIL, Scene, backing_up, large, numbers, stepping};
 use crate::bucket::Scope;
-use crate::log::bucket::Key;
+use crate::log::copies::bucket::Key;
 use crate::log::{LogSettings, Offset};
 use crate::service::logs::bucket::served::Goal;
 use crate::text::time::now_us;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use prost::encoding::encode_varint;
 use tempfile::TempDir;
 
-use crate::log::backup::{BackupDir, LogCopy};
-use crate::log::bucket::{PackBuilder, PackInfo, PackReader};
+use crate::log::copies::backup::{BackupDir, LogCopy};
+use crate::log::copies::bucket::{PackBuilder, PackInfo, PackReader};
 use crate::log::fs::OsFileSystem;
 use crate::log::{
     Append, Baselines, BatchCodec, Catalog, Change, CompressedRecords, Log, LogConfig, LogEntry,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::bucket::{
+use crate::log::copies::bucket::{
     BucketCopy, Manifest, ManifestLog, PackInfo, StoredIncrement, StoredPack, Unpacked,
 };
 use crate::log::{Catalog, LogError, LogId, ObjectId, Offset};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::log::bucket::{Committed, Root, Save};
+use crate::log::copies::bucket::{Committed, Root, Save};
 use crate::log::{LogError, ObjectId};
 
 const MINUTE_US: u64 = 60_000_000;

@@ -6,9 +6,9 @@ use std::ops::Range;
 
 use super::chunk::{ChunkHead, UNSYNCED};
 use super::step::RestoredLog;
-use crate::log::backup::outcomes::SourceOutcomes;
 use crate::log::catalog::{Baseline, Catalog, Change, Cursor, LogEntry, SettingsChange};
 use crate::log::catalog_reader::CatalogReader;
+use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::format::frame::{self, MAX_OVERHEAD_BYTES, Stamp};
 use crate::log::format::pack::split_frame;
 use crate::log::format::record::{RecordRef, TYPE_LOST};

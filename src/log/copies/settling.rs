@@ -38,7 +38,7 @@ impl CatalogReader {
 
     /// Settles those of these logs that are marked. Nobody else may write them meanwhile. A log with damaged outcomes is
     /// skipped, because it rejects appends anyway.
-    pub(super) fn settle<'a>(
+    pub(in crate::log) fn settle<'a>(
         &self,
         logs: impl Iterator<Item = &'a LogEntry>,
     ) -> Result<(), LogError> {

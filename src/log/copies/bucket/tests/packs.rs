@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::log::bucket::testing::{TIME_US, frames, pack, pack_of_frames};
-use crate::log::bucket::{PackBuilder, PackInfo, PackReader};
+use crate::log::copies::bucket::testing::{TIME_US, frames, pack, pack_of_frames};
+use crate::log::copies::bucket::{PackBuilder, PackInfo, PackReader};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::pack::{HEAD_BYTES, PackHead};
 use crate::log::{Frames, LogError, LogReader, NewRecord, Offset, Verdict, verify};

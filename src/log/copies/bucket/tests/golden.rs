@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::log::bucket::testing::{TIME_US, frames, golden, pack, pack_of_frames};
-use crate::log::bucket::{
+use crate::log::copies::bucket::testing::{TIME_US, frames, golden, pack, pack_of_frames};
+use crate::log::copies::bucket::{
     BucketCopy, Committed, Increment, Key, Manifest, ManifestLog, Root, StoredIncrement,
     StoredPack, Unpacked,
 };

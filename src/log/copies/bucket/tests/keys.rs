@@ -1,6 +1,6 @@
 //! The names of objects. The sweep deletes only names that parse, so no other spelling may.
 
-use crate::log::bucket::Key;
+use crate::log::copies::bucket::Key;
 use crate::log::{LogId, ObjectId, Offset};
 
 #[test]
