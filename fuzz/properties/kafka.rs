@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::log::producers::Content;
+use crate::log::handles::producers::Content;
 use crate::log::{
     BatchCodec, CompressedRecords, Headers, Offset, Position, RecordRef, extend_checksum,
 };

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
-use crate::log::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::node::wal::MemberLog;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;

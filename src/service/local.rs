@@ -28,7 +28,7 @@ use super::{
     Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
     PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
 };
-use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
+use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{CommittedLog, Frames, Log, LogError, Offset, max_segment_bytes};
 use crate::service::Evicted;
 use crate::telemetry::Metrics;

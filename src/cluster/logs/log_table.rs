@@ -13,8 +13,8 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::protocol::protocol_of;
 use crate::cluster::runtime::machine::{may_sleep, now_us};
 use crate::locks::Mutex;
+use crate::log::handles::open_logs::LogFiles;
 use crate::log::node::replica::{AppliedLog, Replica};
-use crate::log::open_logs::LogFiles;
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
     Offset, PackOptions, PackStatus, Packed, PassControl, Release, SegmentInfo, SegmentSize,

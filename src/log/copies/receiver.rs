@@ -14,10 +14,10 @@ use std::sync::Arc;
 
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
+use crate::log::handles::producers::transfer;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::PackOptions;
-use crate::log::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::reading::segment_size::share;
 use crate::log::segments::pack::writer::PackLayout;

@@ -5,8 +5,8 @@
 //! the same records after each step, and after a crash the marks make the next start repeat all steps.
 
 use crate::log::catalog::LogEntry;
-use crate::log::catalog_reader::CatalogReader;
-use crate::log::reader::LogReader;
+use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::handles::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::transactions::{AbortedRange, Numbers, Outcomes};
 use crate::log::types::{LogError, Offset};

@@ -73,11 +73,11 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 pub(crate) use crate::log::format::frame_source::FrameSource;
+use crate::log::handles::open_logs::OpenLogs;
+use crate::log::handles::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
-use crate::log::open_logs::OpenLogs;
 pub(crate) use crate::log::packing::repair::SegmentRepair;
 pub(crate) use crate::log::packing::repair_error::RepairError;
-use crate::log::producers::ProducerBudget;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
 use crate::log::writing::writer::WriteBuffer;
 

@@ -41,7 +41,7 @@ pub use summary::{Seat, Summary};
 
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::checking::losses::OLD_VOTE;
-use crate::log::log::{CommittedLog, Log};
+use crate::log::handles::log::{CommittedLog, Log};
 pub use crate::log::raft::{Boundary, Control, Identity, Vote};
 use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
 pub use crate::log::types::EntryId;

@@ -6,7 +6,7 @@ use super::*;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::protocol::{COMPRESSION_PROTOCOL, TRANSACTIONS_PROTOCOL};
 use crate::cluster::raft::tests::alone;
-use crate::log::producers::Claim;
+use crate::log::handles::producers::Claim;
 use crate::log::{
     Change, Definition, DefinitionChange, LogName, LogSettings, NumberEdit, ProducerEpoch,
     ProducerStamp, SegmentInfo, SettingsChange, TransactionChange, TransactionError,

@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::{Checkpoint, LogEntry};
-use crate::log::catalog_reader::CatalogReader;
+use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::raft::RaftDir;
 use crate::log::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
 use crate::log::types::{LogError, LogName, Offset};

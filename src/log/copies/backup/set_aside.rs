@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use super::BackupDir;
 use crate::log::catalog::{Catalog, CatalogFile, LogEntry};
-use crate::log::catalog_reader::CatalogReader;
-use crate::log::reader::LogReader;
+use crate::log::handles::catalog_reader::CatalogReader;
+use crate::log::handles::reader::LogReader;
 use crate::log::system::dir::{LogDir, SET_ASIDE_FILE};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, LogName};

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::BackupDir;
 use crate::log::catalog::LogsFolder;
-use crate::log::catalog_reader::CatalogReader;
+use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, Offset};
 

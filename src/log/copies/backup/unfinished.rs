@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::BackupDir;
 use crate::log::catalog::LogEntry;
-use crate::log::catalog_reader::CatalogReader;
+use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::system::dir::BACKUP_ID_FILE;
 use crate::log::types::LogError;
 

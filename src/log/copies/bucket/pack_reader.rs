@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::memory_file::{MemoryFile, PackBytes};
 use super::pack_info::PackInfo;
 use crate::log::format::pack::{HEAD_BYTES, PackHead};
-use crate::log::log::CommittedLog;
+use crate::log::handles::log::CommittedLog;
 use crate::log::reading::frames::Frames;
 use crate::log::reading::view::View;
 use crate::log::segments::pack::Pack;

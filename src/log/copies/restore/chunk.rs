@@ -10,7 +10,7 @@ use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
 use crate::log::format::pack::{ONLY_GAPS, split_frame};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{CatalogError, LogError, Offset};

@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use super::chunk::ChunkHead;
 use super::source::{ChunkReader, SourceLog};
-use crate::log::catalog_reader::CatalogReader;
 use crate::log::copies::bucket::PackBuilder;
 use crate::log::format::pack::ONLY_GAPS;
+use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};

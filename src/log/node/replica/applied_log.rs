@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
-use crate::log::log::Log;
-use crate::log::open_logs::{Files, LogFiles};
-use crate::log::producers::{LogProducers, ProducerBudget};
+use crate::log::handles::log::Log;
+use crate::log::handles::open_logs::{Files, LogFiles};
+use crate::log::handles::producers::{LogProducers, ProducerBudget};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::transactions::Numbers;

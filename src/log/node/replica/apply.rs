@@ -12,7 +12,7 @@ use crate::log::catalog::{Catalog, Edit, Extent};
 use crate::log::copies::restore::Chunk;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
+use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 use crate::log::types::{
     Commit, LogConfig, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Recovery, RecoveryProgress,
 };

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::log::Log;
-use crate::log::open_logs::Files;
+use crate::log::handles::log::Log;
+use crate::log::handles::open_logs::Files;
 use crate::log::system::dir::LogDir;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::{Edit, Extent, LogEntry};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs;
 use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::{LogSettings, counted_for_hold};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::options::{PackOptions, PackProgress, Packed};
 use crate::log::reading::view::SegmentInfo;

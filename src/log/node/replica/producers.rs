@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::producers::{ProducerTable, TableCopy};
+use crate::log::handles::producers::{ProducerTable, TableCopy};
 use crate::log::types::{LogError, LogId, Offset};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::LogEntry;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::packing::repair::{RepairedSegment, SegmentRepair};
 use crate::log::packing::repair_error::RepairError;
 use crate::log::reading::frames::Frames;

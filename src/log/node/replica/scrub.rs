@@ -9,7 +9,7 @@ use super::Replica;
 use crate::log::catalog::Checkpoint;
 use crate::log::checking::scrub::{FileDamage, SegmentVerdict, check_store};
 use crate::log::format::item::{self, FileKind};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::opening::examine::CheckDepth;
 use crate::log::raft::{Identity, RaftDir};
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};

@@ -8,7 +8,7 @@ use super::{MemberLog, RaftFiles};
 use crate::locks::Mutex;
 use crate::log::catalog::LogsFolder;
 use crate::log::checking::losses;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::raft::{
     Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
     RaftDir, Vote, Watermark,

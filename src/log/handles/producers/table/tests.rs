@@ -1,7 +1,7 @@
 //! The rules of the producer table, row by row, and against a log that forgets nothing.
 
 use super::*;
-use crate::log::producers::SEQUENCE_MODULUS;
+use crate::log::handles::producers::SEQUENCE_MODULUS;
 
 const NEXT: Offset = Offset(1000);
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use crate::locks::{Mutex, RwLock, RwLockWriteGuard};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::types::{LogError, LogId};
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: readers no longer see a segment when its files are removed.
 
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{LogError, Offset};

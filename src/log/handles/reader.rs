@@ -10,7 +10,7 @@
 //!   as soon as it is written. Without a writer all intact records are visible, as for an `open` for writing.
 //! - A refresh finds the end of the frames first, then reads the catalog, and then the file `outcomes`.
 
-pub(super) mod deleted;
+pub(in crate::log) mod deleted;
 mod outcomes;
 mod refresh;
 
@@ -197,7 +197,7 @@ impl LogReader {
 
     /// The saved producer table, for a copy of this log. Empty if there is none.
     pub(crate) fn saved_producers(&self) -> Result<Vec<u8>, LogError> {
-        crate::log::producers::transfer::export(&self.dir, &self.view)
+        crate::log::handles::producers::transfer::export(&self.dir, &self.view)
     }
 
     /// The first offset that is still kept, on the disk or in a server's bucket.

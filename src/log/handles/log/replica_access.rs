@@ -3,8 +3,8 @@
 use std::mem;
 use std::ops::Range;
 
-use crate::log::log::Log;
-use crate::log::producers::transfer;
+use crate::log::handles::log::Log;
+use crate::log::handles::producers::transfer;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::index::Index;
 use crate::log::system::fs::Access;

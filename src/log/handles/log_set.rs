@@ -11,8 +11,8 @@ use crate::log::catalog::{
     Catalog, CatalogFile, Change, DEFAULT_MAX_LOGS, LogEntry, LogSettings, LogsFolder,
     SettingsChange,
 };
-use crate::log::catalog_reader::{CatalogReader, existing_dir};
-use crate::log::log::Log;
+use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
+use crate::log::handles::log::Log;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};

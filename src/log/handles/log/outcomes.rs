@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::tailing_readers::TailingReaders;
 use crate::log::catalog::{LogEntry, OutcomeWatch};
 use crate::log::format::record::Record;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::view::View;

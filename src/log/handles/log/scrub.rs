@@ -1,7 +1,7 @@
 //! The scrub of an open log's file `outcomes`.
 
 use crate::log::format::item;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::transactions::OUTCOMES_FILE;
 use crate::log::types::LogError;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::log::catalog::{Catalog, LogEntry, LogSettings};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::packing::options::PackOptions;
 use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};

@@ -7,13 +7,13 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use crate::log::format::pack::PackHead;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
+use crate::log::handles::producers::LogProducers;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::new_pack::NewPack;
 use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::packing::pass::PackPass;
 use crate::log::packing::{merge, new_start, replacement};
-use crate::log::producers::LogProducers;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::segments::pack::Pack;
 use crate::log::segments::pack::writer::PackLayout;

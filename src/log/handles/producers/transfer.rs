@@ -4,7 +4,7 @@
 //! without the table a retry would look new, and put an old value over a newer one.
 
 use super::file::SavedTable;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::frames::tag_before;
 use crate::log::reading::view::View;
 use crate::log::system::dir::LogDir;

@@ -4,7 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::format::producer::ProducerStamp;
-use crate::log::producers::batch::{Content, ProducerBatch};
+use crate::log::handles::producers::batch::{Content, ProducerBatch};
 use crate::log::types::Offset;
 use crate::log::{Append, LogConfig, NewRecord};
 

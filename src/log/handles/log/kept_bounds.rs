@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 

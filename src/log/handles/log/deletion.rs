@@ -8,7 +8,7 @@
 //! catalog, and makes version 0.1.3 reject the log instead of showing the records.
 
 use crate::log::format::pack::ONLY_GAPS;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::frames::Frames;
 use crate::log::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};

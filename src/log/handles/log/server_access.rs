@@ -3,7 +3,7 @@
 use std::mem;
 use std::sync::Arc;
 
-use crate::log::log::{CommittedLog, Log};
+use crate::log::handles::log::{CommittedLog, Log};
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::types::LogError;
 use crate::log::writing::group::WriteGroup;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
 use super::table::ProducerTable;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::types::{LogError, Offset};
 use crate::log::writing::received::{Received, ReceivedBatch};
 

@@ -1,6 +1,6 @@
 //! Empties a log.
 
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::types::{LogError, Offset};
 
 impl Log {

@@ -26,7 +26,7 @@ use self::memory_disk::MemoryDisk;
 use self::producer::Produced;
 use self::random::Random;
 use crate::log::format::record::NewRecord;
-use crate::log::producers::Content;
+use crate::log::handles::producers::Content;
 use crate::log::simulated::{memory_disk, random};
 use crate::log::{
     Appended, BatchCodec, CompressedRecords, Log, LogConfig, LogError, LogReader, Offset, Origin,

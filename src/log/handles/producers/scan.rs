@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::batch::{BatchFinder, ProducerBatch};
 use super::file::{SavedTable, discard};
 use super::table::ProducerTable;
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::reading::frames::tag_before;
 use crate::log::reading::scan::ScanItem;
 use crate::log::types::{LogError, Offset};

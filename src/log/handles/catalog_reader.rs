@@ -9,9 +9,9 @@ use crate::log::catalog::{
     SharedCatalog,
 };
 use crate::log::checking::verify::{Report, verify_in};
+use crate::log::handles::reader::LogReader;
 use crate::log::opening::bounds::Bounds;
 use crate::log::raft::RaftDir;
-use crate::log::reader::LogReader;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::Offset;

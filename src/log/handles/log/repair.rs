@@ -1,6 +1,6 @@
 //! Puts a repaired segment into the log.
 
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::packing::repair::RepairedSegment;
 use crate::log::packing::repair_error::RepairError;
 

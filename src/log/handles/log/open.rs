@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
-use crate::log::log::Log;
+use crate::log::handles::log::Log;
 use crate::log::opening::bounds_state::KeptBounds;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover::{self, RecoveryPlan};
