@@ -4,7 +4,7 @@
 
 use crate::log::format::checksum;
 use crate::log::format::pack::{BlockHeader, MAX_DECODED_BYTES, PackHead, claimed_position};
-use crate::log::segments::pack::block::Block;
+use crate::log::single::segments::pack::block::Block;
 use crate::log::types::CorruptReason;
 
 /// Takes `bytes` as a frame of a pack, as they are and with a valid checksum in place of their last four.

@@ -17,7 +17,7 @@ use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
 use crate::log::format::frame;
 use crate::log::format::message::MessageReader;
 use crate::log::format::pack::split_frame;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::{Log, LogConfig, LogId, Offset, SyncPolicy};
 
 /// A catalog with the log `orders`, cursors and groups.

@@ -8,9 +8,9 @@ use crate::log::catalog::{Catalog, LogEntry, LogSettings, LogsFolder};
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::node::wal::MemberLog;
 use crate::log::raft::RaftDir;
+use crate::log::single::transactions::Outcomes;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::OsFileSystem;
-use crate::log::transactions::Outcomes;
 use crate::log::types::{LogError, LogName};
 
 impl CatalogReader {

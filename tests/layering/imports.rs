@@ -252,23 +252,26 @@ fn cycles_and_upward_imports_are_found() {
         source("log/mod.rs", "pub use types::Offset;"),
         source("log/types/mod.rs", "pub use offset::Offset;"),
         source("log/types/offset.rs", "use std::fmt;"),
-        source("log/writing/group.rs", "use crate::log::{types::Offset, reading::view::View};"),
         source(
-            "log/reading/view.rs",
+            "log/single/writing/group.rs",
+            "use crate::log::{types::Offset, reading::view::View};",
+        ),
+        source(
+            "log/single/reading/view.rs",
             "use super::scan::{self, Scan}; mod tests { use crate::log::writing::group; }",
         ),
-        source("log/reading/scan.rs", "use crate::log::types::Offset;"),
+        source("log/single/reading/scan.rs", "use crate::log::types::Offset;"),
     ];
     assert_eq!(upward(&imports(&sources)), [""; 0]);
     assert_eq!(cycles(&imports(&sources)), [""; 0]);
     let mut with_cycle = sources;
-    with_cycle[5] = source("log/reading/scan.rs", "fn f() { super::view::g() }");
+    with_cycle[5] = source("log/single/reading/scan.rs", "fn f() { super::view::g() }");
     assert_eq!(cycles(&imports(&with_cycle)).len(), 3, "view, scan, and group above them");
     with_cycle[5] =
-        source("log/reading/scan.rs", "use crate::log::{types::Offset, writing::{group}};");
+        source("log/single/reading/scan.rs", "use crate::log::{types::Offset, writing::{group}};");
     assert_eq!(
         upward(&imports(&with_cycle)),
-        ["log::reading::scan must not import log::writing::group"]
+        ["log::single::reading::scan must not import log::writing::group"]
     );
 }
 

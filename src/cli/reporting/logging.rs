@@ -27,7 +27,7 @@ pub(crate) enum LogFormat {
 }
 
 /// The target of the log's messages about recovery.
-pub(crate) const RECOVERY: &str = "proglog::log::opening";
+pub(crate) const RECOVERY: &str = "proglog::log::single::opening";
 
 /// The target of a server's warnings that a rollback is no longer possible.
 pub(crate) const ROLLBACK: &str = "proglog::service::logs::rollback";

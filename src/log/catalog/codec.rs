@@ -20,7 +20,7 @@ use super::state::Catalog;
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::transactions::{read_numbers, write_numbers};
+use crate::log::single::transactions::{read_numbers, write_numbers};
 use crate::log::types::{LogError, LogId, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.

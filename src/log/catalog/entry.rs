@@ -6,7 +6,7 @@ use super::bucket::Eviction;
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::settings::LogSettings;
-use crate::log::transactions::Numbers;
+use crate::log::single::transactions::Numbers;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 use std::ops::Range;
 

@@ -18,11 +18,11 @@ use super::state::Catalog;
 use crate::locks::Mutex;
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
-use crate::log::reading::outcome_sources::OutcomeSources;
-use crate::log::reading::view::LogStart;
+use crate::log::single::reading::outcome_sources::OutcomeSources;
+use crate::log::single::reading::view::LogStart;
+use crate::log::single::transactions::{Numbers, OUTCOMES_FILE};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{Access, FileId, StorageFile};
-use crate::log::transactions::{Numbers, OUTCOMES_FILE};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The content of a file that is only ever replaced as a whole. It is read again only after that.

@@ -4,7 +4,7 @@ use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::LogSettings;
-use crate::log::reading::{pack_status::PackStatus, view::SegmentInfo};
+use crate::log::single::reading::{pack_status::PackStatus, view::SegmentInfo};
 use crate::log::types::{LogId, LogName, Offset};
 
 /// A log in a list.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::transactions::TransactionOutcome;
+use crate::log::single::transactions::TransactionOutcome;
 use crate::log::types::{LogId, LogName, Offset, TransactionError};
 
 const MAX_ID_BYTES: usize = 255;

@@ -6,9 +6,9 @@ use std::thread;
 
 use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
-use crate::log::opening::examine::{self, OtherWriter};
-use crate::log::opening::segment_state::State;
-use crate::log::segments::processor_slot::ProcessorSlot;
+use crate::log::single::opening::examine::{self, OtherWriter};
+use crate::log::single::opening::segment_state::State;
+use crate::log::single::segments::processor_slot::ProcessorSlot;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::types::LogError;
 

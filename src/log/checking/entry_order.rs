@@ -2,7 +2,7 @@
 
 use crate::log::format::frame::BatchFields;
 use crate::log::format::record::RecordRef;
-use crate::log::opening::damage::MAX_LISTED;
+use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::types::{EntryId, Offset, Position};
 
 /// The entries that a segment's records belong to.

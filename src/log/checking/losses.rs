@@ -3,14 +3,14 @@
 
 use super::finding::{Finding, FindingKind};
 use crate::log::format::record::RecordRef;
-use crate::log::opening::examine::{self, OtherWriter};
-use crate::log::opening::recover;
 use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
-use crate::log::reading::view::View;
-use crate::log::segments::frame_cursor::RecordPosition;
-use crate::log::segments::frame_error::FrameError;
-use crate::log::segments::pack::Pack;
-use crate::log::segments::segment::{Lookup, read_frame_at};
+use crate::log::single::opening::examine::{self, OtherWriter};
+use crate::log::single::opening::recover;
+use crate::log::single::reading::view::View;
+use crate::log::single::segments::frame_cursor::RecordPosition;
+use crate::log::single::segments::frame_error::FrameError;
+use crate::log::single::segments::pack::Pack;
+use crate::log::single::segments::segment::{Lookup, read_frame_at};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::Access;
 use crate::log::types::{EntryId, LogError, Offset, Position};

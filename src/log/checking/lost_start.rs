@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::log::catalog::OutcomeWatch;
-use crate::log::opening::bounds::Bounds;
+use crate::log::single::opening::bounds::Bounds;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
 

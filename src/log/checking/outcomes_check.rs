@@ -6,9 +6,9 @@ use super::replacement;
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
 use crate::log::format::record::RecordRef;
 use crate::log::raft::RaftDir;
-use crate::log::reading::outcome_sources::OutcomeSources;
+use crate::log::single::reading::outcome_sources::OutcomeSources;
+use crate::log::single::transactions::{OUTCOMES_FILE, Outcomes};
 use crate::log::system::dir::LogDir;
-use crate::log::transactions::{OUTCOMES_FILE, Outcomes};
 use crate::log::types::{LogError, Offset, Position};
 
 /// A record of a transaction.

@@ -5,9 +5,9 @@
 
 use super::finding::{Finding, FindingKind};
 use crate::log::catalog::{Checkpoint, OutcomeWatch};
-use crate::log::opening::segment_state::SegmentReport;
 use crate::log::raft::RaftDir;
-use crate::log::segments::pack::Pack;
+use crate::log::single::opening::segment_state::SegmentReport;
+use crate::log::single::segments::pack::Pack;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::Access;
 use crate::log::types::{LogError, LogId, Offset};

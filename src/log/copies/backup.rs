@@ -38,19 +38,19 @@ use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::handles::log::Log;
 use crate::log::handles::log_set::LogSet;
-use crate::log::opening::bounds::Bounds;
-use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::raft::RaftDir;
-use crate::log::reading::frames::{Frames, tag_before};
+use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
+use crate::log::single::reading::frames::{Frames, tag_before};
+use crate::log::single::transactions::{Numbers, Outcomes};
+use crate::log::single::writing::writer::Role;
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SegmentFiles};
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
 use crate::log::system::writer_lock::WriterLock;
-use crate::log::transactions::{Numbers, Outcomes};
 use crate::log::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
-use crate::log::writing::writer::Role;
 
 /// The most missing records that a backup can mark as lost, with one tombstone for each.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;

@@ -16,14 +16,14 @@ use crate::log::format::frame_source::FrameSource;
 use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
 use crate::log::handles::log::Log;
 use crate::log::handles::producers::transfer;
-use crate::log::packing::new_pack::NewPack;
-use crate::log::packing::options::PackOptions;
-use crate::log::reading::frames::Frames;
-use crate::log::reading::segment_size::share;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::packing::new_pack::NewPack;
+use crate::log::single::packing::options::PackOptions;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::reading::segment_size::share;
+use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::single::writing::received::ReceivedBatch;
+use crate::log::single::writing::writer::WriteBuffer;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::WriteBuffer;
 
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.

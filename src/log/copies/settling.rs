@@ -7,8 +7,8 @@
 use crate::log::catalog::LogEntry;
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::handles::reader::LogReader;
+use crate::log::single::transactions::{AbortedRange, Numbers, Outcomes};
 use crate::log::system::dir::LogDir;
-use crate::log::transactions::{AbortedRange, Numbers, Outcomes};
 use crate::log::types::{LogError, Offset};
 
 impl CatalogReader {

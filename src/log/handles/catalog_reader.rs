@@ -10,8 +10,8 @@ use crate::log::catalog::{
 };
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
-use crate::log::opening::bounds::Bounds;
 use crate::log::raft::RaftDir;
+use crate::log::single::opening::bounds::Bounds;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::Offset;

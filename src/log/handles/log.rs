@@ -24,20 +24,20 @@ pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
 use crate::log::catalog::EvictionWatch;
 use crate::log::format::record::{NewRecord, Record};
-use crate::log::opening::bounds_state::KeptBounds;
-use crate::log::reading::ends::Ends;
-use crate::log::reading::record_iter::RecordIter;
-use crate::log::reading::scan::Scan;
-use crate::log::reading::time_search::stable_offset_at_time;
-use crate::log::reading::view::{LogStart, SegmentInfo, View};
+use crate::log::single::opening::bounds_state::KeptBounds;
+use crate::log::single::reading::ends::Ends;
+use crate::log::single::reading::record_iter::RecordIter;
+use crate::log::single::reading::scan::Scan;
+use crate::log::single::reading::time_search::stable_offset_at_time;
+use crate::log::single::reading::view::{LogStart, SegmentInfo, View};
+use crate::log::single::writing::background_sync::BackgroundSync;
+use crate::log::single::writing::batch::Append;
+use crate::log::single::writing::group_commit::{GroupCommit, WhenBusy};
+use crate::log::single::writing::writer::{Appended, Writer};
 use crate::log::system::dir::LogDir;
 use crate::log::system::threading::{Mutex, MutexGuard};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery};
-use crate::log::writing::background_sync::BackgroundSync;
-use crate::log::writing::batch::Append;
-use crate::log::writing::group_commit::{GroupCommit, WhenBusy};
-use crate::log::writing::writer::{Appended, Writer};
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::locks::{Mutex, RwLock, RwLockWriteGuard};
 use crate::log::handles::log::Log;
-use crate::log::reading::view::SegmentInfo;
+use crate::log::single::reading::view::SegmentInfo;
 use crate::log::types::{LogError, LogId};
 
 /// A log counts as busy if it is needed again this soon after its last use.

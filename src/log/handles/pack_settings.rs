@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::log::catalog::{Catalog, LogEntry, LogSettings};
 use crate::log::handles::log::Log;
-use crate::log::packing::options::PackOptions;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::packing::options::PackOptions;
+use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
 
 impl Catalog {

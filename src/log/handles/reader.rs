@@ -23,15 +23,15 @@ use std::time::{Duration, Instant};
 use crate::locks::Mutex;
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
 use crate::log::format::record::Record;
-use crate::log::opening::bounds::Bounds;
-use crate::log::opening::segment_state::CleanSegment;
-use crate::log::reading::ends::Ends;
-use crate::log::reading::pack_status::PackStatus;
-use crate::log::reading::record_iter::RecordIter;
-use crate::log::reading::scan::Scan;
-use crate::log::reading::segment_size::SegmentSize;
-use crate::log::reading::time_search::stable_offset_at_time;
-use crate::log::reading::view::{SegmentInfo, View};
+use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::opening::segment_state::CleanSegment;
+use crate::log::single::reading::ends::Ends;
+use crate::log::single::reading::pack_status::PackStatus;
+use crate::log::single::reading::record_iter::RecordIter;
+use crate::log::single::reading::scan::Scan;
+use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::single::reading::time_search::stable_offset_at_time;
+use crate::log::single::reading::view::{SegmentInfo, View};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
 use crate::log::types::{LogError, Offset, Recovery};
@@ -186,8 +186,8 @@ impl LogReader {
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::reading::frames::Frames, LogError> {
-        crate::log::reading::frames::Frames::read_with_blocks(&self.view, range)
+    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
+        crate::log::single::reading::frames::Frames::read_with_blocks(&self.view, range)
     }
 
     /// What each segment counts towards a size limit.

@@ -76,10 +76,10 @@ pub(crate) use crate::log::format::frame_source::FrameSource;
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
-pub(crate) use crate::log::packing::repair::SegmentRepair;
-pub(crate) use crate::log::packing::repair_error::RepairError;
+pub(crate) use crate::log::single::packing::repair::SegmentRepair;
+pub(crate) use crate::log::single::packing::repair_error::RepairError;
+use crate::log::single::writing::writer::WriteBuffer;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
-use crate::log::writing::writer::WriteBuffer;
 
 /// The WAL and the logs of a running node.
 #[derive(Debug)]

@@ -1,5 +1,5 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
-//! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
+//! `schedule` decides what is due, and `run` runs one pass. `log/single/packing` explains the pass itself.
 //! `urgency` makes a pass due at once for a size limit, and `chunks` merges the small packs of restored logs.
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks

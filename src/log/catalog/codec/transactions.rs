@@ -11,7 +11,7 @@ use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::single::transactions::{NumberEdit, TransactionOutcome};
 use crate::log::types::{LogId, Offset};
 
 /// A transactional id, and its state unless it is removed.

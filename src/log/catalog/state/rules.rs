@@ -8,7 +8,7 @@ use super::{
 use crate::log::catalog::change::{Change, Edit};
 use crate::log::catalog::cursor::CursorUpdate;
 use crate::log::catalog::settings::LogSettings;
-use crate::log::transactions::NumberEdit;
+use crate::log::single::transactions::NumberEdit;
 use crate::log::types::{CatalogError, LogId, LogName};
 
 impl Catalog {

@@ -12,7 +12,7 @@ use crate::log::catalog::cursor::{CursorUpdate, unix_micros};
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
-use crate::log::transactions::{NumberEdit, TransactionOutcome};
+use crate::log::single::transactions::{NumberEdit, TransactionOutcome};
 use crate::log::types::{CatalogError, LogId, LogName, Offset, TransactionError};
 
 /// The part of the catalog that transactional ids may take. Some clients make a new id for each transaction.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Catalog;
 use super::transaction_table::state_bytes;
 use crate::log::catalog::transaction::{ProducerEpoch, TransactionState};
-use crate::log::transactions::{NumberEdit, Numbers};
+use crate::log::single::transactions::{NumberEdit, Numbers};
 use crate::log::types::{CatalogError, LogId, LogName, TransactionError};
 
 impl Catalog {

@@ -8,7 +8,7 @@ use crate::log::catalog::LogSettings;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionState,
 };
-use crate::log::transactions::{NumberEdit, Numbers, TransactionOutcome};
+use crate::log::single::transactions::{NumberEdit, Numbers, TransactionOutcome};
 use crate::log::types::{LogId, Offset};
 
 const GOLDEN: &[u8] = include_bytes!("../../../../tests/data/transactions/logs/catalog");

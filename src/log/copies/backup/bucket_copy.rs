@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::kept_ids::KeptIds;
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::{BucketState, LogEntry};
-use crate::log::transactions::{Numbers, Outcomes};
+use crate::log::single::transactions::{Numbers, Outcomes};
 use crate::log::types::LogError;
 
 impl BackupDir {

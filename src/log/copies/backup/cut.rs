@@ -57,7 +57,7 @@ impl Decided {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::transactions::NumberEdit;
+    use crate::log::single::transactions::NumberEdit;
 
     #[test]
     fn compaction_may_reach_the_first_open_transaction_or_else_the_earlier_stable_offset() {

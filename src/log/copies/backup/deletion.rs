@@ -3,7 +3,7 @@
 
 use super::{BackupDir, LogCopy};
 use crate::log::catalog::LogEntry;
-use crate::log::transactions::Outcomes;
+use crate::log::single::transactions::Outcomes;
 use crate::log::types::{LogError, LogName, Offset};
 
 impl BackupDir {

@@ -13,7 +13,7 @@ use super::{BackupDir, LogCopy};
 use crate::log::catalog::{Checkpoint, LogEntry};
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::raft::RaftDir;
-use crate::log::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::single::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
 use crate::log::types::{LogError, LogName, Offset};
 
 /// What the source of a backup knows about the transactions of one log.

@@ -15,7 +15,7 @@ use crate::log::catalog::codec::{self, repeated};
 use crate::log::catalog::{Catalog, LogEntry, ObjectId};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::transactions::Outcomes;
+use crate::log::single::transactions::Outcomes;
 use crate::log::types::{LogError, LogId, Offset};
 
 /// One backup.

@@ -10,10 +10,10 @@ use crate::locks::Mutex;
 use crate::log::format::compression::CAN_COMPRESS;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::pack::PackHead;
-use crate::log::packing::frame_copy::copy_frames;
-use crate::log::packing::new_pack::verify;
-use crate::log::reading::frames::Frames;
-use crate::log::segments::pack::writer::{PackLayout, PackWriter};
+use crate::log::single::packing::frame_copy::copy_frames;
+use crate::log::single::packing::new_pack::verify;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::types::{LogError, Offset};
 
 /// What messages call the pack.

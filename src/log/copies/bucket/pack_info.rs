@@ -6,7 +6,7 @@ use super::key::Key;
 use crate::log::catalog::ObjectId;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::pack::PackHead;
-use crate::log::reading::segment_size::SegmentSize;
+use crate::log::single::reading::segment_size::SegmentSize;
 use crate::log::types::{LogId, Offset};
 
 /// The description of a pack.

@@ -11,11 +11,11 @@ use crate::log::format::pack::{ONLY_GAPS, split_frame};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::handles::log::Log;
-use crate::log::reading::frames::Frames;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::single::writing::received::ReceivedBatch;
+use crate::log::single::writing::writer::WriteBuffer;
 use crate::log::types::{CatalogError, LogError, Offset};
-use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::WriteBuffer;
 
 /// The highest end of a restored log. It leaves room for appends within Kafka's signed offsets.
 pub(super) const MAX_END: Offset = Offset(1 << 62);

@@ -10,8 +10,8 @@ use super::source::{ChunkReader, SourceLog};
 use crate::log::copies::bucket::PackBuilder;
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::reading::frames::Frames;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
 
 /// A server removes nothing by age from a log whose newest record is this far in the future.

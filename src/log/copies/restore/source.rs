@@ -13,12 +13,12 @@ use crate::log::format::pack::split_frame;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::handles::reader::LogReader;
-use crate::log::reading::frames::Frames;
-use crate::log::reading::segment_size::share;
-use crate::log::reading::view::SegmentInfo;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::reading::segment_size::share;
+use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::transactions::Fate;
 use crate::log::system::fs::DirLock;
 use crate::log::system::writer_lock::{WriterLock, exclude_writers};
-use crate::log::transactions::Fate;
 use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// A chunk has at most this many bytes of frames, or one record. Every server accepts a message of that size.

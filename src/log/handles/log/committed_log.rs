@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::tailing_readers::TailingReaders;
 use crate::log::format::record::Record;
-use crate::log::reading::ends::Ends;
-use crate::log::reading::pack_status::PackStatus;
-use crate::log::reading::record_iter::RecordIter;
-use crate::log::reading::scan::Scan;
-use crate::log::reading::time_search::stable_offset_at_time;
-use crate::log::reading::view::{SegmentInfo, View};
+use crate::log::single::reading::ends::Ends;
+use crate::log::single::reading::pack_status::PackStatus;
+use crate::log::single::reading::record_iter::RecordIter;
+use crate::log::single::reading::scan::Scan;
+use crate::log::single::reading::time_search::stable_offset_at_time;
+use crate::log::single::reading::view::{SegmentInfo, View};
 use crate::log::types::{LogError, Offset};
 
 /// A view of a log's committed records. They are never rolled back, whereas a consensus layer may still truncate the
@@ -30,15 +30,15 @@ impl CommittedLog {
     pub(crate) fn frames(
         &self,
         range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::reading::frames::Frames, LogError> {
-        crate::log::reading::frames::Frames::read(&self.view, range)
+    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
+        crate::log::single::reading::frames::Frames::read(&self.view, range)
     }
 
     /// Like [`CommittedLog::frames`] for a client, which gets no deleted records.
     pub(crate) fn readable_frames(
         &self,
         range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::reading::frames::Frames, LogError> {
+    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
         self.view.check_start(range.start)?;
         self.frames(range)
     }
@@ -92,7 +92,7 @@ impl CommittedLog {
     }
 
     /// What has become of the log's transactions.
-    pub(crate) fn outcomes(&self) -> Arc<crate::log::transactions::Outcomes> {
+    pub(crate) fn outcomes(&self) -> Arc<crate::log::single::transactions::Outcomes> {
         self.view.outcomes()
     }
 

@@ -9,8 +9,8 @@
 
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::handles::log::Log;
-use crate::log::reading::frames::Frames;
-use crate::log::segments::pack::writer::PackLayout;
+use crate::log::single::reading::frames::Frames;
+use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::types::{LogError, Offset};
 
 impl Log {

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::log::handles::log::Log;
-use crate::log::opening::bounds::{Bounds, lost_start_damage};
+use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 impl Log {

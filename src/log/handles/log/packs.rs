@@ -9,19 +9,19 @@ use std::sync::Arc;
 use crate::log::format::pack::PackHead;
 use crate::log::handles::log::Log;
 use crate::log::handles::producers::LogProducers;
-use crate::log::packing::control::PassControl;
-use crate::log::packing::new_pack::NewPack;
-use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
-use crate::log::packing::pass::PackPass;
-use crate::log::packing::{merge, new_start, replacement};
-use crate::log::reading::pack_status::PackStatus;
-use crate::log::segments::pack::Pack;
-use crate::log::segments::pack::writer::PackLayout;
-use crate::log::segments::segment::Segment;
+use crate::log::single::packing::control::PassControl;
+use crate::log::single::packing::new_pack::NewPack;
+use crate::log::single::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
+use crate::log::single::packing::pass::PackPass;
+use crate::log::single::packing::{merge, new_start, replacement};
+use crate::log::single::reading::pack_status::PackStatus;
+use crate::log::single::segments::pack::Pack;
+use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::single::segments::segment::Segment;
+use crate::log::single::writing::writer::unix_micros;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::writer::unix_micros;
 
 impl Log {
     /// Runs one pass, which rewrites sealed segments as compressed or compacted packs. Appends and reads go on

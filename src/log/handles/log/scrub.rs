@@ -2,8 +2,8 @@
 
 use crate::log::format::item;
 use crate::log::handles::log::Log;
+use crate::log::single::transactions::OUTCOMES_FILE;
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
-use crate::log::transactions::OUTCOMES_FILE;
 use crate::log::types::LogError;
 
 impl Log {

@@ -4,10 +4,10 @@ use std::mem;
 use std::sync::Arc;
 
 use crate::log::handles::log::{CommittedLog, Log};
-use crate::log::reading::segment_size::SegmentSize;
+use crate::log::single::reading::segment_size::SegmentSize;
+use crate::log::single::writing::group::WriteGroup;
+use crate::log::single::writing::writer::{Appended, WriteBuffer};
 use crate::log::types::LogError;
-use crate::log::writing::group::WriteGroup;
-use crate::log::writing::writer::{Appended, WriteBuffer};
 
 impl Log {
     /// All records, committed or not. A standalone server has no consensus layer that would commit them.

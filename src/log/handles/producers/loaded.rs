@@ -7,8 +7,8 @@ use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
 use super::table::ProducerTable;
 use crate::log::handles::log::Log;
+use crate::log::single::writing::received::{Received, ReceivedBatch};
 use crate::log::types::{LogError, Offset};
-use crate::log::writing::received::{Received, ReceivedBatch};
 
 /// The table of a log, as its writer keeps it.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use super::table::ProducerTable;
 use crate::locks::Mutex;
 use crate::log::catalog::LogsFolder;
 use crate::log::handles::log::Log;
-use crate::log::reading::frames::tag_before;
+use crate::log::single::reading::frames::tag_before;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::Access;
 use crate::log::types::{LogError, Offset};

@@ -7,8 +7,8 @@ use super::batch::{BatchFinder, ProducerBatch};
 use super::file::{SavedTable, discard};
 use super::table::ProducerTable;
 use crate::log::handles::log::Log;
-use crate::log::reading::frames::tag_before;
-use crate::log::reading::scan::ScanItem;
+use crate::log::single::reading::frames::tag_before;
+use crate::log::single::reading::scan::ScanItem;
 use crate::log::types::{LogError, Offset};
 
 /// The producers of the records before some offset.

@@ -5,8 +5,8 @@
 
 use super::file::SavedTable;
 use crate::log::handles::log::Log;
-use crate::log::reading::frames::tag_before;
-use crate::log::reading::view::View;
+use crate::log::single::reading::frames::tag_before;
+use crate::log::single::reading::view::View;
 use crate::log::system::dir::LogDir;
 use crate::log::types::LogError;
 

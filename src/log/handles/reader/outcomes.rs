@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::LogReader;
 use crate::log::format::record::Record;
-use crate::log::reading::visibility::ReadStop;
-use crate::log::transactions::Outcomes;
+use crate::log::single::reading::visibility::ReadStop;
+use crate::log::single::transactions::Outcomes;
 use crate::log::types::{LogError, Offset};
 
 impl LogReader {

@@ -8,9 +8,9 @@ use crate::log::catalog::{Extent, StoredLog};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::{Files, LogFiles};
 use crate::log::handles::producers::{LogProducers, ProducerBudget};
-use crate::log::reading::view::SegmentInfo;
+use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::transactions::Numbers;
 use crate::log::system::dir::LogDir;
-use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
 
 /// A log that the applier writes.

@@ -13,11 +13,11 @@ use crate::log::copies::restore::Chunk;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
 use crate::log::handles::log::Log;
-use crate::log::reading::view::SegmentInfo;
+use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::writing::received::ReceivedBatch;
+use crate::log::single::writing::writer::WriteBuffer;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
-use crate::log::writing::received::ReceivedBatch;
-use crate::log::writing::writer::WriteBuffer;
 
 impl Replica {
     /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes, or whose

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use crate::log::catalog::StoredLog;
-use crate::log::segments::index::ENTRY_BYTES;
+use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::Access;
 use crate::log::types::LogError;

@@ -2,7 +2,7 @@
 
 use super::Replica;
 use super::applied_log::AppliedLog;
-use crate::log::transactions::Outcomes;
+use crate::log::single::transactions::Outcomes;
 use crate::log::types::Offset;
 
 impl Replica {

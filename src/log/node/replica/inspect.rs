@@ -15,12 +15,12 @@ use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
 use crate::log::node::wal::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::raft::RaftDir;
-use crate::log::reading::scan::Scan;
+use crate::log::single::reading::scan::Scan;
+use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{EntryId, LogError, LogId, LogName};
-use crate::log::writing::received::ReceivedBatch;
 
 impl MemberLog {
     /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.

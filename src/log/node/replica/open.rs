@@ -19,7 +19,7 @@ use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
 use crate::log::node::wal::{Boundary, MemberLog, StoredPayload};
 use crate::log::raft::RaftDir;
-use crate::log::reading::view::SegmentInfo;
+use crate::log::single::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::FileSystem;
 use crate::log::system::writer_lock::WriterLock;

@@ -12,9 +12,11 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::{Edit, Extent, LogEntry};
 use crate::log::handles::log::Log;
+use crate::log::single::transactions::{
+    AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes,
+};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs;
-use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};
 use crate::log::types::{LogError, LogName, Offset};
 
 impl Replica {

@@ -1,4 +1,4 @@
-//! The steps in which a node repairs a damaged segment. `log/packing/repair.rs` says which parts make a sound pack.
+//! The steps in which a node repairs a damaged segment. `log/single/packing/repair.rs` says which parts make a sound pack.
 //!
 //! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is written
 //! in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
@@ -16,9 +16,9 @@ use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::catalog::LogEntry;
 use crate::log::handles::log::Log;
-use crate::log::packing::repair::{RepairedSegment, SegmentRepair};
-use crate::log::packing::repair_error::RepairError;
-use crate::log::reading::frames::Frames;
+use crate::log::single::packing::repair::{RepairedSegment, SegmentRepair};
+use crate::log::single::packing::repair_error::RepairError;
+use crate::log::single::reading::frames::Frames;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogError, Offset};
 

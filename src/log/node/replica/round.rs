@@ -16,9 +16,9 @@ use crate::log::format::message::{
 };
 use crate::log::format::record::NewRecord;
 use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
-use crate::log::transactions::NumberEdit;
+use crate::log::single::transactions::NumberEdit;
+use crate::log::single::writing::batch::Origin;
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
-use crate::log::writing::batch::Origin;
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

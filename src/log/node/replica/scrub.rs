@@ -10,8 +10,8 @@ use crate::log::catalog::Checkpoint;
 use crate::log::checking::scrub::{FileDamage, SegmentVerdict, check_store};
 use crate::log::format::item::{self, FileKind};
 use crate::log::handles::log::Log;
-use crate::log::opening::examine::CheckDepth;
 use crate::log::raft::{Identity, RaftDir};
+use crate::log::single::opening::examine::CheckDepth;
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::types::LogError;
 

@@ -24,8 +24,8 @@ use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::copies::receiver::Receiver;
 use crate::log::handles::open_logs::Files;
-use crate::log::packing::options::MAX_ACTIVE_BYTES;
-use crate::log::reading::frames::Frames;
+use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
+use crate::log::single::reading::frames::Frames;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::types::{LogConfig, LogError, LogId, Offset};
 

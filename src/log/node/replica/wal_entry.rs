@@ -12,9 +12,9 @@ use crate::log::format::frame;
 use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::format::record::NewRecord;
 use crate::log::node::wal::{StoredEntry, StoredPayload};
-use crate::log::segments::index::ENTRY_BYTES;
+use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::single::writing::received::count_compressed;
 use crate::log::types::{LogId, Offset};
-use crate::log::writing::received::count_compressed;
 
 /// The encoding of an entry's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

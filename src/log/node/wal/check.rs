@@ -8,7 +8,7 @@ use super::MemberLog;
 use super::read::entry_id;
 use crate::log::format::frame::BatchFields;
 use crate::log::raft::ControlLog;
-use crate::log::reading::scan::Scan;
+use crate::log::single::reading::scan::Scan;
 use crate::log::types::{EntryId, LogError, Offset};
 
 /// How many bytes of the newest records are read: more than can have been in flight at a crash.

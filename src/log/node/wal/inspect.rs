@@ -5,7 +5,7 @@ use super::read::entry_id;
 use super::summary::{Seat, Summary};
 use crate::log::checking::losses::{self, view};
 use crate::log::raft::{ControlLog, FreshStart, Identity, Pending, RaftDir};
-use crate::log::reading::view::View;
+use crate::log::single::reading::view::View;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
 

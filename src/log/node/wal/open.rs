@@ -13,11 +13,11 @@ use crate::log::raft::{
     Boundary, CommittedFile, ControlLog, DurableFile, FreshStart, Identity, Journal, Pending,
     RaftDir, Vote, Watermark,
 };
+use crate::log::single::writing::writer::Role;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{CommitPolicy, EntryId, LogConfig, LogError, Offset, SyncPolicy};
-use crate::log::writing::writer::Role;
 
 impl MemberLog {
     /// Whether `dir` belongs to a cluster node.

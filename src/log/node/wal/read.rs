@@ -8,7 +8,7 @@ use super::entry::{Stored, StoredEntry, StoredPayload};
 use super::entry_index::Location;
 use crate::log::format::record::RecordRef;
 use crate::log::raft::Control;
-use crate::log::reading::scan::Scan;
+use crate::log::single::reading::scan::Scan;
 use crate::log::types::{EntryId, LogError, Offset};
 
 impl MemberLog {

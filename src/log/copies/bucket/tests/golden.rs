@@ -12,7 +12,7 @@ use crate::log::format::item;
 use crate::log::format::message::MessageWriter;
 use crate::log::format::protobuf::Fields;
 use crate::log::fuzzing_catalog::as_item;
-use crate::log::transactions::{Numbers, Outcomes};
+use crate::log::single::transactions::{Numbers, Outcomes};
 use crate::log::{Catalog, Frames, LogError, LogId, LogName, LogSettings, ObjectId, Offset};
 
 const URL: &str = "s3://backups/prod";

@@ -14,7 +14,7 @@ use self::scene::{ABORT, COMMIT, Scene, drawing, offsets, offsets_in_runs};
 use crate::log::checking::verify::verify;
 use crate::log::copies::receiver::Receiver;
 use crate::log::format::record::NewRecord;
-use crate::log::transactions::Fate;
+use crate::log::single::transactions::Fate;
 use crate::log::types::{CatalogError, Durability, LogError, Offset, TransactionError};
 use crate::log::{Frames, Log, LogConfig, PackOptions, Verdict};
 

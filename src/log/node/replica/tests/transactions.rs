@@ -13,8 +13,8 @@ use crate::log::Origin;
 use crate::log::fs::FileSystem;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Extent, Replica, WalEntry};
 use crate::log::node::wal::EntryId;
-use crate::log::transactions::TransactionOutcome::{self, Abort, Commit};
-use crate::log::transactions::{NumberEdit, Outcomes};
+use crate::log::single::transactions::TransactionOutcome::{self, Abort, Commit};
+use crate::log::single::transactions::{NumberEdit, Outcomes};
 use crate::log::{LogError, LogId, LogName, NewRecord, Offset, PackOptions, Verdict, verify_on};
 
 const LOG: LogId = LogId(7);

@@ -8,8 +8,8 @@ use std::{fmt, fs, io};
 
 use super::scene::{ABORT, COMMIT, Scene, drawing, offsets};
 use crate::log::fs::{Access, DirEntry, DirLock, FileSystem, LockKind, OsFileSystem, StorageFile};
-use crate::log::reading::visibility::ReadStop;
-use crate::log::transactions::Outcomes;
+use crate::log::single::reading::visibility::ReadStop;
+use crate::log::single::transactions::Outcomes;
 use crate::log::types::{LogError, Offset};
 use crate::log::{CatalogReader, LogReader};
 

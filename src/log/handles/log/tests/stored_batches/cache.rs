@@ -5,10 +5,10 @@ use crate::log::PackOptions;
 use crate::log::format::compression;
 use crate::log::format::frame::{self, Stamp};
 use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
-use crate::log::reading::view::View;
-use crate::log::segments::expansion_cache::with_table;
-use crate::log::segments::pack::Pack;
-use crate::log::segments::segment::Segment;
+use crate::log::single::reading::view::View;
+use crate::log::single::segments::expansion_cache::with_table;
+use crate::log::single::segments::pack::Pack;
+use crate::log::single::segments::segment::Segment;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{OsFileSystem, file_of};
 

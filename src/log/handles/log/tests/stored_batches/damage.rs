@@ -3,8 +3,8 @@
 use super::memory_disk::End;
 use super::*;
 use crate::log::fs::{Access, FileSystem, StorageFile};
-use crate::log::opening::examine::{CheckDepth, examine_known, live_extent};
-use crate::log::segments::segment::SegmentExtent;
+use crate::log::single::opening::examine::{CheckDepth, examine_known, live_extent};
+use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::system::dir::LogDir;
 use crate::log::{Consent, PackOptions, StoredBatch, repair_on};
 

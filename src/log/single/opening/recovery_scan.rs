@@ -1,0 +1,289 @@
+//! Reads the frames of a segment in order, to tell intact records, a torn tail and damage apart.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::damage::{Damage, DamagedRange};
+use super::segment_state::{Files, LastRecord, SegmentReport, State};
+use crate::log::format::record::RecordRef;
+use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
+use crate::log::single::segments::frame_error::FrameError;
+use crate::log::single::segments::frame_run::FrameRun;
+use crate::log::single::segments::index::{Entry, Index, SparseIndex};
+use crate::log::single::segments::segment::{SegmentExtent, corruption};
+use crate::log::system::dir::LogDir;
+use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
+
+/// The start of a batch, to which a segment is truncated if the batch has no end.
+#[derive(Clone, Copy)]
+struct BatchStart {
+    at: RecordPosition,
+    /// The record before the batch.
+    before: LastRecord,
+}
+
+/// A scan over the frames of a segment, which starts at an index entry that was found right.
+pub(in crate::log) struct RecoveryScan {
+    base: Offset,
+    store_path: PathBuf,
+    store: Arc<dyn StorageFile>,
+    cursor: FrameCursor,
+    /// The index, used to find the next frame after a damaged one.
+    hints: Index,
+    end: u64,
+    /// Records below this offset were durable: one of them that can't be read is damage, and no torn tail.
+    claimed: Offset,
+    /// Whether the segment was closed at `claimed`, so that nothing may follow.
+    claims_all: bool,
+    /// The base offset of the next segment. Proglog starts it only when all records before it are durable.
+    next_base: Option<Offset>,
+    intact: IntactRecords,
+    damage: Damage,
+}
+
+/// What a scan remembers of the intact records that it has read.
+struct IntactRecords {
+    /// The frames that were read, if they are kept for the index.
+    run: FrameRun,
+    sparse: SparseIndex,
+    last: LastRecord,
+    /// The start of the last batch that has more than one record.
+    batch: BatchStart,
+    /// How many records before the last one weren't synced when it was written.
+    unsynced: u32,
+}
+
+impl IntactRecords {
+    #[inline(always)]
+    fn note(&mut self, record: &RecordRef<'_>) {
+        let RecordRef { offset, position, .. } = *record;
+        if let Some(relative) = offset.relative_to(record.segment) {
+            self.sparse.note(Entry { relative, position });
+        }
+        let last = LastRecord::of(record);
+        if last.has_more && !self.last.has_more {
+            self.batch = BatchStart { at: RecordPosition { offset, position }, before: self.last };
+        }
+        self.last = last;
+        self.unsynced = record.unsynced;
+    }
+}
+
+impl RecoveryScan {
+    pub(in crate::log) fn new(
+        dir: &LogDir,
+        report: &SegmentReport,
+        files: &Files,
+        start: RecordPosition,
+    ) -> io::Result<RecoveryScan> {
+        let base = report.base();
+        let hints = Index::read(files.index.as_ref());
+        // Only the newest segment may be both large and unclean, so only its frames are kept in
+        // memory.
+        let is_newest = report.files.next_base.is_none();
+        let run = if is_newest { FrameRun::new(start) } else { FrameRun::unknown(start) };
+        let mut sparse = SparseIndex::default();
+        if start.position.0 > 0 {
+            sparse.keep(Entry { relative: RelativeOffset(0), position: Position(0) });
+        }
+        Ok(RecoveryScan {
+            base,
+            store_path: dir.store_path(base),
+            store: Arc::clone(&files.store),
+            cursor: FrameCursor::new(Arc::clone(&files.store), base, start),
+            hints,
+            end: report.store_len,
+            claimed: base.plus(report.n_claimed(files)?),
+            claims_all: report.was_closed(),
+            next_base: report.files.next_base,
+            intact: IntactRecords {
+                run,
+                sparse,
+                last: LastRecord::default(),
+                batch: BatchStart { at: start, before: LastRecord::default() },
+                unsynced: 0,
+            },
+            damage: Damage::default(),
+        })
+    }
+
+    /// Sets what is known to have been durable. Nothing after `extent` is read.
+    pub(in crate::log) fn expect(&mut self, extent: SegmentExtent) {
+        self.claimed = self.base.plus(extent.n_records);
+        self.claims_all = true;
+        self.end = extent.end;
+    }
+
+    /// Checks the expected frames up to the first one that can't be read, without decompressing stored batches.
+    pub(in crate::log) fn skip_intact_frames(&mut self, on_frame: &mut dyn FnMut()) {
+        while self.cursor.expected() < self.claimed
+            && self.cursor.advance_towards(self.claimed, self.end).is_ok()
+        {
+            on_frame();
+        }
+    }
+
+    /// Reads to the end, calls `on_record` for each intact record, and stores the result in `report`.
+    pub(in crate::log) fn run(
+        mut self,
+        report: &mut SegmentReport,
+        on_record: &mut dyn FnMut(&RecordRef<'_>),
+    ) -> io::Result<()> {
+        loop {
+            let here = self.here();
+            match self.cursor.next(self.end) {
+                Ok(record) => {
+                    on_record(&record);
+                    self.intact.note(&record);
+                    self.intact.run.note(self.cursor.position() - here.position.0);
+                    self.take_run(on_record);
+                }
+                Err(FrameError::Io(error)) => return Err(error),
+                Err(FrameError::Corrupt(reason)) => {
+                    if !self.is_damage(here)? {
+                        break;
+                    }
+                    let reason = match self.next_base {
+                        Some(next) if here.offset < next && here.position.0 >= self.end => {
+                            CorruptReason::Missing { next }
+                        }
+                        _ => reason,
+                    };
+                    let first = corruption(self.base, here, reason, &self.store_path);
+                    let resynced = self.resync()?;
+                    let end = if resynced { self.here() } else { self.end_of_all() };
+                    self.damage.add(DamagedRange {
+                        first,
+                        offsets: here.offset..end.offset,
+                        n_bytes: end.position.0 - here.position.0,
+                    });
+                    if !resynced {
+                        break;
+                    }
+                }
+            }
+        }
+        self.conclude(report)
+    }
+
+    fn take_run(&mut self, on_record: &mut dyn FnMut(&RecordRef<'_>)) {
+        let take = |record: &RecordRef<'_>| {
+            on_record(record);
+            self.intact.note(record);
+            self.intact.run.note(record.frame_bytes);
+            true
+        };
+        self.cursor.take_run(Offset(u64::MAX), self.end, |_| true, take);
+    }
+
+    fn here(&self) -> RecordPosition {
+        RecordPosition {
+            offset: self.cursor.expected(),
+            position: Position(self.cursor.position()),
+        }
+    }
+
+    /// The end of the segment if no intact record follows: after all records that were durable.
+    fn end_of_all(&self) -> RecordPosition {
+        let offset = self.cursor.expected().max(self.claimed);
+        RecordPosition { offset, position: Position(self.end.max(self.cursor.position())) }
+    }
+
+    /// Whether the unreadable record at `here` was durable, so that it's damage.
+    fn is_damage(&mut self, here: RecordPosition) -> io::Result<bool> {
+        if let Some(next_base) = self.next_base.filter(|next_base| here.offset < *next_base)
+            && self.cursor.is_ours(self.end)?
+        {
+            self.claimed = self.claimed.max(next_base);
+        }
+        if here.offset < self.claimed {
+            return Ok(true);
+        }
+        Ok(here.position.0 < self.end && self.cursor.was_durable(self.end)?)
+    }
+
+    fn resync(&mut self) -> io::Result<bool> {
+        let is_claimed = self.claims_all && self.here().offset < self.claimed;
+        let limit = if is_claimed { self.claimed } else { Offset(u64::MAX) };
+        let resynced = self.cursor.resync(&self.hints, limit, self.end)?;
+        if resynced && !self.damage.is_full() {
+            let here = self.here();
+            if let Some(relative) = here.offset.relative_to(self.base) {
+                self.intact.sparse.keep(Entry { relative, position: here.position });
+            }
+        }
+        Ok(resynced)
+    }
+
+    /// Whether the last batch lacks its end because of a crash. Not if its records were durable for certain: then the
+    /// whole batch was, and the rest of it was truncated.
+    fn ends_in_part_of_a_batch(&self) -> bool {
+        self.intact.last.has_more
+            && self.next_base.is_none()
+            && self.intact.batch.at.offset >= self.claimed
+    }
+
+    fn conclude(mut self, report: &mut SegmentReport) -> io::Result<()> {
+        let mut end = self.here();
+        if self.damage.is_empty() && self.ends_in_part_of_a_batch() {
+            end = self.intact.batch.at;
+            self.intact.last = self.intact.batch.before;
+        }
+        let RecordPosition { offset, position } = end;
+        report.last = self.intact.last;
+        if !self.damage.is_empty() {
+            let n_records = self.end_of_all().offset.since(self.base);
+            report.extent = SegmentExtent { n_records, end: self.end };
+            report.state = State::Damaged { sparse: self.intact.sparse, damage: self.damage };
+            return Ok(());
+        }
+        report.extent = SegmentExtent { n_records: offset.since(self.base), end: position.0 };
+        let has_tail = position.0 < self.end && !is_zeros(&*self.store, position.0, self.end)?;
+        let torn_tail = has_tail.then(|| TornTail {
+            segment: self.base,
+            offset,
+            position,
+            bytes: self.end - position.0,
+        });
+        let doubtful = self.doubtful().min(position);
+        report.state = State::Unclean {
+            sparse: self.intact.sparse,
+            stale: self.intact.run,
+            doubtful,
+            torn_tail,
+        };
+        Ok(())
+    }
+
+    /// Where the unsynced records start, or a position shortly before.
+    fn doubtful(&self) -> Position {
+        if self.next_base.is_some() && self.intact.last.checksummed {
+            // The next segment was started only after this one was synced.
+            return self.here().position;
+        }
+        let n_synced =
+            self.here().offset.since(self.base).saturating_sub(1 + u64::from(self.intact.unsynced));
+        let start = self.intact.run.start().position;
+        self.intact.sparse.floor(n_synced).map_or(start, |entry| entry.position.max(start))
+    }
+}
+
+fn is_zeros(file: &dyn StorageFile, from: u64, to: u64) -> io::Result<bool> {
+    let mut block = vec![0; 64 << 10];
+    let zeros = vec![0; 64 << 10];
+    let mut position = from;
+    while position < to {
+        let n_wanted = (to - position).min(block.len() as u64) as usize;
+        let n_read = read_full(file, &mut block[..n_wanted], position)?;
+        if block[..n_read] != zeros[..n_read] {
+            return Ok(false);
+        }
+        if n_read == 0 {
+            break;
+        }
+        position += n_read as u64;
+    }
+    Ok(true)
+}

@@ -1,0 +1,309 @@
+//! Writes a damaged segment anew, as a pack. Each *part* of it comes from the segment itself, or from a peer.
+//!
+//! Nodes seal and compact independently, so a peer's part may lack records that this node has, and have records that
+//! this node has removed. These rules keep the log's content the same for every reader:
+//!
+//! 1. The parts cover all offsets of the segment that the cluster hasn't truncated.
+//! 2. A peer's record equals this node's, wherever this node can read its own.
+//! 3. The pack's `compacted_to` is the highest one of the old segment and the parts. Each part with records is compacted
+//!    that far, or begins after it. Otherwise the pack could have a value whose successor is gone.
+//! 4. The earlier segments are compacted up to the pack's `purged_to`, and the pack up to that of the later ones.
+//!    Otherwise one of them could have a value whose delete marker another lacks.
+//! 5. The pack counts no more towards a size limit than the old segment did.
+//!
+//! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::control::PassControl;
+use super::frame_copy::copy_frames;
+use super::new_pack::{NewPack, verify};
+use super::repair_error::RepairError;
+use crate::log::format::frame;
+use crate::log::format::frame_source::FrameSource;
+use crate::log::format::pack::{ONLY_GAPS, PackHead, split_frame};
+use crate::log::format::record::RecordRef;
+use crate::log::single::reading::frames::{Frames, tag_before};
+use crate::log::single::reading::scan::Scan;
+use crate::log::single::reading::view::View;
+use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::single::segments::pack::Pack;
+use crate::log::single::segments::pack::writer::PackLayout;
+use crate::log::single::segments::segment::{Segment, SegmentExtent};
+use crate::log::system::dir::LogDir;
+use crate::log::types::{LogError, Offset};
+
+/// What identifies a sealed segment, even after its log was closed and opened again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct OldSegment {
+    base: Offset,
+    extent: SegmentExtent,
+    /// The default for a plain segment.
+    head: PackHead,
+    count: u64,
+    index_bytes: u64,
+}
+
+impl OldSegment {
+    fn of(segment: &Segment) -> OldSegment {
+        OldSegment {
+            base: segment.base,
+            extent: segment.extent(),
+            head: segment.pack.as_deref().copied().unwrap_or_default(),
+            count: segment.count(),
+            index_bytes: segment.index_bytes(),
+        }
+    }
+
+    fn end(&self) -> Offset {
+        self.base.plus(self.extent.n_records)
+    }
+
+    fn find_in(&self, view: &View) -> Result<Arc<Segment>, RepairError> {
+        match view.segments().holding(self.base) {
+            Some(segment) if OldSegment::of(segment) == *self => Ok(Arc::clone(segment)),
+            _ => Err(RepairError::Changed),
+        }
+    }
+}
+
+/// A repair that still lacks some parts. Dropping it deletes its file.
+#[derive(Debug)]
+pub(crate) struct SegmentRepair {
+    old: OldSegment,
+    new: NewPack,
+    /// The offset up to which all parts so far are compacted.
+    clean_to: Offset,
+    /// The newest timestamp that the old segment has shown. A peer may have removed that record.
+    last_timestamp_us: u64,
+    /// The size up to which the file has been granted space.
+    reserved_bytes: u64,
+}
+
+/// A pack that is complete and durable, and may take the place of the damaged segment.
+#[derive(Debug)]
+pub(crate) struct RepairedSegment {
+    old: OldSegment,
+    pub(in crate::log) new: NewPack,
+    pub(in crate::log) pack: Pack,
+}
+
+impl SegmentRepair {
+    /// Begins a pack in `dir` that has the records of a sealed segment from `start` on.
+    pub(in crate::log) fn begin(
+        dir: &LogDir,
+        segment: &Segment,
+        start: Offset,
+        compresses: bool,
+        layout: PackLayout,
+        now_us: u64,
+    ) -> Result<SegmentRepair, LogError> {
+        let old = OldSegment::of(segment);
+        let head = PackHead {
+            is_compressed: compresses || old.head.is_compressed,
+            base: old.base,
+            written_us: now_us,
+            count: old.head.count.and(Some(0)),
+            ..old.head
+        };
+        let mut new = NewPack::create(dir, head, layout)?;
+        // `finish` reads the file back by itself, once it has left the page cache.
+        new.source = FrameSource::Own;
+        new.writer.flushes_itself = false;
+        new.writer.extend_to(start);
+        Ok(SegmentRepair {
+            old,
+            new,
+            clean_to: Offset(u64::MAX),
+            last_timestamp_us: old.head.last_timestamp_us,
+            reserved_bytes: 0,
+        })
+    }
+
+    /// The offsets that no part has covered yet.
+    pub(crate) fn missing(&self) -> Range<Offset> {
+        self.new.head().end..self.old.end()
+    }
+
+    /// How far a peer has to have compacted the log.
+    pub(crate) const fn min_compacted_to(&self) -> Offset {
+        self.old.head.compacted_to
+    }
+
+    /// Adds the next part: the frames of a peer, or else those that the segment itself can still deliver.
+    pub(in crate::log) fn add(
+        &mut self,
+        view: &Arc<View>,
+        of_peer: Option<Frames>,
+    ) -> Result<(), RepairError> {
+        self.old.find_in(view)?;
+        let missing = self.missing();
+        let start = missing.start;
+        let is_own = of_peer.is_none();
+        let frames = of_peer.or_else(|| Frames::read(view, missing.clone()).ok());
+        let mut frames = frames.ok_or(RepairError::Unreadable(start))?;
+        let records = decode_all(&frames, &missing)?;
+        let clean_to = self.check_compaction(&frames)?;
+        if !is_own {
+            self.compare(view, &frames, &records)?;
+        }
+        frames.purged_to = frames.purged_to.min(missing.end);
+        self.clean_to = clean_to;
+        let path = self.new.store_path().to_owned();
+        let writer = &mut self.new.writer;
+        writer.head.compacted_to = writer.head.compacted_to.max(frames.compacted_to);
+        // The records of stored batches arrive expanded, and would otherwise take many times their space.
+        writer.head.is_compressed |= frames.is_compressed || frames.needs_compression;
+        copy_frames(writer, &path, &frames, false, FrameSource::Foreign)?;
+        Ok(())
+    }
+
+    /// Checks rule 3 for the next part. Returns the offset up to which all parts are compacted with it.
+    fn check_compaction(&self, frames: &Frames) -> Result<Offset, RepairError> {
+        let of_part = if frames.bytes.is_empty() {
+            Offset(u64::MAX)
+        } else {
+            // No record has a successor below `ONLY_GAPS`, so all parts are compacted that far.
+            frames.compacted_to.max(self.missing().start).max(ONLY_GAPS)
+        };
+        if of_part < self.min_compacted_to() {
+            return Err(RepairError::PeersBehind);
+        }
+        let clean_to = self.clean_to.min(of_part);
+        if clean_to < self.new.head().compacted_to.max(frames.compacted_to) {
+            return Err(RepairError::MixedCompaction);
+        }
+        Ok(clean_to)
+    }
+
+    /// Checks rule 2 for the `records` of a peer's `frames`.
+    fn compare(
+        &mut self,
+        view: &Arc<View>,
+        frames: &Frames,
+        records: &[RecordRef<'_>],
+    ) -> Result<(), RepairError> {
+        let start = self.missing().start;
+        let previous_tags = tag_before(view, start).unwrap_or_default().zip(frames.previous_tag);
+        if previous_tags.is_some_and(|(own, theirs)| own != theirs) {
+            return Err(RepairError::OtherRecord(Offset(start.0 - 1)));
+        }
+        let Ok(mut scan) = Scan::uncached(view, start) else { return Ok(()) };
+        while scan.position() < frames.next {
+            match scan.next_record() {
+                Some(Ok(own)) if own.offset < frames.next => {
+                    let found = records.binary_search_by_key(&own.offset, |theirs| theirs.offset);
+                    if found.is_ok_and(|number| records[number].tag() != own.tag()) {
+                        return Err(RepairError::OtherRecord(own.offset));
+                    }
+                    let timestamp_us = own.timestamp_us.unwrap_or(0);
+                    self.last_timestamp_us = self.last_timestamp_us.max(timestamp_us);
+                }
+                Some(Err(LogError::Corrupt(_))) => {
+                    if !scan.skip_corrupt().is_ok_and(|skipped| !skipped.is_empty()) {
+                        break;
+                    }
+                }
+                // Nothing shows where a sector ends that can't be read.
+                Some(Ok(_) | Err(_)) | None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the finished blocks, if `control` has space for them.
+    pub(crate) fn flush(&mut self, control: &mut dyn PassControl) -> Result<(), LogError> {
+        self.reserve(self.new.head().table_position, control)?;
+        self.new.writer.flush().map_err(|error| self.new.write_failed(error))
+    }
+
+    fn reserve(&mut self, file_bytes: u64, control: &mut dyn PassControl) -> Result<(), LogError> {
+        if file_bytes - self.reserved_bytes > control.free_bytes() {
+            return Err(self.new.write_failed(io::ErrorKind::StorageFull.into()));
+        }
+        self.reserved_bytes = file_bytes;
+        control.set_temporary_bytes(file_bytes);
+        Ok(())
+    }
+
+    /// Completes the pack, syncs it, and reads it back from the disk, which has just lost data.
+    pub(crate) fn finish(
+        mut self,
+        control: &mut dyn PassControl,
+    ) -> Result<RepairedSegment, LogError> {
+        let file_bytes = self.new.writer.end_blocks();
+        let file_bytes = file_bytes.map_err(|error| self.new.write_failed(error))?;
+        self.reserve(file_bytes, control)?;
+        let SegmentRepair { old, mut new, last_timestamp_us, .. } = self;
+        new.note_time(last_timestamp_us);
+        let head = &mut new.writer.head;
+        if old.head.first_timestamp_us > 0 {
+            head.first_timestamp_us = head.first_timestamp_us.min(old.head.first_timestamp_us);
+        }
+        head.count = head.count.map(|inherited| inherited.min(old.count));
+        let pack = new.finish()?;
+        // A file system without this call is read through its cache.
+        let _ = pack.store.evict(0..pack.len);
+        verify(&pack, &new.writer)
+            .map_err(|error| LogError::io("verify", new.store_path(), error))?;
+        Ok(RepairedSegment { old, new, pack })
+    }
+}
+
+/// The records of a part that begins with the `missing` offsets. Checks rule 1.
+fn decode_all<'a>(
+    frames: &'a Frames,
+    missing: &Range<Offset>,
+) -> Result<Vec<RecordRef<'a>>, RepairError> {
+    let unreadable = || RepairError::Unreadable(missing.start);
+    let mut records = Vec::new();
+    let mut rest = &frames.bytes[..];
+    while !rest.is_empty() {
+        let (bytes, after) = split_frame(rest).map_err(|_| unreadable())?;
+        let record = frame::decode(bytes).map_err(|_| unreadable())?;
+        if record.checksum.is_none() {
+            return Err(RepairError::NoChecksum(record.offset));
+        }
+        records.push(record);
+        rest = after;
+    }
+    // Without compaction, a gap means that the peer has applied a truncation which this node hasn't.
+    let is_whole = frames.compacted_to > Offset(0)
+        || records.len() as u64 == frames.end().since(missing.start);
+    if !is_whole || frames.next <= missing.start || frames.end() > missing.end {
+        return Err(unreadable());
+    }
+    Ok(records)
+}
+
+impl RepairedSegment {
+    /// The offset up to which the pack is compacted, if that is further than the old segment was.
+    pub(in crate::log) fn newly_compacted_to(&self) -> Option<Offset> {
+        let compacted_to = self.pack.head.compacted_to;
+        (compacted_to > self.old.head.compacted_to.max(ONLY_GAPS)).then_some(compacted_to)
+    }
+
+    /// Whether the pack breaks rule 5. Only one that stores no count can, since it counts its size.
+    pub(in crate::log) fn counts_more(&self) -> bool {
+        self.pack.head.count.is_none()
+            && self.pack.len + ENTRY_BYTES > self.old.count + self.old.index_bytes
+    }
+
+    /// Returns the segment that the pack is to replace. Checks rule 4.
+    pub(in crate::log) fn find_input(&self, view: &View) -> Result<Arc<Segment>, RepairError> {
+        let input = self.old.find_in(view)?;
+        let segments = view.segments();
+        let mut later = segments.iter().filter(|it| it.base > input.base);
+        let purged_to = |it: &Arc<Segment>| it.pack.as_ref().map(|head| head.purged_to);
+        if later.any(|it| purged_to(it) > Some(self.pack.head.clean_to())) {
+            return Err(RepairError::PeersBehind);
+        }
+        let earlier = segments.iter().filter(|it| it.base < input.base);
+        let clean_to = |it: &Arc<Segment>| it.pack.as_ref().map_or(it.base, |head| head.clean_to());
+        let unclean = earlier.filter(|it| clean_to(it) < self.pack.head.purged_to);
+        let bases = Vec::from_iter(unclean.map(|segment| segment.base));
+        if bases.is_empty() { Ok(input) } else { Err(RepairError::NeedsEarlierSegments(bases)) }
+    }
+}

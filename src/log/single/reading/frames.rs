@@ -1,0 +1,167 @@
+//! Records as they are stored, for copies: backups, and the snapshots of a cluster.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::compressed_blocks::{BlockCollector, CompressedBlock};
+use super::scan::Scan;
+use super::view::View;
+use crate::log::format::frame::BatchFields;
+use crate::log::format::record::TYPE_LOST;
+use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::types::{LogError, Offset};
+
+/// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
+const READ_BYTES: usize = 2 << 20;
+
+/// The frames of a range within one segment, tombstones too. Their checksums were verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Frames {
+    /// The frames, as `docs/internals/format-segments.md` specifies them.
+    pub bytes: Vec<u8>,
+    /// The offset after them.
+    pub next: Offset,
+    /// Whether the first one is the first of its segment.
+    pub starts_segment: bool,
+    /// The tag of the record before them, unless that was removed, lost or damaged. It shows whether they continue a
+    /// copy.
+    pub previous_tag: Option<u64>,
+    /// 0 if each offset has a frame, apart from those that a cluster has truncated. Otherwise compaction may have removed records, even all, for successors below this
+    /// offset, and a copy is whole only once it reaches it.
+    pub compacted_to: Offset,
+    /// Delete markers from the start up to this offset may have been purged; 0 if none were. A copy that may still have
+    /// older values of their keys must not continue.
+    pub purged_to: Offset,
+    /// If this is beyond `next`, the offsets from `next` up to it are lost, too, and have tombstones like the last
+    /// frame. A lost block of a compacted log may span billions of offsets, and a copy needn't read them one by one.
+    pub lost_to: Offset,
+    /// The highest number of a transaction in the frames; 0 if none belongs to one. A snapshot doesn't transfer it.
+    pub(crate) highest_transaction: u64,
+    /// Whether their segment is a compressed pack. A copy then stores them compressed, too.
+    pub(crate) is_compressed: bool,
+    /// Whether they come from a plain segment in which stored batches make them much smaller. A copy compresses those,
+    /// too, so that it takes about the space of its source.
+    pub(crate) needs_compression: bool,
+    /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
+    /// into a pack, which inherits this. Otherwise they count their size.
+    pub(crate) count: Option<u64>,
+    /// The base offset of their segment, if the source tells it.
+    pub(crate) segment: Option<Offset>,
+    /// Compressed blocks of the source that hold some of them, in order. A copy may store these as they are.
+    pub(crate) blocks: Vec<CompressedBlock>,
+}
+
+impl Frames {
+    /// The offset at which a copy continues after these frames.
+    pub(crate) fn end(&self) -> Offset {
+        self.next.max(self.lost_to)
+    }
+
+    /// The first frames of a range. `next` is beyond its start, unless it is empty.
+    pub(in crate::log) fn read(view: &Arc<View>, range: Range<Offset>) -> Result<Frames, LogError> {
+        Frames::read_into(view, range, None)
+    }
+
+    /// Like [`Frames::read`], and fills in [`Frames::blocks`].
+    pub(in crate::log) fn read_with_blocks(
+        view: &Arc<View>,
+        range: Range<Offset>,
+    ) -> Result<Frames, LogError> {
+        let mut collector = BlockCollector::default();
+        let frames = Frames::read_into(view, range, Some(&mut collector))?;
+        Ok(Frames { blocks: collector.blocks, ..frames })
+    }
+
+    fn read_into(
+        view: &Arc<View>,
+        range: Range<Offset>,
+        collector: Option<&mut BlockCollector>,
+    ) -> Result<Frames, LogError> {
+        let mut scan = Scan::with_tombstones(view, range.start)?;
+        let previous_tag = tag_before(view, range.start)?;
+        let mut frames = Frames { next: range.start, previous_tag, ..Frames::default() };
+        if range.is_empty() {
+            return Ok(frames);
+        }
+        // The numbers and the records have to come from the same file, so the scan stays in it.
+        let pinned = scan.pin_segment()?.ok_or_else(|| view.out_of_range(range.start))?;
+        frames.starts_segment = pinned.offsets.start == range.start;
+        frames.compacted_to = pinned.compacted_to;
+        frames.is_compressed = pinned.is_compressed;
+        frames.purged_to =
+            if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
+        frames.segment = Some(pinned.offsets.start);
+        let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end), collector);
+        let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
+        let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
+        frames.needs_compression = !pinned.is_pack && frames.count.is_some_and(has_grown);
+        if frames.compacted_to > Offset(0) {
+            let lost_end = scan.end_of_lost_block(frames.next);
+            frames.lost_to = lost_end.unwrap_or_default().min(range.end);
+        }
+        match filled {
+            // The next call reports the error.
+            _ if frames.next > range.start => Ok(frames),
+            Ok(()) => Err(view.out_of_range(range.start)),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn fill(
+        &mut self,
+        scan: &mut Scan,
+        end: Offset,
+        mut collector: Option<&mut BlockCollector>,
+    ) -> Result<(), LogError> {
+        let mut count = 0.0;
+        while self.next < end {
+            let record = scan.next_record().transpose()?.filter(|record| record.offset < end);
+            let Some(record) = record else {
+                self.next = scan.position().min(end);
+                break;
+            };
+            let n_bytes = record.frame_bytes;
+            let BatchFields { has_more, raft_index } = record.batch();
+            // A copy may drop the Raft index, and turn tombstones into a lost block.
+            let stays_unchanged = raft_index == 0 && record.record_type != TYPE_LOST;
+            if self.bytes.is_empty() {
+                let n_expected = end.since(self.next).saturating_mul(n_bytes);
+                self.bytes.reserve(n_expected.min(READ_BYTES as u64 * 5 / 4) as usize);
+            }
+            self.next = record.offset.next();
+            self.highest_transaction = self.highest_transaction.max(record.transaction());
+            let start = self.bytes.len();
+            self.bytes.extend_from_slice(scan.last_frame(n_bytes));
+            if stays_unchanged
+                && let Some((collector, block)) = collector.as_mut().zip(scan.last_block())
+            {
+                collector.note(block, start..self.bytes.len());
+            }
+            let ratio = scan.last_count_ratio();
+            count += n_bytes as f64 * ratio.unwrap_or(1.0);
+            if ratio.is_some() || self.count.is_some() {
+                self.count = Some(count as u64);
+            }
+            if self.bytes.len() >= READ_BYTES * if has_more { 4 } else { 1 } {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// See [`Frames::previous_tag`].
+pub(in crate::log) fn tag_before(view: &View, offset: Offset) -> Result<Option<u64>, LogError> {
+    let Some(before) = offset.0.checked_sub(1).map(Offset) else { return Ok(None) };
+    match view.with_record(before, |record| (record.record_type != TYPE_LOST).then(|| record.tag()))
+    {
+        Err(
+            LogError::OutOfRange { .. }
+            | LogError::Evicted { .. }
+            | LogError::Corrupt(_)
+            | LogError::Compacted { .. },
+        ) => Ok(None),
+        tag => tag,
+    }
+}

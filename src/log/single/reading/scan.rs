@@ -1,0 +1,552 @@
+//! A scan: records in order, borrowed from a read buffer.
+
+mod batch_run;
+mod ruling;
+mod whole_batches;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+pub(crate) use self::batch_run::{BatchInBuffer, BatchRun, RunEnd};
+pub(crate) use self::whole_batches::ScanItem;
+use super::fingerprint::Fingerprint;
+use super::gate::{Gate, Step};
+use super::rule::Ruling;
+use super::view::View;
+use crate::log::format::record::RecordRef;
+use crate::log::single::segments::frame_cursor::FrameCursor;
+use crate::log::single::segments::frame_cursor::run::Run;
+use crate::log::single::segments::open_files::OpenFiles;
+use crate::log::single::segments::pack::block::Block;
+use crate::log::single::segments::pack::cursor::{Found, PackCursor};
+use crate::log::single::segments::segment::Segment;
+use crate::log::single::segments::segment_list::SegmentList;
+use crate::log::types::{LogError, Offset, Position};
+
+/// Reads records in order. A scan keeps the files open that it is reading, so the record it
+/// returned last stays valid while the log is truncated. It may outlive the log that it came from,
+/// as long as the log's files exist.
+///
+/// At the end of the visible records it returns `None`, and continues once there are more. The records of aborted
+/// transactions are skipped, and those from the stable offset on aren't visible yet.
+#[derive(Debug)]
+pub struct Scan {
+    pub(super) view: Arc<View>,
+    /// The offset of the next record.
+    at: Offset,
+    current: Option<ScanPosition>,
+    /// The view's truncation count when `current` was opened.
+    n_truncations: u64,
+    lost: Vec<Range<Offset>>,
+    /// Whether tombstones are returned like other records.
+    returns_tombstones: bool,
+    /// The last record that was returned, or the one before the start of the scan.
+    last: Option<Fingerprint>,
+    /// Whether the scan ends with the file that it is reading.
+    is_pinned: bool,
+    uses_cache: bool,
+    gate: Gate,
+}
+
+/// The file that a scan is pinned to.
+pub(super) struct Pinned {
+    pub(super) offsets: Range<Offset>,
+    pub(super) compacted_to: Offset,
+    pub(super) purged_to: Offset,
+    pub(super) is_pack: bool,
+    pub(super) is_compressed: bool,
+}
+
+/// The position of a scan in its segment.
+#[derive(Debug)]
+struct ScanPosition {
+    segment: Arc<Segment>,
+    /// Held, so that a truncation doesn't close them.
+    files: Arc<OpenFiles>,
+    cursor: FrameCursor,
+    /// Records below this offset can be read without loading the visible end again.
+    until: Offset,
+    end: u64,
+    /// In a pack: hands `cursor` one run of records after the other.
+    blocks: Option<PackCursor>,
+}
+
+impl Scan {
+    /// A raw scan, which ignores transactions. Starts at `from`, which may be at most the next offset.
+    pub(in crate::log) fn new(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
+        if from > view.next() || from < view.lowest() {
+            return Err(view.out_of_range(from));
+        }
+        let n_truncations = view.n_truncations();
+        Ok(Scan {
+            view: Arc::clone(view),
+            at: from,
+            current: None,
+            n_truncations,
+            lost: Vec::new(),
+            returns_tombstones: false,
+            last: None,
+            is_pinned: false,
+            uses_cache: true,
+            gate: Gate::RAW,
+        })
+    }
+
+    /// A scan that returns tombstones like other records, for callers that need every frame. It takes a stored batch
+    /// only if all of it is intact.
+    pub(in crate::log) fn with_tombstones(
+        view: &Arc<View>,
+        from: Offset,
+    ) -> Result<Self, LogError> {
+        Ok(Scan { returns_tombstones: true, ..Scan::new(view, from)? })
+    }
+
+    /// A raw scan for background work, which leaves the cache of decompressed frames to readers.
+    pub(in crate::log) fn uncached(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
+        Ok(Scan { uses_cache: false, ..Scan::new(view, from)? })
+    }
+
+    /// Remembers the record before the start as if the scan had returned it. A reader that waits at
+    /// the end of a log then notices when another log takes its place.
+    pub(in crate::log) fn remember_before(&mut self) -> Result<(), LogError> {
+        if let Some(before) = self.at.0.checked_sub(1) {
+            let segments = self.view.segments();
+            self.last = Fingerprint::find(&segments, Offset(before))?;
+        }
+        Ok(())
+    }
+
+    /// Opens the segment of the next offset, and lets the scan end with it. `None` at the end of the log.
+    pub(super) fn pin_segment(&mut self) -> Result<Option<Pinned>, LogError> {
+        let next = self.view.next();
+        if self.at >= next || !self.open_segment(next)? {
+            return Ok(None);
+        }
+        self.is_pinned = true;
+        Ok(self.current.as_ref().map(|current| {
+            let head = current.files.pack.as_ref().map(|pack| pack.head);
+            let plain = current.segment.base..current.segment.next();
+            Pinned {
+                offsets: head.map_or(plain, |head| head.base..head.end),
+                compacted_to: head.unwrap_or_default().compacted_to,
+                purged_to: head.unwrap_or_default().purged_to,
+                is_pack: head.is_some(),
+                is_compressed: head.unwrap_or_default().is_compressed,
+            }
+        }))
+    }
+
+    /// If the scan is in a lost block that began before `offset` and covers it: the offset after that block.
+    pub(super) fn end_of_lost_block(&self, offset: Offset) -> Option<Offset> {
+        let lost = self.current.as_ref()?.blocks.as_ref()?.lost_offsets()?;
+        (lost.start < offset && offset < lost.end).then_some(lost.end)
+    }
+
+    /// The next record; `None` at the end of the visible ones.
+    ///
+    /// Skips the tombstones that a repair left for lost records; see [`Scan::take_lost`]. Offsets that
+    /// compaction has removed, and the records of aborted transactions, are skipped silently.
+    ///
+    /// # Errors
+    /// - `Corrupt` at a damaged record, at every call until [`Scan::skip_corrupt`].
+    /// - `OutOfRange` if [`Log::truncate_before`](crate::log::Log::truncate_before) has removed the
+    ///   next record.
+    /// - `Evicted` if the next record is only in a server's bucket.
+    /// - `Replaced` if a [`LogReader`](crate::log::LogReader) finds that the directory holds
+    ///   another log by now.
+    /// - `Io` if a read fails.
+    // Inlined, so that fields which the caller ignores aren't stored. That speeds up scans of short records.
+    #[inline(always)]
+    pub fn next_record(&mut self) -> Option<Result<RecordRef<'_>, LogError>> {
+        let held = loop {
+            if let Some(n_bytes) = self.lendable_len() {
+                break Some(n_bytes);
+            }
+            match self.prepare() {
+                Ok(Step::Lend) => break None,
+                Ok(Step::Repeat) => {}
+                Ok(Step::Pause) => return None,
+                Err(error) => return Some(Err(error)),
+            }
+        };
+        self.lend(held)
+    }
+
+    /// Offers `take` the next records before `to`, as far as they are in memory and need no special care. Moves past
+    /// those for which it returns `true`, and stops at the first other one.
+    ///
+    /// This is faster than [`Scan::next_record`], but reads nothing and reports nothing. So a caller has to alternate
+    /// between the two. The records of a plain batch come without a checksum, and with an estimate in `frame_bytes`.
+    #[inline(always)]
+    pub(crate) fn take_run(
+        &mut self,
+        to: Offset,
+        take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> Run<'_> {
+        let Some(current) = &mut self.current else { return Run::default() };
+        if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
+            return Run::default();
+        }
+        if let Some(transaction) = current.cursor.transaction_in_place() {
+            let is_shown = transaction == 0
+                || self.gate.is_raw
+                || matches!(self.view.rule_on(self.at, transaction), Ok(Ruling::Show));
+            if !is_shown {
+                return Run::default();
+            }
+            // `self.last` stays an earlier record of the same batch, which identifies the log just as well.
+            let (run, next) = current.cursor.take_run_in_place(current.until.min(to), take);
+            self.at = next;
+            return run;
+        }
+        let admits = |frame: &[u8]| self.gate.passes_at_a_glance(frame);
+        let run = current.cursor.take_run(current.until.min(to), current.end, admits, take);
+        if let Some(last) = run.last() {
+            self.at = last.offset.next();
+            if self.view.is_reopened {
+                self.last = Some(Fingerprint::of(&last));
+            }
+        }
+        run
+    }
+
+    /// The length of the next frame, if its record can be returned at once: it is visible and in memory, isn't a
+    /// tombstone, and belongs to no transaction or to the one that passed last. That holds for nearly all records.
+    #[inline(always)]
+    fn lendable_len(&self) -> Option<u64> {
+        let current = self.current.as_ref()?;
+        if self.at >= current.until || self.view.n_truncations() != self.n_truncations {
+            return None;
+        }
+        let frame = current.cursor.held_record(current.end)?;
+        self.gate.passes_at_a_glance(frame).then_some(frame.len() as u64)
+    }
+
+    /// Does what any other record needs before it is returned. This isn't inlined, so that the caller's loop is short.
+    #[inline(never)]
+    fn prepare(&mut self) -> Result<Step, LogError> {
+        self.drop_stale_buffer();
+        if self.current.as_ref().is_none_or(|current| self.at >= current.until) {
+            match self.advance() {
+                // The tail was truncated meanwhile, and other records may have the offsets that `advance` has read.
+                Ok(true) | Err(_) if self.view.n_truncations() != self.n_truncations => {
+                    return Ok(Step::Repeat);
+                }
+                Ok(true) => {}
+                Ok(false) => return Ok(Step::Pause),
+                Err(error) => return Err(error),
+            }
+        }
+        if !self.reads_before_any_truncation() || self.skip_tombstone() {
+            return Ok(Step::Repeat);
+        }
+        self.apply_rule()
+    }
+
+    /// The frame of the record that was returned last, which takes `n_bytes`.
+    pub(in crate::log) fn last_frame(&self, n_bytes: u64) -> &[u8] {
+        self.current.as_ref().map_or(&[], |current| current.cursor.last_frame(n_bytes))
+    }
+
+    /// The block of the record that was returned last, if that came from a pack.
+    pub(super) fn last_block(&self) -> Option<&Block> {
+        self.current.as_ref()?.blocks.as_ref()?.block()
+    }
+
+    /// What each byte of the last record's frame counts towards size limits. `None` for a frame of a plain segment.
+    pub(super) fn last_count_ratio(&self) -> Option<f64> {
+        let current = self.current.as_ref()?;
+        let of_batch = current.cursor.last_batch_ratio();
+        match &current.blocks {
+            Some(blocks) => Some(blocks.count_ratio() * of_batch.unwrap_or(1.0)),
+            None => of_batch,
+        }
+    }
+
+    /// Reads the next frame into memory, unless it is there. Returns `false` if the tail was truncated before it was
+    /// read: it may have been overwritten.
+    #[inline]
+    fn reads_before_any_truncation(&mut self) -> bool {
+        let Some(current) = &mut self.current else { return true };
+        current.cursor.holds_or_reads(current.end)
+            || self.view.n_truncations() == self.n_truncations
+    }
+
+    /// Inlined, since returning a record from one function to the next takes about as long as decoding it.
+    #[inline(always)]
+    fn lend(&mut self, held: Option<u64>) -> Option<Result<RecordRef<'_>, LogError>> {
+        let current = self.current.as_mut()?;
+        let position = Position(current.cursor.position());
+        match current.cursor.next_of_len(held, current.end) {
+            Ok(record) => {
+                self.at = record.offset.next();
+                if self.view.is_reopened {
+                    self.last = Some(Fingerprint::of(&record));
+                }
+                Some(Ok(record))
+            }
+            Err(error) => {
+                let error = current.segment.explain(error, self.at, position);
+                Some(Err(self.view.unless_removed(self.at, error)))
+            }
+        }
+    }
+
+    /// Drops the read buffer if the tail was truncated since it was filled: other records may have those offsets by
+    /// now.
+    fn drop_stale_buffer(&mut self) {
+        let n_truncations = self.view.n_truncations();
+        if n_truncations != self.n_truncations {
+            self.n_truncations = n_truncations;
+            self.current = None;
+        }
+    }
+
+    #[inline]
+    fn skip_tombstone(&mut self) -> bool {
+        let Some(current) = &mut self.current else { return false };
+        if !current.cursor.is_at_tombstone(current.end) || self.returns_tombstones {
+            return false;
+        }
+        note_lost(&mut self.lost, self.at..self.at.next());
+        self.at = self.at.next();
+        current.cursor.next(current.end).is_ok()
+    }
+
+    /// Moves to the first record from `self.at` on. Returns `false` if it isn't visible yet.
+    fn advance(&mut self) -> Result<bool, LogError> {
+        loop {
+            let next = self.visible_end();
+            if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
+                return Err(self.view.replaced(Offset(self.at.0 - 1)));
+            }
+            if self.at >= next {
+                return Ok(false);
+            }
+            if !self.gate.is_raw && self.at < self.view.first_readable() {
+                self.view.check_start(self.at)?;
+            }
+            if self.at < self.view.lowest() {
+                return Err(self.view.out_of_range(self.at));
+            }
+            let continues = self.current.as_mut().is_some_and(|it| it.continues_at(self.at, next));
+            if !continues && (self.is_pinned || !self.open_segment(next)?) {
+                return Ok(false);
+            }
+            if self.seek_in_pack(next)? {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
+    fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
+        self.current = None;
+        self.gate.reset();
+        let segments = self.view.segments();
+        self.check_log(&segments)?;
+        let Some(segment) = segments.holding(self.at) else {
+            return Err(self.view.missing(&segments, self.at));
+        };
+        let files = match segment.files() {
+            // A tail truncation removed the segment after the list was loaded.
+            Err(_) if self.at >= self.view.next() => return Ok(false),
+            files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
+        };
+        if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {
+            return Err(self.view.replaced(self.at));
+        }
+        // The segment may have been packed since the last refresh.
+        if files.pack.as_ref().is_some_and(|pack| pack.head.has_gaps()) {
+            self.view.check_gap(self.at)?;
+        }
+        let opened = ScanPosition::open(segment, files, self.at..next);
+        let mut opened = opened.map_err(|error| self.view.unless_removed(self.at, error))?;
+        if !self.uses_cache {
+            opened.cursor.cached_as = None;
+        }
+        if self.returns_tombstones {
+            opened.cursor.demand_whole_batches(opened.end);
+        }
+        self.current = Some(opened);
+        Ok(true)
+    }
+
+    /// In a pack, loads the run at `self.at`. Returns `false` if it has stepped over offsets without a record instead.
+    fn seek_in_pack(&mut self, next: Offset) -> Result<bool, LogError> {
+        let Some(current) = &mut self.current else { return Ok(false) };
+        let Some(blocks) = &mut current.blocks else { return Ok(true) };
+        let found = blocks.seek(&mut current.cursor, self.at);
+        let found = match found.map_err(|error| current.segment.io(error))? {
+            Found::Lost { .. } if self.returns_tombstones => {
+                blocks.tombstones(&mut current.cursor, self.at)
+            }
+            found => found,
+        };
+        match found {
+            Found::Run { until, end } => {
+                current.until = until.min(next);
+                current.end = end;
+                return Ok(true);
+            }
+            Found::Removed { until } => self.at = until.min(next),
+            Found::Lost { until } => {
+                note_lost(&mut self.lost, self.at..until.min(next));
+                self.at = until.min(next);
+            }
+            Found::Damaged(damaged) => {
+                return Err(current.segment.explain_blocks(blocks.pack(), damaged, self.at));
+            }
+        }
+        Ok(false)
+    }
+
+    /// Checks, before another segment is opened, that the directory still holds the log that was
+    /// read so far.
+    fn check_log(&self, segments: &SegmentList) -> Result<(), LogError> {
+        let Some(last) = self.last.filter(|_| self.view.is_reopened) else { return Ok(()) };
+        match Fingerprint::find(segments, last.offset)? {
+            Some(found) if found != last => Err(self.view.replaced(last.offset)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Moves to the next intact record and returns the offsets that are skipped. Without another intact record these
+    /// reach to the end of the visible ones.
+    ///
+    /// # Errors
+    /// A failed read.
+    pub fn skip_corrupt(&mut self) -> Result<Range<Offset>, LogError> {
+        let from = self.at;
+        if self.skip_unknown() {
+            return Ok(from..self.at);
+        }
+        let mut unseen = None;
+        if let Some(mut current) = self.current.take() {
+            if let Some(pack) = current.files.pack.as_ref().filter(|pack| from < pack.head.end) {
+                let span = pack.span_holding(from).map_err(|error| current.segment.io(error))?;
+                self.at = span.end().offset.min(self.visible_end()).max(from);
+                return Ok(from..self.at);
+            }
+            if current.blocks.is_none() && current.resync()? {
+                self.at = current.cursor.expected();
+                self.current = Some(current);
+                return Ok(from..self.at);
+            }
+            unseen = (current.blocks.is_none() && current.has_grown()).then_some(current.until);
+        }
+        let next = self.visible_end();
+        let segments = self.view.segments();
+        let behind = || {
+            segments
+                .iter()
+                .map(|segment| segment.first_visible)
+                .find(|first_visible| *first_visible > from)
+        };
+        self.at = unseen.or_else(behind).unwrap_or(next).min(next).max(from);
+        Ok(from..self.at)
+    }
+
+    /// The offset of the next record that [`Scan::next_record`] will read.
+    #[must_use]
+    pub fn position(&self) -> Offset {
+        self.at
+    }
+
+    /// The offsets of lost records that were skipped since the last call. A repair has discarded them.
+    pub fn take_lost(&mut self) -> Vec<Range<Offset>> {
+        std::mem::take(&mut self.lost)
+    }
+}
+
+fn note_lost(lost: &mut Vec<Range<Offset>>, offsets: Range<Offset>) {
+    match lost.last_mut() {
+        Some(range) if range.end == offsets.start => range.end = offsets.end,
+        _ => lost.push(offsets),
+    }
+}
+
+impl ScanPosition {
+    /// The position at the start of `visible`. In a pack no run is loaded yet.
+    fn open(
+        segment: &Arc<Segment>,
+        files: Arc<OpenFiles>,
+        visible: Range<Offset>,
+    ) -> Result<ScanPosition, LogError> {
+        let segment = Arc::clone(segment);
+        if let Some((blocks, cursor)) = files.pack.as_ref().map(|pack| segment.pack_cursor(pack)) {
+            let until = visible.start;
+            return Ok(ScanPosition {
+                segment,
+                files,
+                cursor,
+                until,
+                end: 0,
+                blocks: Some(blocks),
+            });
+        }
+        let extent = segment.extent();
+        let cursor = segment.cursor_at(&files, visible.start)?;
+        let until = segment.base.plus(extent.n_records).min(visible.end);
+        Ok(ScanPosition { segment, files, cursor, until, end: extent.end, blocks: None })
+    }
+
+    /// Whether the open file has the offset `at`. Takes the records that have become visible below `next`.
+    fn continues_at(&mut self, at: Offset, next: Offset) -> bool {
+        if let Some(blocks) = &self.blocks {
+            return at < blocks.pack().head.end;
+        }
+        let extent = self.segment.extent();
+        let until = self.segment.base.plus(extent.n_records).min(next);
+        let continues = at < until && self.cursor.expected() == at;
+        if continues {
+            self.until = until;
+            self.end = extent.end;
+        }
+        continues
+    }
+
+    /// Moves to the next intact record below `until`. Returns `false` if there is none.
+    fn resync(&mut self) -> Result<bool, LogError> {
+        if self.cursor.skip_section() {
+            return Ok(true);
+        }
+        let resynced = self.cursor.resync(&self.files.index, self.until, self.end);
+        resynced.map_err(|error| self.segment.io(error))
+    }
+
+    /// Whether the segment has records that the scan hasn't looked at, since they are newer.
+    fn has_grown(&self) -> bool {
+        self.cursor.expected() < self.until && self.until < self.segment.next()
+    }
+}
+
+#[cfg(all(test, not(feature = "shuttle")))]
+mod tests {
+    use std::path::Path;
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::thread;
+
+    use super::*;
+
+    #[test]
+    fn an_end_that_is_lower_for_a_moment_is_not_taken_for_another_log() {
+        let view = Arc::new(View::new(Path::new("log"), Vec::new(), Offset(0), Offset(10)));
+        let mut scan = Scan::new(&view, Offset(10)).expect("a scan");
+        let is_over = AtomicBool::new(false);
+        thread::scope(|scope| {
+            // This thread does what a refresh does if the log seems to be shorter at first.
+            scope.spawn(|| {
+                while !is_over.load(Ordering::Relaxed) {
+                    view.set_end_sure(false);
+                    view.truncate(Offset(5));
+                    view.set_next(Offset(10));
+                    view.set_end_sure(true);
+                }
+            });
+            let is_replaced = (0..2_000_000).any(|_| scan.next_record().is_some());
+            is_over.store(true, Ordering::Relaxed);
+            assert!(!is_replaced);
+        });
+    }
+}

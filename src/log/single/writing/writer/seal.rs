@@ -1,0 +1,135 @@
+//! Sealing the active segment, when the next one is started or the log is closed.
+
+use std::io;
+use std::mem;
+use std::sync::Arc;
+
+use super::active_segment::start_segment;
+use super::early_sync::EarlySync;
+use super::space_needed::SpaceNeeded;
+use crate::log::single::segments::index::ENTRY_BYTES;
+use crate::log::single::segments::pack::Pack;
+use crate::log::single::segments::segment::Segment;
+use crate::log::single::writing::writer::Writer;
+use crate::log::system::fs::StorageFile;
+use crate::log::types::{LogError, Stopwatch};
+
+impl Writer {
+    /// Seals the active segment and starts the next one. There must be no staged batches.
+    pub(in crate::log) fn roll(&mut self) -> Result<(), LogError> {
+        if let Some(rejection) = self.rejection() {
+            return Err(rejection);
+        }
+        debug_assert!(self.buffer.bytes().is_empty(), "staged records would miss their segment");
+        self.seal().map_err(|failure| self.latch_once(failure))?;
+        let started = start_segment(&self.dir, &self.config, self.next);
+        let segment =
+            started.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Segment))?;
+        self.append_to(segment)
+    }
+
+    /// Starts a segment after a pack that has taken the place of the empty active one.
+    pub(in crate::log) fn continue_after(&mut self, pack: &Pack) -> Result<(), LogError> {
+        let end = pack.head.end;
+        let segment = start_segment(&self.dir, &self.config, end)?;
+        let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        self.view.set_segments(self.view.segments().with_pack(packed));
+        self.next = end;
+        self.append_to(segment)?;
+        self.raise_timestamp(pack.head.last_timestamp_us);
+        self.set_synced(end);
+        self.view.set_next(end);
+        Ok(())
+    }
+
+    /// Gives no later record an older timestamp than this. There must be no staged batches.
+    pub(in crate::log) fn raise_timestamp(&mut self, timestamp_us: u64) {
+        self.last_timestamp_us = self.last_timestamp_us.max(timestamp_us);
+        self.published_timestamp_us = self.last_timestamp_us;
+        self.view.set_last_timestamp_us(self.last_timestamp_us);
+    }
+
+    /// Whether the active segment has no record.
+    pub(in crate::log) fn is_active_empty(&self) -> bool {
+        self.next == self.active.base
+    }
+
+    /// Whether the active segment may belong to another log as well, because a file has a hard link. It must not be
+    /// changed then. This matters only until the first append: from then on the segment looks unclean to another log,
+    /// which copies it in order to recover it.
+    pub(super) fn is_active_shared(&self) -> bool {
+        let may_be_linked = |file: &dyn StorageFile| file.is_hard_linked().unwrap_or(true);
+        self.index_len.is_multiple_of(ENTRY_BYTES)
+            && self.buffer.bytes().is_empty()
+            && (may_be_linked(&*self.files.store)
+                || self.mapped().is_ok_and(|index| may_be_linked(&**index.file())))
+    }
+
+    /// Makes an empty segment the active one.
+    pub(super) fn append_to(&mut self, segment: Arc<Segment>) -> Result<(), LogError> {
+        let files = segment.files()?;
+        let mut segments = (*self.view.segments()).clone();
+        segments.push(Arc::clone(&segment));
+        self.view.set_segments(segments);
+        mem::replace(&mut self.active, segment).seal();
+        self.files = files;
+        self.position = 0;
+        self.index_len = 0;
+        self.early_sync = EarlySync::after(0, self.config.segment_bytes);
+        self.preallocation.reset(0);
+        self.was_truncated = false;
+        Ok(())
+    }
+
+    /// Truncates the files of the active segment to their content, and syncs them.
+    fn seal(&mut self) -> Result<(), LogError> {
+        self.finish_early_sync()?;
+        let store = Arc::clone(&self.files.store);
+        if self.preallocation.reaches_past(self.position) {
+            store.set_len(self.position).map_err(|error| self.store_error("truncate", error))?;
+            self.preallocation.reset(self.position);
+        }
+        self.observed_sync(|| self.files.sync(|store| store.sync_all()))?;
+        self.write_held_entries(self.next)?;
+        self.set_synced(self.next);
+        let index_len = self.next.since(self.active.base) * ENTRY_BYTES;
+        if self.was_truncated {
+            let replaced = self.replace_index(index_len);
+            replaced.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Bytes(0)))?;
+        } else if !self.is_active_shared() {
+            let file = Arc::clone(self.mapped()?.file());
+            file.set_len(index_len).map_err(|error| self.index_error("truncate", error))?;
+            file.sync_all().map_err(|error| self.index_error("sync", error))?;
+        }
+        self.index_len = index_len;
+        Ok(())
+    }
+
+    fn observed_sync(&self, sync: impl FnOnce() -> io::Result<()>) -> Result<(), LogError> {
+        let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
+        sync().map_err(|error| self.store_error("sync", error))?;
+        if let Some(observer) = &self.config.observer {
+            observer.synced(stopwatch.lap());
+        }
+        Ok(())
+    }
+
+    /// Seals the active segment, so that the next open finds a log that was closed cleanly. After a
+    /// failure the files stay as they are, for the next open to examine, and the first call returns
+    /// that failure. Damage that was found at opening isn't an error here.
+    pub(in crate::log) fn close(&mut self) -> Result<(), LogError> {
+        if mem::replace(&mut self.closed, true) {
+            return Ok(());
+        }
+        match &self.failure {
+            Some(LogError::Damaged { .. }) => return Ok(()),
+            Some(_) => return self.rejection().map_or(Ok(()), Err),
+            None => {}
+        }
+        // Nothing was appended, so there is nothing to truncate or sync.
+        if self.index_len.is_multiple_of(ENTRY_BYTES) {
+            return Ok(());
+        }
+        self.seal().map_err(|failure| self.latch(failure))
+    }
+}

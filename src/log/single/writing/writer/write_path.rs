@@ -1,0 +1,146 @@
+//! The write path: writes the staged batches, syncs them if the policy says so, and publishes them to readers.
+
+use std::time::Duration;
+
+use tracing::info_span;
+
+use super::space_needed::SpaceNeeded;
+use super::{Role, Writer};
+use crate::log::single::segments::segment::SegmentExtent;
+use crate::log::system::fs;
+use crate::log::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
+
+impl Writer {
+    /// Writes the staged batches with the durability of the log's policy, and makes them visible.
+    pub(in crate::log) fn write_staged(&mut self) -> Result<(), LogError> {
+        if self.buffer.bytes().is_empty() {
+            return Ok(());
+        }
+        self.poll_early_sync().map_err(|failure| self.latch(failure))?;
+        // This comes first, so that a full disk is usually noticed before anything of the group is written.
+        self.reserve_index().map_err(|error| self.reject_staged(error))?;
+        let mut stopwatch = Stopwatch::start(self.config.observer.as_ref());
+        self.write_frames()?;
+        let times = self.sync_frames(&mut stopwatch).map_err(|failure| self.latch(failure))?;
+        self.write_entries()?;
+        self.finish_write(times);
+        self.start_early_sync();
+        Ok(())
+    }
+
+    /// Reserves space for the index entries of all records up to the staged ones.
+    pub(super) fn reserve_index(&mut self) -> Result<(), LogError> {
+        let mut result = self.try_to_reserve_index();
+        if result.is_err() && self.preallocation.release(&*self.files.store, self.position) {
+            result = self.try_to_reserve_index();
+        }
+        self.index_len = result?;
+        Ok(())
+    }
+
+    fn try_to_reserve_index(&self) -> Result<u64, LogError> {
+        let n_records = self.next.since(self.active.base);
+        let synced = self.config.sync == SyncPolicy::Always;
+        let reserved = self.mapped()?.reserve(self.index_len, n_records, synced);
+        reserved.map_err(|error| self.index_error("allocate space in", error))
+    }
+
+    /// Rejects the staged batches, none of which is written yet. A standalone log accepts further ones. A cluster node
+    /// rejects all until these would fit, so that it knows when the disk is full and when it no longer is.
+    fn reject_staged(&mut self, error: LogError) -> LogError {
+        if self.role == Role::Member && error.is_full_disk() {
+            let n_bytes = self.buffer.bytes().len() as u64;
+            return self.latch_until_space(error, SpaceNeeded::Bytes(n_bytes));
+        }
+        self.next = Offset(self.next.0 - self.buffer.entries().len() as u64);
+        self.buffer.clear();
+        self.last_timestamp_us = self.published_timestamp_us;
+        error
+    }
+
+    fn write_frames(&mut self) -> Result<(), LogError> {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let store = &*self.files.store;
+        self.preallocation.reserve(store, self.position, n_bytes, self.config.segment_bytes);
+        let _writing = info_span!(target: SPANS, "write", n_bytes).entered();
+        fs::write_full(store, self.buffer.bytes(), self.position).map_err(|error| {
+            // The rejected records must not appear when the log is opened again, since the caller may append them once
+            // more. If truncating them fails as well, a prefix of them may.
+            let _ = self.files.store.set_len(self.position);
+            let failure = self.store_error("write to", error);
+            self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes))
+        })
+    }
+
+    /// Syncs the frames if the policy says so. Returns how long the write took, and the sync.
+    fn sync_frames(
+        &mut self,
+        stopwatch: &mut Stopwatch,
+    ) -> Result<(Duration, Option<Duration>), LogError> {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        self.position += n_bytes;
+        // Otherwise a power cut could take records of a transaction that commits later.
+        let syncs = self.syncs_appends() || self.buffer.has_transaction;
+        // A cluster node also syncs almost every write, though not here.
+        if syncs || self.role == Role::Member {
+            let end = self.config.segment_bytes;
+            self.preallocation.zero_fill(&*self.files.store, self.position, n_bytes, end);
+        }
+        let write = stopwatch.lap();
+        if syncs {
+            let _syncing = info_span!(target: SPANS, "fsync").entered();
+            let synced = self.files.sync(|store| store.sync_data());
+            synced.map_err(|error| self.store_error("sync", error))?;
+            self.set_synced(self.next);
+        }
+        Ok((write, syncs.then(|| stopwatch.lap())))
+    }
+
+    /// Writes the index entries of the frames. That can fail on a full disk although space was reserved: copy-on-write
+    /// file systems never overwrite a block.
+    fn write_entries(&mut self) -> Result<(), LogError> {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let entries = self.buffer.entries();
+        let first = self.next.since(self.active.base) - entries.len() as u64;
+        if self.role == Role::Member {
+            self.mapped()?.hold(first, entries);
+            return Ok(());
+        }
+        let Err(error) = self.mapped()?.store(first, entries) else { return Ok(()) };
+        // The rejected records must not appear when the log is opened again. With this sync they don't even after a
+        // power cut.
+        self.position -= n_bytes;
+        let cut = self.files.store.set_len(self.position);
+        let _ = cut.and_then(|()| self.files.sync(|store| store.sync_all()));
+        let failure = self.index_error("write to", error);
+        Err(self.latch_until_space(failure, SpaceNeeded::Bytes(n_bytes)))
+    }
+
+    /// Makes the group visible and reports it to the observer.
+    fn finish_write(&mut self, (write, sync): (Duration, Option<Duration>)) {
+        let n_bytes = self.buffer.bytes().len() as u64;
+        let n_records = self.buffer.entries().len() as u64;
+        let n_batches = self.buffer.n_batches();
+        debug_assert_eq!(
+            self.view.next().plus(n_records),
+            self.next,
+            "offsets would be skipped or used twice"
+        );
+        self.buffer.clear();
+        self.publish();
+        if let Some(observer) = &self.config.observer {
+            observer.committed(&Commit { n_records, n_batches, n_bytes, write, sync });
+        }
+    }
+
+    fn publish(&mut self) {
+        if self.syncs_appends() {
+            debug_assert_eq!(self.synced, self.next, "readers would see unsynced records");
+        }
+        self.published_timestamp_us = self.last_timestamp_us;
+        let n_records = self.next.since(self.active.base);
+        self.active.publish(SegmentExtent { n_records, end: self.position });
+        self.view.set_last_timestamp_us(self.last_timestamp_us);
+        self.view.set_next(self.next);
+    }
+}
