@@ -2,10 +2,10 @@
 //!
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
-use crate::log::format::checksum;
-use crate::log::format::pack::{BlockHeader, MAX_DECODED_BYTES, PackHead, claimed_position};
+use crate::log::base::format::checksum;
+use crate::log::base::format::pack::{BlockHeader, MAX_DECODED_BYTES, PackHead, claimed_position};
+use crate::log::base::types::CorruptReason;
 use crate::log::single::segments::pack::block::Block;
-use crate::log::types::CorruptReason;
 
 /// Takes `bytes` as a frame of a pack, as they are and with a valid checksum in place of their last four.
 ///

@@ -250,8 +250,8 @@ fn cycles_and_upward_imports_are_found() {
     let source = |path: &str, text: &str| Source::new(path, text);
     let sources = [
         source("log/mod.rs", "pub use types::Offset;"),
-        source("log/types/mod.rs", "pub use offset::Offset;"),
-        source("log/types/offset.rs", "use std::fmt;"),
+        source("log/base/types/mod.rs", "pub use offset::Offset;"),
+        source("log/base/types/offset.rs", "use std::fmt;"),
         source(
             "log/single/writing/group.rs",
             "use crate::log::{types::Offset, reading::view::View};",

@@ -119,7 +119,7 @@ fn heads(source: &Source, at: usize) -> Vec<&str> {
 }
 
 pub(crate) fn file_system_calls(source: &Source) -> Vec<String> {
-    let exempt = source.module().starts_with(&["log", "system", "fs"]);
+    let exempt = source.module().starts_with(&["log", "base", "system", "fs"]);
     if exempt || !source.path.starts_with("log/") {
         return Vec::new();
     }
@@ -130,7 +130,10 @@ pub(crate) fn file_system_calls(source: &Source) -> Vec<String> {
             name @ ("std" | "rustix") if source.matches(at + 1, &["::"]) => root = name,
             ";" => root = "",
             "fs" if !root.is_empty() && !source.is_test(at) && is_in_path(source, at) => violations
-                .push(format!("{}: only log/system/fs.rs may use {root}::fs", source.place(at))),
+                .push(format!(
+                    "{}: only log/base/system/fs.rs may use {root}::fs",
+                    source.place(at)
+                )),
             _ => {}
         }
     }
@@ -143,8 +146,12 @@ fn is_in_path(source: &Source, at: usize) -> bool {
 }
 
 pub(crate) fn unsafe_code(source: &Source) -> Vec<String> {
-    const UNSAFE: [&str; 4] =
-        ["log/system/mmap.rs", "log/format/checksum/lanes.rs", "platform/libc_calls.rs", "main.rs"];
+    const UNSAFE: [&str; 4] = [
+        "log/base/system/mmap.rs",
+        "log/base/format/checksum/lanes.rs",
+        "platform/libc_calls.rs",
+        "main.rs",
+    ];
     if UNSAFE.contains(&source.path.as_str()) {
         return Vec::new();
     }
@@ -259,7 +266,7 @@ fn each_call_of_the_file_system_is_found() {
         "use std::os::unix::fs::X;",
     ] {
         assert_eq!(file_system_calls(&Source::new("log/store.rs", text)).len(), 1, "{text}");
-        assert_eq!(file_system_calls(&Source::new("log/system/fs.rs", text)), [""; 0]);
+        assert_eq!(file_system_calls(&Source::new("log/base/system/fs.rs", text)), [""; 0]);
         assert_eq!(file_system_calls(&Source::new("cli/append.rs", text)), [""; 0]);
     }
     let own = Source::new("log/store.rs", "use std::io; use super::fs::File; fn f() { fs::g() }");
@@ -284,7 +291,7 @@ fn foreign_crates_are_found() {
 #[test]
 fn unsafe_code_and_missing_sentences_are_found() {
     assert_eq!(unsafe_code(&Source::new("log/fs.rs", "fn f() { unsafe { g() } }")).len(), 1);
-    assert_eq!(unsafe_code(&Source::new("log/system/mmap.rs", "unsafe {}")), [""; 0]);
+    assert_eq!(unsafe_code(&Source::new("log/base/system/mmap.rs", "unsafe {}")), [""; 0]);
     assert!(missing_file_doc(&Source::new("log/fs.rs", "// What?\n")).is_some());
     assert!(missing_file_doc(&Source::new("log/fs.rs", "//! What.\n")).is_none());
 }

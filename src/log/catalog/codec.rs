@@ -17,11 +17,11 @@ use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
-use crate::log::format::batch_codec::BatchCodec;
-use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::base::format::batch_codec::BatchCodec;
+use crate::log::base::format::item::{self, FileKind};
+use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::single::transactions::{read_numbers, write_numbers};
-use crate::log::types::{LogError, LogId, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;

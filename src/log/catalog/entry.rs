@@ -6,8 +6,8 @@ use super::bucket::Eviction;
 use super::cursor::Cursor;
 use super::definition::Definition;
 use super::settings::LogSettings;
+use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::single::transactions::Numbers;
-use crate::log::types::{CatalogError, LogId, LogName, Offset};
 use std::ops::Range;
 
 /// A log in the [`Catalog`](super::Catalog).

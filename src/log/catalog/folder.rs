@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use crate::log::system::dir::{LOGS_DIR, LogDir};
-use crate::log::types::{LogError, LogId, LogName};
+use crate::log::base::system::dir::{LOGS_DIR, LogDir};
+use crate::log::base::types::{LogError, LogId, LogName};
 
 /// How much of a log's name its directory has, so that suffixes fit into the 255 bytes of a file name.
 const MAX_PREFIX_BYTES: usize = 200;

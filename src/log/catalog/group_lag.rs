@@ -11,7 +11,7 @@ use super::group_status::{
 };
 use super::state::Catalog;
 use super::topic::count_partitions;
-use crate::log::types::{CatalogError, LogError, LogName, Offset};
+use crate::log::base::types::{CatalogError, LogError, LogName, Offset};
 
 /// Describes the groups of a catalog.
 pub(crate) struct GroupReader<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// A consumer group in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -16,14 +16,14 @@ use super::file::CatalogFile;
 use super::folder::LogsFolder;
 use super::state::Catalog;
 use crate::locks::Mutex;
-use crate::log::format::item::FileKind;
-use crate::log::raft::RaftDir;
+use crate::log::base::format::item::FileKind;
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::{LogDir, RAFT_DIR};
+use crate::log::base::system::fs::{Access, FileId, StorageFile};
+use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::single::reading::outcome_sources::OutcomeSources;
 use crate::log::single::reading::view::LogStart;
 use crate::log::single::transactions::{Numbers, OUTCOMES_FILE};
-use crate::log::system::dir::{LogDir, RAFT_DIR};
-use crate::log::system::fs::{Access, FileId, StorageFile};
-use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The content of a file that is only ever replaced as a whole. It is read again only after that.
 #[derive(Debug)]

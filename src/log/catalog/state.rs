@@ -27,7 +27,7 @@ use super::definition::TimeRules;
 use super::entry::LogEntry;
 use super::members::GENERATION_FLOOR;
 use super::settings::LogSettings;
-use crate::log::types::{CatalogError, LogId, LogName, Offset};
+use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
 
 /// The default limit on the number of named logs.
 pub(crate) const DEFAULT_MAX_LOGS: u64 = 10_000;

@@ -4,8 +4,8 @@ use super::cursor::Cursor;
 use super::definition::Definition;
 use super::entry::LogEntry;
 use super::settings::LogSettings;
+use crate::log::base::types::{LogId, LogName, Offset};
 use crate::log::single::reading::{pack_status::PackStatus, view::SegmentInfo};
-use crate::log::types::{LogId, LogName, Offset};
 
 /// A log in a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -142,7 +142,7 @@ impl CursorStatus {
         log: &LogEntry,
         only: Option<&str>,
         next: Offset,
-    ) -> Result<Vec<CursorStatus>, crate::log::types::CatalogError> {
+    ) -> Result<Vec<CursorStatus>, crate::log::base::types::CatalogError> {
         let cursors = match only {
             Some(only) => vec![log.find_cursor(only)?],
             None => log.cursors().collect(),

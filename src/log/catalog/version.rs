@@ -7,11 +7,11 @@ use std::sync::Arc;
 use super::codec;
 use super::state::Catalog;
 use super::tail;
-use crate::log::format::item;
-use crate::log::format::message::DecodeError;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, FileId, StorageFile};
-use crate::log::types::{CatalogError, LogError};
+use crate::log::base::format::item;
+use crate::log::base::format::message::DecodeError;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{self, FileId, StorageFile};
+use crate::log::base::types::{CatalogError, LogError};
 
 /// Up to this size, replacing the file writes no more pages than appending does. Such a file never has a tail, which
 /// older versions couldn't read.

@@ -2,8 +2,11 @@
 //! Opening and `verify` share these rules. They change nothing, and read only the ends of segments.
 
 use super::finding::{Finding, FindingKind};
-use crate::log::format::record::RecordRef;
-use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::Access;
+use crate::log::base::types::{EntryId, LogError, Offset, Position};
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover;
 use crate::log::single::reading::view::View;
@@ -11,9 +14,6 @@ use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::{Lookup, read_frame_at};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::Access;
-use crate::log::types::{EntryId, LogError, Offset, Position};
 
 /// More than the frame of any record that a cluster accepts.
 const MAX_FRAME_BYTES: u64 = 16 << 20;

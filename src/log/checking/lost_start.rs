@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::OutcomeWatch;
 use crate::log::single::opening::bounds::Bounds;
-use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset};
 
 /// The lost offsets, unless all of them are deleted anyway.
 pub(super) fn find(

@@ -13,14 +13,14 @@ use super::outcomes_check::NumberedRecord;
 use super::quarantine::Quarantine;
 use super::repair_plan::{Plan, RepairStep, plan};
 use super::{lost_start, repair_outcomes, rewrite};
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{LogsFolder, OutcomeWatch};
-use crate::log::raft::RaftDir;
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::recover::{self, RecoveryPlan};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{LogError, Offset};
 
 /// The changes that the user allows a repair to make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,8 +5,11 @@ use std::io;
 use std::sync::Arc;
 
 use super::losses;
+use crate::log::base::raft::{ControlLog, RaftDir};
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::{Access, StorageFile};
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::catalog::{Checkpoint, StoredLog};
-use crate::log::raft::{ControlLog, RaftDir};
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover;
 use crate::log::single::reading::view::SegmentInfo;
@@ -14,9 +17,6 @@ use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::index::{self, ENTRY_BYTES};
 use crate::log::single::segments::segment::read_frame_at;
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::{Access, StorageFile};
-use crate::log::types::{LogError, Offset, Position};
 
 impl StoredLog {
     /// Whether all records of a segment are trimmed, and a later one follows.

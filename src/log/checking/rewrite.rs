@@ -5,10 +5,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::quarantine::Quarantine;
-use crate::log::format::frame::{self, Stamp};
-use crate::log::format::pack::PackHead;
-use crate::log::format::record::{NewRecord, TYPE_LOST};
-use crate::log::format::stored_batch::StoredFrame;
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::format::record::{NewRecord, TYPE_LOST};
+use crate::log::base::format::stored_batch::StoredFrame;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{Access, StorageFile, write_full};
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::opening::recover::RecoveryPlan;
 use crate::log::single::opening::segment_state::{Files, SegmentReport, State};
 use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
@@ -16,9 +19,6 @@ use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::index::Index;
 use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::single::segments::pack::{self, Pack};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{Access, StorageFile, write_full};
-use crate::log::types::{LogError, Offset, Position};
 
 /// The most lost records that get tombstones, each of which takes about 28 bytes.
 pub(in crate::log) const MAX_TOMBSTONES: u64 = 100_000_000;

@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use rustix::io::Errno;
 
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::direct::DirectFile;
+use crate::log::base::system::fs::{self, Access, OsFileSystem, attribute};
+use crate::log::base::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{LogEntry, LogsFolder};
 use crate::log::single::opening::examine::{CheckDepth, examine_known};
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::single::transactions::Outcomes;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::direct::DirectFile;
-use crate::log::system::fs::{self, Access, OsFileSystem, attribute};
-use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset};
 
 /// The file in `logs/` with the scrub's state.
 const STATE_FILE: &str = "scrub.json";

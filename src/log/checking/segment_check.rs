@@ -8,17 +8,17 @@ use std::io;
 use super::entry_order::EntryOrder;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::NumberedRecord;
-use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::raft::RaftDir;
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::Access;
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::single::opening::examine::{OtherWriter, examine_fully};
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::frame_run::FrameRun;
 use crate::log::single::segments::index::{Entry, EntryReader, SparseIndex};
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::Access;
-use crate::log::types::{LogError, Offset, Position};
 
 /// Progress is reported after about this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;

@@ -7,16 +7,18 @@ use super::all_segments::check_all;
 use super::finding::{Finding, FindingKind};
 use super::segment_check::{Counts, SegmentCheck};
 use super::{entries, losses, lost_start, outcomes_check, replacement, replica, revived_keys};
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::{Listing, LogDir};
+use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::types::{
+    CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail,
+};
 use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
-use crate::log::raft::RaftDir;
 use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
 use crate::log::single::opening::segment_state::State;
 use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::segment::corruption;
-use crate::log::system::dir::{Listing, LogDir};
-use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::types::{CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail};
 
 /// The result of [`verify`].
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -30,27 +30,27 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use self::kept_ids::KeptIds;
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::ONLY_GAPS;
+use crate::log::base::format::record::{NewRecord, TYPE_LOST};
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SegmentFiles};
+use crate::log::base::system::fs::{self, Access, FileSystem, OsFileSystem};
+use crate::log::base::system::system_names::is_systems;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{
+    DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
+};
 use crate::log::catalog::{Baselines, Catalog, LogEntry};
 use crate::log::checking::rewrite::MAX_TOMBSTONES;
 use crate::log::copies::receiver::Receiver;
-use crate::log::format::frame::{self, Stamp};
-use crate::log::format::pack::ONLY_GAPS;
-use crate::log::format::record::{NewRecord, TYPE_LOST};
 use crate::log::handles::log::Log;
 use crate::log::handles::log_set::LogSet;
-use crate::log::raft::RaftDir;
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::single::reading::frames::{Frames, tag_before};
 use crate::log::single::transactions::{Numbers, Outcomes};
 use crate::log::single::writing::writer::Role;
-use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SegmentFiles};
-use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
-use crate::log::system::system_names::is_systems;
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{
-    DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
-};
 
 /// The most missing records that a backup can mark as lost, with one tombstone for each.
 pub(crate) const MAX_GAP_RECORDS: u64 = MAX_TOMBSTONES;

@@ -12,8 +12,9 @@
 
 use std::sync::Arc;
 
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::{frame, pack::split_frame, record::TYPE_LOST};
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::{frame, pack::split_frame, record::TYPE_LOST};
+use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::handles::producers::transfer;
 use crate::log::single::packing::new_pack::NewPack;
@@ -23,7 +24,6 @@ use crate::log::single::reading::segment_size::share;
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
-use crate::log::types::{LogError, Offset};
 
 impl Frames {
     /// The number of records in verified frames that were requested from `start` on.

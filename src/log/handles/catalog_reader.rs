@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::types::Offset;
+use crate::log::base::types::{CatalogError, LogError, LogId};
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
     SharedCatalog,
 };
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
-use crate::log::raft::RaftDir;
 use crate::log::single::opening::bounds::Bounds;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::types::Offset;
-use crate::log::types::{CatalogError, LogError, LogId};
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
 ///

@@ -22,8 +22,12 @@ use std::time::Duration;
 pub use self::committed_log::CommittedLog;
 pub(crate) use self::outcomes::StableHold;
 use self::tailing_readers::TailingReaders;
+use crate::log::base::format::record::{NewRecord, Record};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::threading::{Mutex, MutexGuard};
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery};
 use crate::log::catalog::EvictionWatch;
-use crate::log::format::record::{NewRecord, Record};
 use crate::log::single::opening::bounds_state::KeptBounds;
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::record_iter::RecordIter;
@@ -34,10 +38,6 @@ use crate::log::single::writing::background_sync::BackgroundSync;
 use crate::log::single::writing::batch::Append;
 use crate::log::single::writing::group_commit::{GroupCommit, WhenBusy};
 use crate::log::single::writing::writer::{Appended, Writer};
-use crate::log::system::dir::LogDir;
-use crate::log::system::threading::{Mutex, MutexGuard};
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{CommitPolicy, LogConfig, LogError, Offset, Recovery};
 
 /// A log that is open for appending and reading. Threads share it by reference or in an `Arc`.
 ///

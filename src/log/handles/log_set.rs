@@ -7,17 +7,17 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
+use crate::log::base::system::writer_lock::{self, WriterLock};
+use crate::log::base::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{
     Catalog, CatalogFile, Change, DEFAULT_MAX_LOGS, LogEntry, LogSettings, LogsFolder,
     SettingsChange,
 };
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
 use crate::log::handles::log::Log;
-use crate::log::raft::RaftDir;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
-use crate::log::system::writer_lock::{self, WriterLock};
-use crate::log::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
 
 /// The named logs of a directory. Each is a plain log directory below `logs/`, with a writer of its own.
 ///

@@ -9,9 +9,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use crate::locks::{Mutex, RwLock, RwLockWriteGuard};
+use crate::log::base::types::{LogError, LogId};
 use crate::log::handles::log::Log;
 use crate::log::single::reading::view::SegmentInfo;
-use crate::log::types::{LogError, LogId};
 
 /// A log counts as busy if it is needed again this soon after its last use.
 const BUSY_WITHIN: Duration = Duration::from_secs(10);

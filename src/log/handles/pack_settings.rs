@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::{Catalog, LogEntry, LogSettings};
 use crate::log::handles::log::Log;
 use crate::log::single::packing::options::PackOptions;
 use crate::log::single::segments::pack::writer::PackLayout;
-use crate::log::types::{LogError, Offset};
 
 impl Catalog {
     /// How the new packs of a log are written. Only partition 0 has to be in this catalog, unless it is `log` itself.

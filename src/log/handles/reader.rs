@@ -21,8 +21,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
+use crate::log::base::format::record::Record;
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::{FileId, FileSystem, OsFileSystem};
+use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::catalog::{EvictionWatch, OutcomeWatch, SharedCatalog};
-use crate::log::format::record::Record;
 use crate::log::single::opening::bounds::Bounds;
 use crate::log::single::opening::segment_state::CleanSegment;
 use crate::log::single::reading::ends::Ends;
@@ -32,9 +35,6 @@ use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::segment_size::SegmentSize;
 use crate::log::single::reading::time_search::stable_offset_at_time;
 use crate::log::single::reading::view::{SegmentInfo, View};
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
-use crate::log::types::{LogError, Offset, Recovery};
 
 /// The initial and the maximum interval of polling for another process's new records.
 const MIN_POLL: Duration = Duration::from_millis(1);

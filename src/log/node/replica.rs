@@ -70,16 +70,16 @@ pub(crate) use self::round::{Command, Round};
 pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::locks::{Mutex, MutexGuard};
+pub(crate) use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
-pub(crate) use crate::log::format::frame_source::FrameSource;
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
 pub(crate) use crate::log::single::packing::repair::SegmentRepair;
 pub(crate) use crate::log::single::packing::repair_error::RepairError;
 use crate::log::single::writing::writer::WriteBuffer;
-use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
 
 /// The WAL and the logs of a running node.
 #[derive(Debug)]

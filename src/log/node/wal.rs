@@ -40,12 +40,12 @@ pub(crate) use page_cache::Evicted;
 pub use summary::{Seat, Summary};
 
 use crate::locks::{Mutex, MutexGuard};
+pub use crate::log::base::raft::{Boundary, Control, Identity, Vote};
+use crate::log::base::raft::{CommittedFile, DurableFile, Journal, RaftDir};
+pub use crate::log::base::types::EntryId;
+use crate::log::base::types::{LogError, Recovery};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::handles::log::{CommittedLog, Log};
-pub use crate::log::raft::{Boundary, Control, Identity, Vote};
-use crate::log::raft::{CommittedFile, DurableFile, Journal, RaftDir};
-pub use crate::log::types::EntryId;
-use crate::log::types::{LogError, Recovery};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
 ///

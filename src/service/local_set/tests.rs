@@ -15,8 +15,8 @@ use std::sync::Arc;
 use self::memory_disk::{End, MemoryDisk};
 use self::random::Random;
 use super::{LocalLogSet, LocalLogSetConfig};
+use crate::log::base::simulated::{disk_call, memory_disk, random};
 use crate::log::fs::FileSystem;
-use crate::log::simulated::{disk_call, memory_disk, random};
 use crate::log::{
     CursorUpdate, Log, LogConfig, LogName, LogSet, LogSettings, Offset, SettingsChange,
     TopicAction, TopicChange,

@@ -12,8 +12,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::log::base::types::{LogId, Offset};
 use crate::log::catalog::LogEntry;
-use crate::log::types::{LogId, Offset};
 
 /// The stable offsets that logs had before the catalog of a cut was read.
 #[derive(Debug, Default)]

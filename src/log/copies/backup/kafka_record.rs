@@ -2,11 +2,11 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use crate::log::format::frame::{self, Stamp};
-use crate::log::format::headers::Header;
-use crate::log::format::record::{NewRecord, RecordRef};
-use crate::log::format::reserved_headers::Reserved;
-use crate::log::types::Offset;
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::headers::Header;
+use crate::log::base::format::record::{NewRecord, RecordRef};
+use crate::log::base::format::reserved_headers::Reserved;
+use crate::log::base::types::Offset;
 
 /// A producer's timestamp that lies further ahead doesn't become the log's time. Timestamps in a log never decrease, so
 /// one such record would keep retention from removing any later one.

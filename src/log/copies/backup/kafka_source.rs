@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::BackupDir;
+use crate::log::base::format::item::{self, FileKind};
+use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::base::system::dir::KAFKA_SOURCE_FILE;
+use crate::log::base::system::fs::{self, Access};
+use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::catalog::codec::repeated;
-use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
-use crate::log::system::dir::KAFKA_SOURCE_FILE;
-use crate::log::system::fs::{self, Access};
-use crate::log::types::{LogError, LogId, Offset};
 
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

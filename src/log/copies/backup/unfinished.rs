@@ -7,10 +7,10 @@
 use std::collections::BTreeSet;
 
 use super::BackupDir;
+use crate::log::base::system::dir::BACKUP_ID_FILE;
+use crate::log::base::types::LogError;
 use crate::log::catalog::LogEntry;
 use crate::log::handles::catalog_reader::CatalogReader;
-use crate::log::system::dir::BACKUP_ID_FILE;
-use crate::log::types::LogError;
 
 impl BackupDir {
     /// Marks a named log that is about to be created, durably.

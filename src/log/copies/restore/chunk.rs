@@ -3,19 +3,19 @@
 //! Invariant: a [`Chunk`] has been verified, so only a failing disk can keep it out of a log that it continues. A chunk
 //! that the applier rejected would stop every node.
 
+use crate::log::base::format::frame::{self, BatchFields};
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::base::format::pack::{ONLY_GAPS, split_frame};
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
+use crate::log::base::types::{CatalogError, LogError, Offset};
 use crate::log::catalog::Extent;
-use crate::log::format::frame::{self, BatchFields};
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
-use crate::log::format::pack::{ONLY_GAPS, split_frame};
-use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::handles::log::Log;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
-use crate::log::types::{CatalogError, LogError, Offset};
 
 /// The highest end of a restored log. It leaves room for appends within Kafka's signed offsets.
 pub(super) const MAX_END: Offset = Offset(1 << 62);

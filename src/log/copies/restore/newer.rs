@@ -9,10 +9,10 @@ use std::mem;
 
 use super::chunk::ChunkHead;
 use super::source::{ChunkReader, MAX_CHUNK_BYTES, encode_bare};
-use crate::log::format::frame;
-use crate::log::format::pack::split_frame;
-use crate::log::format::record::RecordRef;
-use crate::log::types::{CatalogError, LogError, Offset};
+use crate::log::base::format::frame;
+use crate::log::base::format::pack::split_frame;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::{CatalogError, LogError, Offset};
 
 /// Each partition is read in steps of about this size, because all of them are open at once.
 const READ_BYTES: usize = 64 << 10;

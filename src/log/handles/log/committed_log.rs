@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::tailing_readers::TailingReaders;
-use crate::log::format::record::Record;
+use crate::log::base::format::record::Record;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::ends::Ends;
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::time_search::stable_offset_at_time;
 use crate::log::single::reading::view::{SegmentInfo, View};
-use crate::log::types::{LogError, Offset};
 
 /// A view of a log's committed records. They are never rolled back, whereas a consensus layer may still truncate the
 /// tail of a [`Log`].

@@ -7,11 +7,11 @@
 //! and the higher of the two counts. The copy serves readers without the catalog, tells a `LogReader` to watch the
 //! catalog, and makes version 0.1.3 reject the log instead of showing the records.
 
-use crate::log::format::pack::ONLY_GAPS;
+use crate::log::base::format::pack::ONLY_GAPS;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::pack::writer::PackLayout;
-use crate::log::types::{LogError, Offset};
 
 impl Log {
     /// The first offset in the log's files, even if its record is deleted.

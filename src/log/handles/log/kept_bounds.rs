@@ -5,9 +5,9 @@
 
 use std::ops::Range;
 
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::single::opening::bounds::{Bounds, lost_start_damage};
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 impl Log {
     /// Makes closing the log save its bounds.

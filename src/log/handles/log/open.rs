@@ -4,9 +4,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::log::base::raft::RaftDir;
+use crate::log::base::system::dir::{Listing, LogDir, SegmentFiles};
+use crate::log::base::system::fs::{FileSystem, OsFileSystem};
+use crate::log::base::system::threading::Mutex;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{
+    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
+};
 use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
 use crate::log::handles::log::Log;
-use crate::log::raft::RaftDir;
 use crate::log::single::opening::bounds_state::KeptBounds;
 use crate::log::single::opening::examine::{self, OtherWriter};
 use crate::log::single::opening::recover::{self, RecoveryPlan};
@@ -17,13 +24,6 @@ use crate::log::single::segments::segment::Lookup;
 use crate::log::single::writing::background_sync::BackgroundSync;
 use crate::log::single::writing::group_commit::GroupCommit;
 use crate::log::single::writing::writer::{self, ResumePoint, Role, Writer};
-use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
-use crate::log::system::fs::{FileSystem, OsFileSystem};
-use crate::log::system::threading::Mutex;
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{
-    CommitPolicy, LogConfig, LogError, Offset, Recovery, RecoveryProgress, Stopwatch, SyncPolicy,
-};
 
 /// How many bytes of a store recovery reads between two reports to the observer.
 const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;

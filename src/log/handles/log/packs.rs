@@ -6,7 +6,10 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::log::format::pack::PackHead;
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::handles::producers::LogProducers;
 use crate::log::single::packing::control::PassControl;
@@ -19,9 +22,6 @@ use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::writing::writer::unix_micros;
-use crate::log::system::dir::SegmentFiles;
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{LogError, Offset};
 
 impl Log {
     /// Runs one pass, which rewrites sealed segments as compressed or compacted packs. Appends and reads go on

@@ -2,10 +2,10 @@
 //!
 //! Invariant: readers no longer see a segment when its files are removed.
 
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
-use crate::log::system::dir::SegmentFiles;
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{LogError, Offset};
 
 /// How many segments leave the list at once. Each change copies a part of the list, which may be
 /// long.

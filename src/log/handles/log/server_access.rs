@@ -3,11 +3,11 @@
 use std::mem;
 use std::sync::Arc;
 
+use crate::log::base::types::LogError;
 use crate::log::handles::log::{CommittedLog, Log};
 use crate::log::single::reading::segment_size::SegmentSize;
 use crate::log::single::writing::group::WriteGroup;
 use crate::log::single::writing::writer::{Appended, WriteBuffer};
-use crate::log::types::LogError;
 
 impl Log {
     /// All records, committed or not. A standalone server has no consensus layer that would commit them.

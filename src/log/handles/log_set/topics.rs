@@ -8,8 +8,8 @@ use std::thread;
 
 use super::LogSet;
 use crate::locks::Mutex;
+use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Change, LogEntry, TopicChange};
-use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// Directories are made by several threads, so that their syncs overlap: one for so many logs, up to a limit.
 const LOGS_PER_THREAD: usize = 32;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::batch::{BatchFinder, ProducerBatch};
 use super::scan::{self, Older};
 use super::table::ProducerTable;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::single::writing::received::{Received, ReceivedBatch};
-use crate::log::types::{LogError, Offset};
 
 /// The table of a log, as its writer keeps it.
 #[derive(Debug)]

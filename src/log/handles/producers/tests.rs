@@ -5,8 +5,8 @@ use std::path::Path;
 
 use super::file::SavedTable;
 use super::*;
-use crate::log::format::producer::ProducerStamp;
-use crate::log::types::{LogConfig, Offset, SyncPolicy};
+use crate::log::base::format::producer::ProducerStamp;
+use crate::log::base::types::{LogConfig, Offset, SyncPolicy};
 use crate::log::{Append, Log, NewRecord};
 
 fn stamp(id: u8, epoch: u16, sequence: u32) -> ProducerStamp {

@@ -4,11 +4,11 @@
 //! without the table a retry would look new, and put an old value over a newer one.
 
 use super::file::SavedTable;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::LogError;
 use crate::log::handles::log::Log;
 use crate::log::single::reading::frames::tag_before;
 use crate::log::single::reading::view::View;
-use crate::log::system::dir::LogDir;
-use crate::log::types::LogError;
 
 /// Whether a table was saved for this log, and reaches the records that compaction has left untouched.
 fn fits(saved: &SavedTable, view: &View) -> Result<bool, LogError> {

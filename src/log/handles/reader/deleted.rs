@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use super::LogReader;
+use crate::log::base::format::pack::ONLY_GAPS;
+use crate::log::base::types::Offset;
 use crate::log::catalog::LogEntry;
-use crate::log::format::pack::ONLY_GAPS;
-use crate::log::types::Offset;
 
 /// The stored offsets of a log below its log start offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::LogReader;
-use crate::log::format::record::Record;
+use crate::log::base::format::record::Record;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::visibility::ReadStop;
 use crate::log::single::transactions::Outcomes;
-use crate::log::types::{LogError, Offset};
 
 impl LogReader {
     /// Reads the catalog and the file `outcomes`. The end of the frames has to be known already: every record before

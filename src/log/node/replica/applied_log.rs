@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{CatalogError, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Extent, StoredLog};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::{Files, LogFiles};
 use crate::log::handles::producers::{LogProducers, ProducerBudget};
 use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::transactions::Numbers;
-use crate::log::system::dir::LogDir;
-use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
 
 /// A log that the applier writes.
 #[derive(Debug)]

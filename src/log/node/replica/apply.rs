@@ -8,16 +8,16 @@ use super::log_files::open_unsynced;
 use super::round::Command;
 use super::wal_entry::WalEntry;
 use super::{Replica, State};
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::message::DecodeError;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{Catalog, Edit, Extent};
 use crate::log::copies::restore::Chunk;
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::message::DecodeError;
 use crate::log::handles::log::Log;
 use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::writing::received::ReceivedBatch;
 use crate::log::single::writing::writer::WriteBuffer;
-use crate::log::system::dir::LogDir;
-use crate::log::types::{EntryId, LogError, LogId, LogName, Offset};
 
 impl Replica {
     /// Applies the next entry, and calls `changed` for each log that it creates, appends to or deletes, or whose

@@ -5,10 +5,10 @@
 use std::path::PathBuf;
 
 use crate::locks::Mutex;
+use crate::log::base::system::dir::{LogDir, RAFT_DIR};
+use crate::log::base::system::fs::{self, Access};
+use crate::log::base::types::LogError;
 use crate::log::catalog::{CatalogFile, LogsFolder};
-use crate::log::system::dir::{LogDir, RAFT_DIR};
-use crate::log::system::fs::{self, Access};
-use crate::log::types::LogError;
 
 const N_FILES: u64 = 16;
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
-use crate::log::types::{
+use crate::log::base::types::{
     Commit, LogConfig, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Recovery, RecoveryProgress,
 };
+use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 
 /// The default limit on the size of the WAL.
 pub(crate) const DEFAULT_WAL_BYTES: u64 = 1 << 30;

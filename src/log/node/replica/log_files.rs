@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::writer_lock::WriterLock;
+use crate::log::base::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
 use crate::log::single::writing::writer::Role;
-use crate::log::system::dir::LogDir;
-use crate::log::system::writer_lock::WriterLock;
-use crate::log::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};
 
 /// Opens a log that is synced only on request, and whose records are visible only once they are committed.
 pub(super) fn open_unsynced(dir: &LogDir, config: LogConfig) -> Result<Log, LogError> {

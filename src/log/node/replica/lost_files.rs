@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::log::base::raft::RaftDir;
+use crate::log::base::types::LogError;
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
-use crate::log::raft::RaftDir;
-use crate::log::types::LogError;
 
 impl Replica {
     /// Turns the error about a missing file or directory of a log into damage.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::handles::producers::{ProducerTable, TableCopy};
-use crate::log::types::{LogError, LogId, Offset};
 
 pub(super) type TableCopies = Vec<(Arc<AppliedLog>, TableCopy)>;
 

@@ -14,13 +14,13 @@ use std::sync::atomic::Ordering;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use crate::log::base::system::dir::{LogDir, RAFT_DIR};
+use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::handles::log::Log;
 use crate::log::single::packing::repair::{RepairedSegment, SegmentRepair};
 use crate::log::single::packing::repair_error::RepairError;
 use crate::log::single::reading::frames::Frames;
-use crate::log::system::dir::{LogDir, RAFT_DIR};
-use crate::log::types::{LogError, Offset};
 
 /// Says whether the server lets a pass compact an open log up to an offset.
 type MayCompact<'a> = &'a dyn Fn(&Log, &LogEntry, Offset) -> Result<bool, LogError>;

@@ -20,14 +20,14 @@ use super::cut_back::roll_back;
 use super::log_files::open_unsynced;
 use super::replacing;
 use super::{Replica, State};
+use crate::log::base::system::dir::{LogDir, RAFT_DIR};
+use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
 use crate::log::checking::replica::check_log;
 use crate::log::copies::receiver::Receiver;
 use crate::log::handles::open_logs::Files;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::single::reading::frames::Frames;
-use crate::log::system::dir::{LogDir, RAFT_DIR};
-use crate::log::types::{LogConfig, LogError, LogId, Offset};
 
 /// The records of one log that are being copied.
 #[derive(Debug)]

@@ -7,10 +7,10 @@
 
 use std::ops::Range;
 
-use crate::log::format::item::{self, FileKind};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, Access};
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::base::format::item::{self, FileKind};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{self, Access};
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 const KIND: FileKind = FileKind::Bounds;
 

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use super::bounds::Bounds;
-use crate::log::system::dir::{Listing, LogDir};
-use crate::log::types::{CommitPolicy, LogConfig, LogError, Offset};
+use crate::log::base::system::dir::{Listing, LogDir};
+use crate::log::base::types::{CommitPolicy, LogConfig, LogError, Offset};
 
 #[derive(Debug, Default)]
 pub(in crate::log) struct KeptBounds {

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::log::types::{Corruption, Offset};
+use crate::log::base::types::{Corruption, Offset};
 
 /// How many damaged ranges of a segment, or of a log that is opened, are kept in full, and how many
 /// findings of one kind `verify` reports for a segment.

@@ -9,16 +9,16 @@ use super::damage::{Damage, DamagedRange};
 use super::examine_pack::{examine_blocks, examine_checksums, examine_head};
 use super::recovery_scan::RecoveryScan;
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::{Access, StorageFile};
+use crate::log::base::types::{CorruptReason, LogError, Offset, Position};
 use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_summary::FrameSummary;
 use crate::log::single::segments::index::{self, ENTRY_BYTES, SparseIndex};
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::{SegmentExtent, corruption, read_frame_at};
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::{Access, StorageFile};
-use crate::log::types::{CorruptReason, LogError, Offset, Position};
 
 /// Whether another process is writing the segment now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

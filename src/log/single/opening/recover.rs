@@ -16,6 +16,11 @@ use tracing::warn;
 use super::bounds::Bounds;
 use super::examine::blank_report;
 use super::segment_state::{Files, SegmentReport, State};
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::{self, Access, StorageFile};
+use crate::log::base::types::{
+    CorruptReason, Corruption, LogError, Offset, Position, Recovery, RelativeOffset,
+};
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::single::segments::frame_error::FrameError;
@@ -23,11 +28,6 @@ use crate::log::single::segments::frame_run::FrameRun;
 use crate::log::single::segments::index::{ENTRY_BYTES, Entry, EntryWriter};
 use crate::log::single::segments::pack::{Pack, rewrite};
 use crate::log::single::segments::segment::{Lookup, corruption};
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::{self, Access, StorageFile};
-use crate::log::types::{
-    CorruptReason, Corruption, LogError, Offset, Position, Recovery, RelativeOffset,
-};
 
 /// Recovery's decisions for all segments of a log.
 #[derive(Debug)]

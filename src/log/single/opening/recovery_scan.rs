@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{StorageFile, read_full};
+use crate::log::base::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
 use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_run::FrameRun;
 use crate::log::single::segments::index::{Entry, Index, SparseIndex};
 use crate::log::single::segments::segment::{SegmentExtent, corruption};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{StorageFile, read_full};
-use crate::log::types::{CorruptReason, Offset, Position, RelativeOffset, TornTail};
 
 /// The start of a batch, to which a segment is truncated if the batch has no end.
 #[derive(Clone, Copy)]

@@ -4,17 +4,17 @@ use std::io;
 use std::sync::Arc;
 
 use super::damage::Damage;
-use crate::log::format::pack::PackHead;
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::system::fs::{Access, FileId, StorageFile};
+use crate::log::base::types::{LogError, Offset, Position, TornTail};
 use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_run::FrameRun;
 use crate::log::single::segments::frame_summary::FrameSummary;
 use crate::log::single::segments::index::{self, ENTRY_BYTES, SparseIndex};
 use crate::log::single::segments::segment::{Lookup, Segment, SegmentExtent, read_frame_at};
-use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::system::fs::{Access, FileId, StorageFile};
-use crate::log::types::{LogError, Offset, Position, TornTail};
 
 /// The open files of a segment that is examined or repaired.
 #[derive(Debug)]

@@ -5,13 +5,13 @@
 use std::io;
 use std::path::Path;
 
-use crate::log::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::pack::split_frame;
-use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::pack::split_frame;
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::types::LogError;
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::pack::writer::PackWriter;
-use crate::log::types::LogError;
 
 /// Does the work of [`NewPack::put_copied`](super::new_pack::NewPack::put_copied) for any writer. Returns whether the
 /// last frame is the last of its batch.

@@ -5,7 +5,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// The two halves of a key's hash, and the key's newest offset plus 1. A free slot is all zeros, so the operating
 /// system needn't provide memory for pages that have only free slots.

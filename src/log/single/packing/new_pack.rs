@@ -5,16 +5,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::frame_copy::copy_frames;
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::pack::PackHead;
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::write_full;
+use crate::log::base::types::{LogError, Offset, UnsafeRemoval};
 use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::writer::{PackLayout, PackWriter};
 use crate::log::single::segments::pack::{Pack, Span};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::write_full;
-use crate::log::types::{LogError, Offset, UnsafeRemoval};
 
 /// The files `BASE.store.new` and `BASE.index.new`.
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! Rewrites a segment without its oldest records, so that a copy of Kafka can begin at any offset.
 
 use super::new_pack::NewPack;
-use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::base::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::segments::segment::{Item, Segment};
-use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset};
 
 /// Writes the records of a sealed segment from `start` on into a new pack. That begins at `base`, which is at most
 /// `start`, and ends where the segment does.

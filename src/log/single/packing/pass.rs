@@ -22,19 +22,19 @@ use super::new_pack::NewPack;
 use super::options::{PackOptions, PackProgress, Packed};
 use super::plan::{self, Compaction, Input, MergeGroup};
 use super::replacement;
-use crate::log::format::batch_codec::BatchCodec;
-use crate::log::format::compression::CAN_COMPRESS;
-use crate::log::format::pack::PackHead;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::base::format::batch_codec::BatchCodec;
+use crate::log::base::format::compression::CAN_COMPRESS;
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::StoredBatch;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::{Item, Segment};
 use crate::log::single::transactions::{Fate, Outcomes};
-use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset};
 
 /// The pass reports its progress, and can be stopped, each time that it has read this many bytes.
 const PROGRESS_BYTES: u64 = 1 << 20;

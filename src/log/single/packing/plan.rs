@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::options::PackOptions;
-use crate::log::format::pack::Aging;
+use crate::log::base::format::pack::Aging;
+use crate::log::base::types::Offset;
 use crate::log::single::segments::segment::Segment;
-use crate::log::types::Offset;
 
 /// A sealed segment that may be rewritten.
 #[derive(Clone, Debug)]

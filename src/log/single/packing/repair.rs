@@ -21,10 +21,12 @@ use super::control::PassControl;
 use super::frame_copy::copy_frames;
 use super::new_pack::{NewPack, verify};
 use super::repair_error::RepairError;
-use crate::log::format::frame;
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::pack::{ONLY_GAPS, PackHead, split_frame};
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::frame;
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::pack::{ONLY_GAPS, PackHead, split_frame};
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::frames::{Frames, tag_before};
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::view::View;
@@ -32,8 +34,6 @@ use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::segments::segment::{Segment, SegmentExtent};
-use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset};
 
 /// What identifies a sealed segment, even after its log was closed and opened again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 
 use thiserror::Error;
 
-use crate::log::types::{LogError, Offset};
+use crate::log::base::types::{LogError, Offset};
 
 #[derive(Debug, Error)]
 pub(crate) enum RepairError {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::log::format::pack::BlockKind;
+use crate::log::base::format::pack::BlockKind;
 use crate::log::single::segments::pack::block::Block;
 
 /// A block of a pack, of which all records were read and verified.

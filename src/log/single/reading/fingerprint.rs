@@ -1,11 +1,11 @@
 //! The fingerprint of a record that was read. When a reader opens files again, it shows whether the
 //! directory still holds the same log.
 
-use crate::log::format::checksum;
-use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::format::checksum;
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::segments::segment_list::SegmentList;
-use crate::log::types::{LogError, Offset};
 
 /// Distinguishes one record from another with the same offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::compressed_blocks::{BlockCollector, CompressedBlock};
 use super::scan::Scan;
 use super::view::View;
-use crate::log::format::frame::BatchFields;
-use crate::log::format::record::TYPE_LOST;
+use crate::log::base::format::frame::BatchFields;
+use crate::log::base::format::record::TYPE_LOST;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::types::{LogError, Offset};
 
 /// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
 const READ_BYTES: usize = 2 << 20;

@@ -1,7 +1,7 @@
 //! The state with which a scan keeps the rule for reading, without looking up the outcome of each record.
 
-use crate::log::format::frame::TransactionHint;
-use crate::log::types::Offset;
+use crate::log::base::format::frame::TransactionHint;
+use crate::log::base::types::Offset;
 
 /// What a scan remembers about transactions.
 #[derive(Debug)]

@@ -1,8 +1,8 @@
 //! The two places that say what has become of a log's transactions: its file `outcomes`, and the catalog.
 
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::transactions::{Numbers, Outcomes};
-use crate::log::system::dir::LogDir;
-use crate::log::types::{LogError, Offset};
 
 /// What was found in both places.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

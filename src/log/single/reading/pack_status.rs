@@ -1,9 +1,9 @@
 //! How much of a log is packed, and how much a pass would have to do.
 
 use super::view::View;
+use crate::log::base::types::Offset;
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::segment::Segment;
-use crate::log::types::Offset;
 
 /// The packs of a log, and the work that waits for the next pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub struct PackStatus {
 impl PackStatus {
     /// Whether a pass has compacted the log. The gaps in a copy of Kafka don't count.
     pub(crate) fn was_compacted(&self) -> bool {
-        self.compacted_to > crate::log::format::pack::ONLY_GAPS
+        self.compacted_to > crate::log::base::format::pack::ONLY_GAPS
     }
 
     pub(in crate::log) fn of(view: &View) -> PackStatus {

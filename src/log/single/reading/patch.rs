@@ -1,9 +1,9 @@
 //! Decides whether a peer's frames may stand in for a damaged range of a compacted log, and decodes them.
 
 use super::frames::Frames;
-use crate::log::format::frame;
-use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::{single::reading::pack_status::PackStatus, types::Offset};
+use crate::log::base::format::frame;
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::{base::types::Offset, single::reading::pack_status::PackStatus};
 
 impl Frames {
     /// Whether a reader gets each key's newest value from a log that has the status `own` and ends at `next`, with

@@ -3,8 +3,8 @@
 use std::mem;
 
 use super::scan::Scan;
-use crate::log::format::record::Record;
-use crate::log::types::{LogError, Offset};
+use crate::log::base::format::record::Record;
+use crate::log::base::types::{LogError, Offset};
 
 /// The records of a log in order, each copied out of the read buffer. It doesn't borrow its log.
 ///

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use super::view::View;
-use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
+use crate::log::base::format::record::{Record, RecordRef, TYPE_LOST};
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset};
 use crate::log::single::transactions::{Fate, OUTCOMES_FILE, Outcomes};
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 /// What a reader does with a record of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

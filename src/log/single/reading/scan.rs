@@ -13,7 +13,8 @@ use super::fingerprint::Fingerprint;
 use super::gate::{Gate, Step};
 use super::rule::Ruling;
 use super::view::View;
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::segments::frame_cursor::FrameCursor;
 use crate::log::single::segments::frame_cursor::run::Run;
 use crate::log::single::segments::open_files::OpenFiles;
@@ -21,7 +22,6 @@ use crate::log::single::segments::pack::block::Block;
 use crate::log::single::segments::pack::cursor::{Found, PackCursor};
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::segments::segment_list::SegmentList;
-use crate::log::types::{LogError, Offset, Position};
 
 /// Reads records in order. A scan keeps the files open that it is reading, so the record it
 /// returned last stays valid while the log is truncated. It may outlive the log that it came from,

@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use super::view::{SegmentInfo, View};
+use crate::log::base::types::Offset;
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::segments::segment_list::SegmentList;
-use crate::log::types::Offset;
 
 /// The size of a segment, or of a pack in a bucket.
 #[derive(Clone, Debug)]

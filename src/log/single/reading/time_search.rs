@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::scan::Scan;
 use super::view::View;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::segments::segment::Segment;
-use crate::log::types::{LogError, Offset};
-use crate::log::{format::record::RecordRef, single::transactions::Fate};
+use crate::log::{base::format::record::RecordRef, single::transactions::Fate};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
 /// record without a timestamp counts as older than any time. In place of an unreadable record the next readable one is

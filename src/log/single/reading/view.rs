@@ -20,13 +20,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwap;
 
 use super::visibility::Visibility;
-use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::base::format::record::{Record, RecordRef, TYPE_LOST};
+use crate::log::base::format::stored_batch::StoredBatch;
+use crate::log::base::system::threading::AtomicU64;
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 use crate::log::single::segments::record_summary::RecordSummary;
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::segments::segment_list::SegmentList;
-use crate::log::system::threading::AtomicU64;
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 /// One segment, as shown to callers.
 #[derive(Clone, Debug, PartialEq, Eq)]

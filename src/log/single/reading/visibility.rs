@@ -13,8 +13,8 @@ use arc_swap::ArcSwap;
 
 use super::outcome_sources::OutcomeSources;
 use crate::locks::Mutex;
+use crate::log::base::types::Offset;
 use crate::log::single::transactions::{Fate, Outcomes};
-use crate::log::types::Offset;
 
 /// The state that the rule for reading needs. Readers never lock it, unless they meet an undecided record.
 #[derive(Debug)]

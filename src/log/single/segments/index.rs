@@ -18,9 +18,9 @@ mod stream;
 
 use std::sync::Arc;
 
-use crate::log::format::frame::MIN_FRAME_BYTES;
-use crate::log::system::fs::{ReadMode, StorageFile};
-use crate::log::types::Position;
+use crate::log::base::format::frame::MIN_FRAME_BYTES;
+use crate::log::base::system::fs::{ReadMode, StorageFile};
+use crate::log::base::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
 pub(in crate::log) use entry::{Entry, EntryBytes, count_entries, read_entry};
@@ -117,8 +117,8 @@ pub(in crate::log) fn max_entries(store_bytes: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::system::fs::{Access, FileSystem, OsFileSystem};
-    use crate::log::types::RelativeOffset;
+    use crate::log::base::system::fs::{Access, FileSystem, OsFileSystem};
+    use crate::log::base::types::RelativeOffset;
 
     fn new_file() -> (tempfile::TempDir, Arc<dyn StorageFile>) {
         let dir = tempfile::tempdir().expect("a directory");

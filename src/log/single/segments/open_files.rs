@@ -18,8 +18,8 @@ use rustix::process::{Resource, getrlimit};
 use super::index::Index;
 use super::pack::Pack;
 use crate::locks::Mutex;
-use crate::log::system::fs::StorageFile;
-use crate::log::system::threading;
+use crate::log::base::system::fs::StorageFile;
+use crate::log::base::system::threading;
 
 /// A quarter of the files that the process may open is for sealed segments that have been read.
 const SHARE_OF_LIMIT: u64 = 4;

@@ -5,11 +5,11 @@
 
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::outline::{HEAD_BYTES, Outline};
-use crate::log::format::stored_batch::plain_records::PlainRecords;
-use crate::log::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
-use crate::log::types::Offset;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::outline::{HEAD_BYTES, Outline};
+use crate::log::base::format::stored_batch::plain_records::PlainRecords;
+use crate::log::base::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
+use crate::log::base::types::Offset;
 
 /// A plain batch whose outline is intact, and a reader's place in it.
 #[derive(Debug)]

@@ -17,8 +17,8 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 
 use super::processor_slot::ProcessorSlot;
-use crate::log::format::frame_search::intact_run;
-use crate::log::system::fs::{StorageFile, read_full};
+use crate::log::base::format::frame_search::intact_run;
+use crate::log::base::system::fs::{StorageFile, read_full};
 
 /// Bytes of a block. Passing a block to the other thread costs little compared to reading it, and yet all blocks
 /// together fit into the CPUs' caches.
@@ -194,10 +194,10 @@ impl BlockQueue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::format::frame::{self, Stamp};
-    use crate::log::format::record::NewRecord;
-    use crate::log::system::fs::{Access, FileSystem, OsFileSystem, file_of};
-    use crate::log::types::Offset;
+    use crate::log::base::format::frame::{self, Stamp};
+    use crate::log::base::format::record::NewRecord;
+    use crate::log::base::system::fs::{Access, FileSystem, OsFileSystem, file_of};
+    use crate::log::base::types::Offset;
 
     /// Starts read-ahead even if all CPUs are busy.
     fn start(file: &Arc<dyn StorageFile>, position: u64, end: u64) -> ReadAhead {

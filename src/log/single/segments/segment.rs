@@ -29,14 +29,14 @@ use super::frame_summary::FrameSummary;
 use super::index::{ENTRY_BYTES, Index, MappedIndex, SparseIndex};
 use super::open_files::{FileSlot, OpenFiles};
 use super::pack::Pack;
-use crate::log::format::frame;
-use crate::log::format::pack::PackHead;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::MIN_PLAIN_BATCH_BYTES;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{Access, StorageFile, read_full};
-use crate::log::system::threading::AtomicU64;
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::base::format::frame;
+use crate::log::base::format::pack::PackHead;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::MIN_PLAIN_BATCH_BYTES;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{Access, StorageFile, read_full};
+use crate::log::base::system::threading::AtomicU64;
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 /// The longest frame that is read in one call where the index says it is. A longer one proves
 /// itself first, since a damaged index could ask for any amount of memory.

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use super::segment::Segment;
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// The most segments in a chunk. A change to a list of 100,000 then copies 400 references to
 /// chunks, and one chunk.
@@ -123,9 +123,9 @@ impl SegmentList {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::base::system::dir::LogDir;
+    use crate::log::base::system::fs::OsFileSystem;
     use crate::log::single::segments::segment::{Lookup, SegmentExtent};
-    use crate::log::system::dir::LogDir;
-    use crate::log::system::fs::OsFileSystem;
 
     fn segments(bases: std::ops::Range<u64>) -> Vec<Arc<Segment>> {
         let dir = Arc::new(LogDir { fs: Arc::new(OsFileSystem), path: "none".into() });

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use super::frame_error::FrameError;
 use super::read_ahead::{HEADROOM_BYTES, ReadAhead};
-use crate::log::system::fs::{StorageFile, read_full};
-use crate::log::types::CorruptReason;
+use crate::log::base::system::fs::{StorageFile, read_full};
+use crate::log::base::types::CorruptReason;
 
 /// Bytes that a scan reads with one call.
 pub(in crate::log) const SCAN_BLOCK_BYTES: usize = 64 << 10;
@@ -199,7 +199,7 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::system::fs::file_of;
+    use crate::log::base::system::fs::file_of;
 
     #[test]
     fn a_checked_frame_is_known_by_its_position_and_length() {

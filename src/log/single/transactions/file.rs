@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use super::numbers::Numbers;
 use super::outcomes::{AbortedRange, Outcomes};
-use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
-use crate::log::format::protobuf::{Fields, put_varint};
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, Access};
-use crate::log::types::{LogError, Offset};
+use crate::log::base::format::item::{self, FileKind};
+use crate::log::base::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::base::format::protobuf::{Fields, put_varint};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{self, Access};
+use crate::log::base::types::{LogError, Offset};
 
 const KIND: FileKind = FileKind::Outcomes;
 

@@ -2,7 +2,7 @@
 //! which a backup is settled.
 
 use super::{AbortedRange, Numbers, Outcomes};
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 impl AbortedRange {
     /// The abort of one number, whose records lie before `end`.

@@ -2,7 +2,7 @@
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// How many aborts may wait in the catalog before the log's file is saved.
 const MAX_UNSAVED_ABORTS: usize = 64;

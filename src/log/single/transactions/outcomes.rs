@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::numbers::Numbers;
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// With this many ranges of aborts, a log joins no further transaction. They take 48 MB of memory.
 const MAX_RANGES: usize = 2_000_000;

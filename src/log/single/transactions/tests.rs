@@ -1,7 +1,7 @@
 //! The rule for a record's fate, as aborts move from the catalog to the file and are dropped there.
 
 use super::*;
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// Numbers after transactions that have joined at the offset of their number, and have ended as given.
 fn numbers(outcomes: &[Option<TransactionOutcome>]) -> Numbers {

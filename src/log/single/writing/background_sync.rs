@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::group_commit::GroupCommit;
 use crate::locks::{Condvar, Mutex};
-use crate::log::types::ObserverHandle;
+use crate::log::base::types::ObserverHandle;
 
 /// A thread that syncs a log at intervals. Dropping this ends it.
 #[derive(Debug)]

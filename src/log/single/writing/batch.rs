@@ -3,13 +3,13 @@
 use std::borrow::Borrow;
 use std::ops::Range;
 
-use crate::log::format::frame;
-use crate::log::format::headers::Header;
-use crate::log::format::producer::ProducerStamp;
-use crate::log::format::record::NewRecord;
-use crate::log::format::reserved_headers::MAX_CREATED_BYTES;
-use crate::log::format::stored_batch::BatchSummary;
-use crate::log::types::{LogError, Offset};
+use crate::log::base::format::frame;
+use crate::log::base::format::headers::Header;
+use crate::log::base::format::producer::ProducerStamp;
+use crate::log::base::format::record::NewRecord;
+use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
+use crate::log::base::format::stored_batch::BatchSummary;
+use crate::log::base::types::{LogError, Offset};
 
 /// A batch of records. They get consecutive offsets, and readers see all of them or none, also after
 /// a crash. Only with [`CommitPolicy::Explicit`](crate::log::CommitPolicy::Explicit) can a crash

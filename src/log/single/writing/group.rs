@@ -6,9 +6,9 @@ use std::borrow::Borrow;
 
 use super::batch::{Append, BatchSize, Origin};
 use super::writer::{Appended, Writer};
-use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::CompressedRecords;
-use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::base::format::record::NewRecord;
+use crate::log::base::format::stored_batch::CompressedRecords;
+use crate::log::base::types::{EntryId, LogError, Offset};
 
 /// Appends one batch. Unlike a [`WriteGroup`] this needs no memory for results.
 pub(in crate::log) fn append_alone(

@@ -21,8 +21,8 @@ use super::batch::{Append, Origin, WaitingBatch};
 use super::group::{self, WriteGroup};
 use super::waiters::{AppendResult, Waiters, Wakeup};
 use super::writer::Writer;
-use crate::log::system::threading::{Condvar, Mutex, MutexGuard};
-use crate::log::types::{LogError, ObserverHandle};
+use crate::log::base::system::threading::{Condvar, Mutex, MutexGuard};
+use crate::log::base::types::{LogError, ObserverHandle};
 
 /// The [`Writer`] of a log, and the queue of the threads that append with it.
 #[derive(Debug)]

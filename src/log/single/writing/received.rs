@@ -6,11 +6,11 @@
 use std::iter;
 
 use super::batch::BatchSize;
-use crate::log::format::frame::{self, BatchFields};
-use crate::log::format::frame_source::FrameSource;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::StoredFrame;
-use crate::log::types::{CorruptReason, EntryId, LogError, Offset};
+use crate::log::base::format::frame::{self, BatchFields};
+use crate::log::base::format::frame_source::FrameSource;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::StoredFrame;
+use crate::log::base::types::{CorruptReason, EntryId, LogError, Offset};
 
 /// A frame of a [`ReceivedBatch`].
 #[derive(Clone, Copy, Debug)]

@@ -7,8 +7,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
 use super::writer::Appended;
-use crate::log::system::threading::{self, Word};
-use crate::log::types::LogError;
+use crate::log::base::system::threading::{self, Word};
+use crate::log::base::types::LogError;
 
 /// The result of appending one batch.
 pub(super) type AppendResult = Result<Appended, LogError>;

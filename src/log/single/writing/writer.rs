@@ -30,18 +30,18 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::batch::{BatchSize, Origin};
 use super::received::{Received, ReceivedBatch};
-use crate::log::format::frame::{self, BatchFields, Stamp};
-use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::sections::Sections;
-use crate::log::format::stored_batch::{CompressedRecords, StoredBatch};
+use crate::log::base::format::frame::{self, BatchFields, Stamp};
+use crate::log::base::format::record::NewRecord;
+use crate::log::base::format::stored_batch::sections::Sections;
+use crate::log::base::format::stored_batch::{CompressedRecords, StoredBatch};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::types::{
+    CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
+};
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::index::{Index, MappedIndex};
 use crate::log::single::segments::open_files::OpenFiles;
 use crate::log::single::segments::segment::{Segment, SegmentExtent};
-use crate::log::system::dir::LogDir;
-use crate::log::types::{
-    CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
-};
 use early_sync::EarlySync;
 use preallocation::Preallocation;
 use space_needed::SpaceNeeded;

@@ -22,7 +22,7 @@ mod states;
 mod sweeps;
 
 use crate::log::LogConfig;
-use crate::log::simulated::{disk_call, memory_disk, random};
+use crate::log::base::simulated::{disk_call, memory_disk, random};
 
 /// The directory on the simulated disk. A restore looks for it on the real one, too, where it must not exist.
 const DIR: &str = "/simulated";

@@ -25,9 +25,9 @@ use std::sync::Arc;
 use self::memory_disk::MemoryDisk;
 use self::producer::Produced;
 use self::random::Random;
-use crate::log::format::record::NewRecord;
+use crate::log::base::format::record::NewRecord;
+use crate::log::base::simulated::{memory_disk, random};
 use crate::log::handles::producers::Content;
-use crate::log::simulated::{memory_disk, random};
 use crate::log::{
     Appended, BatchCodec, CompressedRecords, Log, LogConfig, LogError, LogReader, Offset, Origin,
     ProducerStamp, Record, Scan, Verdict, WriteBuffer, verify_on,

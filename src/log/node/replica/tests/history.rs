@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::random::Random;
 use crate::log::Origin;
-use crate::log::format::producer::ProducerStamp;
+use crate::log::base::format::producer::ProducerStamp;
 use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::{Cursor, LogId, LogName, LogSettings, NewRecord, Offset};
 

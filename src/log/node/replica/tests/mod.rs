@@ -31,4 +31,4 @@ mod staging;
 mod topics;
 mod transactions;
 
-use crate::log::simulated::{memory_disk, random};
+use crate::log::base::simulated::{memory_disk, random};

@@ -13,15 +13,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::Scan;
-use crate::log::format::frame::{self, PREFIX_BYTES};
-use crate::log::format::pack::{BlockHeader, BlockKind};
-use crate::log::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, has_mark};
+use crate::log::base::format::frame::{self, PREFIX_BYTES};
+use crate::log::base::format::pack::{BlockHeader, BlockKind};
+use crate::log::base::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame, has_mark};
+use crate::log::base::system::fs::ReadMode;
+use crate::log::base::types::Offset;
 use crate::log::single::reading::rule::Ruling;
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::dropped_elsewhere::DroppedElsewhere;
 use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::system::fs::ReadMode;
-use crate::log::types::Offset;
 
 /// Smaller frames are read several at a time. This much is still in the CPU's cache when it is verified.
 const READ_BYTES: usize = 128 << 10;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::{Scan, ScanPosition};
-use crate::log::format::frame::{self, TransactionHint};
-use crate::log::format::stored_batch::StoredBatch;
+use crate::log::base::format::frame::{self, TransactionHint};
+use crate::log::base::format::stored_batch::StoredBatch;
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::reading::gate::{Gate, Step};
 use crate::log::single::reading::rule::Ruling;
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::frame_error::FrameError;
-use crate::log::types::{LogError, Offset, Position};
 
 impl Scan {
     /// A scan that keeps the rule for reading. `from` may be at most the log's end.

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use super::Scan;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::{StoredBatch, StoredFrame};
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::gate::Step;
-use crate::log::types::{LogError, Offset};
 
 /// What [`Scan::next_item`] returns.
 pub(crate) enum ScanItem<'a> {

@@ -4,10 +4,10 @@
 
 use super::run::Run;
 use super::{FrameCursor, RecordPosition};
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::{Offset, Position};
 use crate::log::single::segments::frame_reader::FrameReader;
 use crate::log::single::segments::plain_batch::PlainBatch;
-use crate::log::types::{Offset, Position};
 
 impl FrameCursor {
     /// A cursor at the start of a plain batch, which takes over the reader of its outline.

@@ -6,11 +6,11 @@
 use std::ops::Range;
 
 use super::{FrameCursor, first_frame};
-use crate::log::format::frame;
-use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::plain_records::PlainRecords;
-use crate::log::format::stored_batch::{Place, StoredBatch};
-use crate::log::types::{Offset, Position};
+use crate::log::base::format::frame;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::format::stored_batch::plain_records::PlainRecords;
+use crate::log::base::format::stored_batch::{Place, StoredBatch};
+use crate::log::base::types::{Offset, Position};
 
 /// The records of a run, which have been verified.
 #[derive(Clone, Copy, Debug, Default)]

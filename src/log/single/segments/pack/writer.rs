@@ -5,14 +5,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::Pack;
-use crate::log::format::compression;
-use crate::log::format::pack::{
+use crate::log::base::format::compression;
+use crate::log::base::format::pack::{
     BlockHeader, BlockKind, HEAD_BYTES, MAX_DECODED_BYTES, PackHead, Table,
 };
-use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::format::stored_batch::StoredFrame;
-use crate::log::system::fs::{StorageFile, write_full};
-use crate::log::types::Offset;
+use crate::log::base::format::record::{RecordRef, TYPE_LOST};
+use crate::log::base::format::stored_batch::StoredFrame;
+use crate::log::base::system::fs::{StorageFile, write_full};
+use crate::log::base::types::Offset;
 
 /// A block ends with the frame that passes this size. Larger blocks slow down random reads.
 const BLOCK_BYTES: usize = 32 << 10;

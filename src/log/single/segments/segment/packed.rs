@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::Segment;
-use crate::log::format::record::RecordRef;
+use crate::log::base::format::record::RecordRef;
+use crate::log::base::types::{Corruption, LogError, Offset, Position};
 use crate::log::single::segments::frame_cursor::FrameCursor;
 use crate::log::single::segments::pack::cursor::{Found, PackCursor};
 use crate::log::single::segments::pack::{DamagedBlocks, Pack};
-use crate::log::types::{Corruption, LogError, Offset, Position};
 
 impl Segment {
     /// A cursor in the segment's pack, and the frame cursor that it moves.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::{Lookup, Segment, SegmentExtent};
+use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::segments::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_reader::FrameReader;
 use crate::log::single::segments::index::Index;
 use crate::log::single::segments::open_files::OpenFiles;
 use crate::log::single::segments::plain_batch::PlainBatch;
-use crate::log::types::{LogError, Offset, Position};
 
 /// The result of a search for a record.
 struct Located {

@@ -4,12 +4,12 @@ use std::borrow::Borrow;
 
 use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
-use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::CompressedRecords;
+use crate::log::base::format::record::NewRecord;
+use crate::log::base::format::stored_batch::CompressedRecords;
+use crate::log::base::types::{LogError, Offset, TransactionError};
 use crate::log::single::segments::index::{ENTRY_BYTES, Index};
 use crate::log::single::writing::batch::{BatchSize, check_batch};
 use crate::log::single::writing::received::ReceivedBatch;
-use crate::log::types::{LogError, Offset, TransactionError};
 
 impl Writer {
     /// Rejects a batch that can't be appended after those that are staged. Returns its size otherwise.

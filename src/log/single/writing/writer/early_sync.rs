@@ -8,7 +8,7 @@
 use std::thread::{self, JoinHandle};
 
 use super::sync_task::SyncTask;
-use crate::log::types::{LogConfig, LogError};
+use crate::log::base::types::{LogConfig, LogError};
 
 /// Bytes that are written between two early syncs.
 const BYTES_BETWEEN: u64 = 64 << 20;

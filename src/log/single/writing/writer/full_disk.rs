@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use super::space_needed::SpaceNeeded;
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::fs;
+use crate::log::base::types::LogError;
 use crate::log::single::writing::writer::Writer;
-use crate::log::system::dir::SegmentFiles;
-use crate::log::system::fs;
-use crate::log::types::LogError;
 
 impl Writer {
     /// Rejects all further appends because of `failure`. If that is a full disk, [`Writer::resume`] accepts them again

@@ -2,9 +2,9 @@
 
 use super::active_segment::start_segment;
 use super::space_needed::SpaceNeeded;
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::types::{LogError, Offset};
 use crate::log::single::writing::writer::Writer;
-use crate::log::system::dir::SegmentFiles;
-use crate::log::types::{LogError, Offset};
 
 impl Writer {
     /// Removes all segments, the newest first, and starts one at `offset`. The caller has hidden all records from

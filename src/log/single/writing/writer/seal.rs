@@ -7,12 +7,12 @@ use std::sync::Arc;
 use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
+use crate::log::base::system::fs::StorageFile;
+use crate::log::base::types::{LogError, Stopwatch};
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::writing::writer::Writer;
-use crate::log::system::fs::StorageFile;
-use crate::log::types::{LogError, Stopwatch};
 
 impl Writer {
     /// Seals the active segment and starts the next one. There must be no staged batches.

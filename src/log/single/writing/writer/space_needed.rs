@@ -1,6 +1,6 @@
 //! The operation that failed on a full disk.
 
-use crate::log::types::Offset;
+use crate::log::base::types::Offset;
 
 /// The operation for which the log needs free space before it can accept appends again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

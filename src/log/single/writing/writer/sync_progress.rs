@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::space_needed::SpaceNeeded;
 use super::sync_task::SyncTask;
 use super::{Role, Writer};
-use crate::log::types::{LogError, Offset, SyncPolicy};
+use crate::log::base::types::{LogError, Offset, SyncPolicy};
 
 impl Writer {
     /// A sync that covers all records written so far; `None` if all of them are durable.

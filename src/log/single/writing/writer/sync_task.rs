@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::log::base::types::{LogError, ObserverHandle, Offset, Stopwatch};
 use crate::log::single::segments::open_files::OpenFiles;
-use crate::log::types::{LogError, ObserverHandle, Offset, Stopwatch};
 
 /// A sync of the active store, and what the writer has to know when it is done.
 #[derive(Debug)]

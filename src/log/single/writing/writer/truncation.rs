@@ -6,14 +6,14 @@ use std::sync::Arc;
 use super::active_segment::reopen_unshared;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
+use crate::log::base::system::dir::SegmentFiles;
+use crate::log::base::system::fs;
+use crate::log::base::system::threading::MutexGuard;
+use crate::log::base::types::{LogError, Offset, SyncPolicy};
 use crate::log::single::segments::index::{ENTRY_BYTES, Index};
 use crate::log::single::segments::open_files::OpenFiles;
 use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::single::writing::writer::Writer;
-use crate::log::system::dir::SegmentFiles;
-use crate::log::system::fs;
-use crate::log::system::threading::MutexGuard;
-use crate::log::types::{LogError, Offset, SyncPolicy};
 
 impl Writer {
     /// Removes the records from `offset` on, the newest first. Segments that start there or later are removed, and the

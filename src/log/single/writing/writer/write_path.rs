@@ -6,9 +6,9 @@ use tracing::info_span;
 
 use super::space_needed::SpaceNeeded;
 use super::{Role, Writer};
+use crate::log::base::system::fs;
+use crate::log::base::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
 use crate::log::single::segments::segment::SegmentExtent;
-use crate::log::system::fs;
-use crate::log::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
 
 impl Writer {
     /// Writes the staged batches with the durability of the log's policy, and makes them visible.

@@ -2,15 +2,15 @@
 
 use super::*;
 use crate::log::PackOptions;
-use crate::log::format::compression;
-use crate::log::format::frame::{self, Stamp};
-use crate::log::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
+use crate::log::base::format::compression;
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::{BlockHeader, BlockKind, HEAD_BYTES, PackHead};
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::fs::{OsFileSystem, file_of};
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::expansion_cache::with_table;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::Segment;
-use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{OsFileSystem, file_of};
 
 /// The offsets of a batch or block, which takes about `UNIT_BYTES` if all have a record.
 const N_OFFSETS: u64 = 125;

@@ -2,10 +2,10 @@
 
 use super::memory_disk::End;
 use super::*;
+use crate::log::base::system::dir::LogDir;
 use crate::log::fs::{Access, FileSystem, StorageFile};
 use crate::log::single::opening::examine::{CheckDepth, examine_known, live_extent};
 use crate::log::single::segments::segment::SegmentExtent;
-use crate::log::system::dir::LogDir;
 use crate::log::{Consent, PackOptions, StoredBatch, repair_on};
 
 /// A log whose stored batches are first, adjacent, after a single record, and last.

@@ -1,7 +1,7 @@
 //! A log with stored batches beside one that has the same records one by one.
 
 use super::*;
-use crate::log::format::stored_batch::{BatchSummary, StoredFrame};
+use crate::log::base::format::stored_batch::{BatchSummary, StoredFrame};
 use crate::log::{CommitPolicy, PackOptions, SyncPolicy};
 
 struct Twins {
