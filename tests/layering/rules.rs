@@ -239,7 +239,7 @@ fn each_way_up_is_found() {
         ("log/mod.rs", "use super::cli::X;"),
         ("log/store.rs", "mod tests { use super::super::super::cli::X; }"),
         ("log/store.rs", "use crate as everything;"),
-        ("service/local.rs", "use crate::server;"),
+        ("service/standalone/local.rs", "use crate::server;"),
         ("client/mod.rs", "use crate::server::X;"),
         ("elsewhere/mod.rs", ""),
     ];
@@ -249,7 +249,7 @@ fn each_way_up_is_found() {
     let downward = [
         ("log/store.rs", "use super::frame; mod tests { use super::super::Offset; }"),
         ("cli/serve.rs", "use crate::{log::Log, server::{self, Config}, cli::Exit};"),
-        ("service/local.rs", "use crate::log::Log; // not crate::cli"),
+        ("service/standalone/local.rs", "use crate::log::Log; // not crate::cli"),
         ("main.rs", "use proglog::cli;"),
     ];
     for (path, text) in downward {
@@ -280,7 +280,7 @@ fn foreign_crates_are_found() {
     assert_eq!(dependencies, ["arc_swap", "anyhow"]);
     let check = |path, text| foreign_crates(&Source::new(path, text), &dependencies).len();
     assert_eq!(check("log/store.rs", "use anyhow::Result; use arc_swap::ArcSwap;"), 1);
-    assert_eq!(check("service/local.rs", "fn f() -> anyhow::Result<()> {}"), 1);
+    assert_eq!(check("service/standalone/local.rs", "fn f() -> anyhow::Result<()> {}"), 1);
     assert_eq!(check("cli/mod.rs", "use anyhow::Result;"), 0);
     let dependencies = ["openraft".to_owned()];
     let check = |path, text| foreign_crates(&Source::new(path, text), &dependencies).len();

@@ -2,7 +2,7 @@
 
 #![allow(clippy::duplicate_mod, reason = "the server is shared with other tests")]
 
-#[path = "../../local_set/tests/producers.rs"]
+#[path = "../../standalone/local_set/tests/producers.rs"]
 #[allow(dead_code, reason = "shared with other tests")]
 mod producers;
 

@@ -12,8 +12,8 @@ use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader,
     LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules, counted_for_hold,
 };
-use crate::service::local::slot::{Slot, SlotOwner};
 use crate::service::meter::Meter;
+use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::vitals::{DiskWaits, ScrubState};
 use crate::service::{ServedBucket, ServedLog, kept_for_hold};
 

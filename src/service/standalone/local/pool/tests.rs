@@ -73,7 +73,8 @@ fn a_panic_in_the_storage_thread_ends_the_process() {
         let _ = storage.join();
         return;
     }
-    let name = "service::local::pool::tests::a_panic_in_the_storage_thread_ends_the_process";
+    let name =
+        "service::standalone::local::pool::tests::a_panic_in_the_storage_thread_ends_the_process";
     let child = Command::new(env::current_exe().expect("this test"))
         .args(["--exact", name, "--nocapture"])
         .env(PANIC_IN_CHILD, "1")

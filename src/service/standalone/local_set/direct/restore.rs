@@ -5,7 +5,7 @@
 use super::Direct;
 use crate::log::copies::restore::{Chunk, RestoreStep, RestoredLog};
 use crate::log::{CatalogError, Log, LogError, LogId, LogName, StoredFeature};
-use crate::service::local_set::slots::Slots;
+use crate::service::standalone::local_set::slots::Slots;
 use crate::service::{Backend, DiskLevel, DiskUse, ServiceError};
 use crate::wire::v1::RestoreDisk;
 

@@ -2,7 +2,7 @@
 
 #[allow(clippy::duplicate_mod, reason = "the server is shared with the tests of a bucket")]
 mod producers;
-#[path = "../../../tests/support/restore_source.rs"]
+#[path = "../../../../tests/support/restore_source.rs"]
 mod restore_source;
 mod restores;
 mod transaction_disks;

@@ -15,7 +15,7 @@ use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
     Release, TopicChange,
 };
-use crate::service::local::slot::{Slot, SlotOwner};
+use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
 
 /// The slots of the default log, and of the named logs that have been used.

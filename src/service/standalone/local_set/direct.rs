@@ -13,8 +13,8 @@ use crate::log::{
     Catalog, Change, Cursor, CursorStatus, CursorUpdate, Log, LogError, LogId, LogName, Offset,
     ProducerEpoch, StoredFeature, TopicChange, TransactionChange,
 };
-use crate::service::local::slot::Slot;
-use crate::service::local::storage::{Storage, blocking};
+use crate::service::standalone::local::slot::Slot;
+use crate::service::standalone::local::storage::{Storage, blocking};
 use crate::service::vitals::Wait;
 use crate::service::{
     Backend, BucketAction, BucketStatus, Limits, LocalLog, LogHandle, LogRef, LogTable, Reply,

@@ -48,7 +48,7 @@ impl Slot {
     }
 
     /// [`Slot::trim`] at an operator's request, for which the bucket saves its last state.
-    pub(in crate::service::local) fn truncate(
+    pub(in crate::service::standalone::local) fn truncate(
         self: &Arc<Self>,
         offset: Offset,
     ) -> Result<Offset, LogError> {

@@ -10,8 +10,8 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::Direct;
 use crate::log::{Catalog, Change, LogId, LogName, Offset, ProducerEpoch, TransactionChange};
-use crate::service::local::slot::Slot;
-use crate::service::local::slot::transactions::Joining;
+use crate::service::standalone::local::slot::Slot;
+use crate::service::standalone::local::slot::transactions::Joining;
 use crate::service::{Backend, ServiceError};
 
 /// The most logs that one join syncs or saves at a time.

@@ -7,8 +7,8 @@
 mod disk_monitor;
 mod group;
 mod pool;
-pub(super) mod slot;
-pub(super) mod storage;
+pub(in crate::service) mod slot;
+pub(in crate::service) mod storage;
 mod sync_load;
 
 use std::io;
@@ -19,26 +19,26 @@ use self::disk_monitor::DiskMonitor;
 use self::pool::Job;
 use self::slot::Slot;
 use self::storage::Storage;
-use super::logs::reads::{self, LocalCopy};
-use super::logs::stats::figures;
-use super::meter::Meter;
-use super::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
-use super::retention::size::SizeRule;
-use super::{
-    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
-    PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
-};
 use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 use crate::log::{CommittedLog, Frames, Log, LogError, Offset, max_segment_bytes};
 use crate::service::Evicted;
+use crate::service::logs::reads::{self, LocalCopy};
+use crate::service::logs::stats::figures;
+use crate::service::meter::Meter;
+use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
+use crate::service::retention::size::SizeRule;
+use crate::service::{
+    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
+};
 use crate::telemetry::Metrics;
 
 /// A [`Log`] and its storage thread. Dropping it closes the log, but ignores errors; [`close`](LocalLog::close)
 /// returns them.
 #[derive(Debug)]
 pub struct LocalLog {
-    pub(super) slot: Arc<Slot>,
-    pub(super) storage: Arc<Storage>,
+    pub(in crate::service) slot: Arc<Slot>,
+    pub(in crate::service) storage: Arc<Storage>,
 }
 
 impl LocalLog {
@@ -51,7 +51,7 @@ impl LocalLog {
     }
 
     /// Like [`start`](LocalLog::start), with metrics of appends and reads. To count also what the log does by itself,
-    /// such as syncs, open it with an [`observer`](super::observer).
+    /// such as syncs, open it with an [`observer`](crate::service::observer).
     ///
     /// # Errors
     /// A thread can't be spawned.

@@ -21,18 +21,18 @@ use self::directory::Directory;
 use self::slots::Slots;
 use super::local::slot::{Slot, SlotOwner};
 use super::local::storage::Storage;
-use super::logs::service::warn_of_hole;
-use super::meter::Meter;
-use super::{
-    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs,
-    start_packer, start_retention,
-};
 use crate::log::{
     CursorStatus, CursorUpdate, Expected, Log, LogError, LogId, LogName, LogSet, LogSettings,
     LogSummary, SyncPolicy, max_segment_bytes,
 };
 use crate::service::ServedBucket;
+use crate::service::logs::service::warn_of_hole;
+use crate::service::meter::Meter;
 use crate::service::vitals::ScrubState;
+use crate::service::{
+    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs,
+    start_packer, start_retention,
+};
 use crate::telemetry::Metrics;
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
