@@ -15,7 +15,6 @@
 //! - No async worker waits for a disk: writes have threads of their own, and reads run on the runtime's blocking
 //!   threads.
 
-mod append;
 mod appends;
 pub(crate) mod audit;
 mod disk;
@@ -30,8 +29,8 @@ mod standalone;
 mod types;
 pub(crate) mod vitals;
 
-pub(crate) use append::{Append, Decision, Records, TopicRules};
 pub(crate) use appends::append_span::AppendSpan;
+pub(crate) use appends::decision::{Append, Decision, Records, TopicRules};
 pub use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Queue, Ticket};
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
