@@ -90,6 +90,8 @@ pub mod log;
 mod net;
 #[cfg_attr(feature = "shuttle", allow(dead_code, reason = "the scheduler replaces the futex"))]
 mod platform;
+#[cfg(feature = "text")]
+mod records;
 #[cfg(feature = "program")]
 pub mod security;
 #[cfg(feature = "program")]

@@ -5,10 +5,10 @@ use bytes::Bytes;
 
 use crate::log::Offset;
 use crate::log::fuzzing::lend;
+use crate::records::{NewRecord, TopicRecord};
 use crate::text::decode::InputFormat;
 use crate::text::json_record;
 use crate::text::pieces::{BlockReader, pieces};
-use crate::text::{NewRecord, TopicRecord};
 
 /// Uses `bytes` as the standard input of `append --format json`, and of `--format base64`.
 ///

@@ -7,7 +7,7 @@ use crate::log::handles::producers::Content;
 use crate::log::{
     BatchCodec, CompressedRecords, Headers, Offset, Position, RecordRef, extend_checksum,
 };
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 #[cfg(feature = "program")]
 pub(super) use crate::wire::kafka as protocol;
 

@@ -79,7 +79,7 @@ pub use topic_producer::{
     FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
 };
 
+pub use crate::records::TopicRecord;
+pub use crate::records::filter::{BadPattern, RecordFilter};
+pub use crate::records::partitioner::Partitioner;
 pub use crate::security::PasswordError;
-pub use crate::text::TopicRecord;
-pub use crate::text::filter::{BadPattern, RecordFilter};
-pub use crate::text::partitioner::Partitioner;

@@ -11,8 +11,8 @@ use super::backoff::Backoff;
 use super::connection::Connection;
 use super::record_fingerprint::{RecordFingerprint, log_replaced};
 use super::{Client, ClientError};
+use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
-use crate::text::filter::RecordFilter;
 use crate::wire::extended;
 
 /// The range of a stream of records, and the size of its chunks.

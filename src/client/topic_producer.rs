@@ -7,9 +7,9 @@ use futures_util::{StreamExt, stream};
 
 use super::{Client, ClientError, RecordsOptions, Refusal};
 use crate::log::{CatalogError, LogError, LogName, LogSummary};
+use crate::records::TopicRecord;
+use crate::records::partitioner::{KeyCheck, Partitioner, Router};
 use crate::service::{Appended, Batch, NewRecord, ServiceError};
-use crate::text::TopicRecord;
-use crate::text::partitioner::{KeyCheck, Partitioner, Router};
 
 /// The most partitions that get their records at the same time.
 const CONCURRENT_APPENDS: usize = 64;

@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use self::hints::failure_hint;
 use crate::log::{Corruption, LogError, Offset, RecoveryProgress};
+use crate::records::time_rules::TooFarAhead;
 use crate::text::time::display_time;
-use crate::text::time_rules::TooFarAhead;
 
 /// The codes that a client acts on: an election, an unavailable node to fail over from, and an append whose outcome is
 /// unknown.

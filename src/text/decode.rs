@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 use super::pieces::Delimiter;
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 use crate::text::byte_order_mark::{check_first_line, without_mark};
 use crate::text::json_record::{self, FromJson};
 

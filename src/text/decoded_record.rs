@@ -1,9 +1,9 @@
 //! A record together with its decoded key and value: what filters match, and what formats print.
 
-use super::filter::RecordFilter;
 use super::format::RecordFormat;
 use crate::decoding::{DecodeError, Decoded, Embedding, Framed, Side};
 use crate::log::{Position, RecordRef, Reserved};
+use crate::records::filter::RecordFilter;
 
 /// Like [`Framed::of`]. A null names no schema, whatever headers it has.
 pub(crate) fn framed<'a>(

@@ -106,8 +106,8 @@ fn write_hex(bytes: &[u8], out: &mut impl Write) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::record;
     use super::*;
+    use crate::records::testing::record;
 
     fn print(format: &str, value: &[u8], delimiter: u8) -> Vec<u8> {
         let mut out = Vec::new();

@@ -179,8 +179,8 @@ fn write_headers(record: &RecordRef<'_>, out: &mut impl Write) -> io::Result<()>
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::record;
     use super::*;
+    use crate::records::testing::record;
 
     fn print(template: &str) -> String {
         let template = Template::parse(template).expect(template);

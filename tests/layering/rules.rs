@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// What each module at the top of the crate may import from its siblings, besides `locks` and `platform`.
-const LAYERS: [(&str, &[&str]); 18] = [
+const LAYERS: [(&str, &[&str]); 19] = [
     ("locks", &[]),
     ("platform", &[]),
     ("log", &[]),
@@ -11,19 +11,34 @@ const LAYERS: [(&str, &[&str]); 18] = [
     ("net", &[]),
     ("zstd", &[]),
     ("decoding", &[]),
-    ("text", &["log", "decoding"]),
-    ("wire", &["text", "log", "zstd"]),
+    ("records", &["log"]),
+    ("text", &["records", "log", "decoding"]),
+    ("wire", &["text", "records", "log", "zstd"]),
     ("security", &["encoding", "net"]),
     ("telemetry", &[]),
-    ("bucket", &["log", "text"]),
-    ("service", &["bucket", "decoding", "log", "text", "wire", "security", "telemetry"]),
+    ("bucket", &["log", "text", "records"]),
+    ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
-    ("server", &["service", "decoding", "log", "text", "wire", "security", "telemetry", "zstd"]),
+    (
+        "server",
+        &["service", "decoding", "log", "text", "records", "wire", "security", "telemetry", "zstd"],
+    ),
     (
         "client",
-        &["service", "decoding", "log", "text", "wire", "security", "telemetry", "encoding", "net"],
+        &[
+            "service",
+            "decoding",
+            "log",
+            "text",
+            "records",
+            "wire",
+            "security",
+            "telemetry",
+            "encoding",
+            "net",
+        ],
     ),
-    ("backup", &["client", "service", "log", "text"]),
+    ("backup", &["client", "service", "log", "text", "records"]),
     (
         "cli",
         &[
@@ -36,6 +51,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
             "decoding",
             "log",
             "text",
+            "records",
             "wire",
             "security",
             "telemetry",

@@ -7,7 +7,7 @@ use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
 use crate::client::{Client, ClientError, RecordsOptions};
 use crate::log::{LogEntry, LogError, Offset, ReadStop, RecordRef, Scan};
-use crate::text::filter::RecordFilter;
+use crate::records::filter::RecordFilter;
 
 /// The records to read.
 pub(crate) struct ScanRequest<'a> {

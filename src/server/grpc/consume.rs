@@ -13,10 +13,10 @@ use tonic::Status;
 
 use super::response_memory::ResponseMemory;
 use super::status::status;
+use crate::records::filter::RecordFilter;
 use crate::server::Shutdown;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::{Chunk, LogHandle, Offset, ScanLimits, ServiceError, search};
-use crate::text::filter::RecordFilter;
 use crate::wire::codec::bad_filter;
 use crate::wire::extended;
 

@@ -2,9 +2,9 @@
 //! likes, so filters don't share the budget that appends need.
 
 use super::byte_budget::{ByteBudget, Reservation};
+use crate::records::filter::RecordFilter;
 use crate::server::ServerConfig;
 use crate::service::ServiceError;
-use crate::text::filter::RecordFilter;
 
 /// A filter up to this size needs no reservation.
 const FREE_BYTES: usize = 32 << 10;

@@ -10,8 +10,8 @@ use crate::log::{
     CompressedRecords, INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin,
     ProducerError, TimeRules, TransactionError,
 };
+use crate::records::time_rules::{following, leave_alone};
 use crate::service::{Batch, BatchSize, NewRecord, Producer, ServiceError};
-use crate::text::time_rules::{following, leave_alone};
 
 /// The records of an append.
 #[derive(Clone, Debug)]

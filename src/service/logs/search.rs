@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 
 use super::schemas::{Decoder, PreparedDecoder};
+use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, LogHandle, Offset, Record, ScanLimits, ServiceError};
 use crate::text::decoded_record::DecodedRecord;
-use crate::text::filter::RecordFilter;
 
 /// The memory of the records that one step of a search reads, unless its only record is longer.
 pub(crate) const SEARCH_STEP_BYTES: usize = 1 << 20;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::log::{self, Header, Headers, Offset, Position, RecordRef};
-pub use crate::text::NewRecord;
+pub use crate::records::NewRecord;
 
 /// The memory that a record takes in addition to its bytes. Counting it bounds the number of empty records, too.
 pub(in crate::service) const BYTES_PER_RECORD: u64 = 64;

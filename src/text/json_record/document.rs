@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny, SeqAccess, Visitor};
 
 use super::parse::{FromJson, RECORD, RecordLine};
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object};
 

@@ -12,9 +12,9 @@ use serde_json::error::Category;
 
 use super::timestamp::Timestamp;
 use crate::log::{Header, Reserved, TYPE_DATA, TYPE_LOST};
+use crate::records::{NewRecord, TopicRecord};
 use crate::text::byte_order_mark::without_mark;
 use crate::text::object::{from_object, parse_object_str};
-use crate::text::{NewRecord, TopicRecord};
 
 /// The expected form of a line and of an element of `records`, for messages.
 pub(super) const RECORD: &str = "a record as an object such as {\"text\":\"hello\"}";

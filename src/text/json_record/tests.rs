@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::log::{Header, RecordRef, TYPE_LOST};
-use crate::text::{NewRecord, testing};
+use crate::records::{NewRecord, testing};
 
 fn print(record: &RecordRef<'_>) -> String {
     let mut line = Vec::new();

@@ -11,7 +11,7 @@ use super::framing;
 use super::oversized::is_stub;
 use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
 use crate::log::{BatchCodec, CompressedRecords, Header, Reserved, extend_checksum};
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 
 /// Where the producer's id, epoch and sequence are.
 const PRODUCER_AT: usize = 43;

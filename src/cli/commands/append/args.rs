@@ -11,8 +11,8 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{Header, LogName};
+use crate::records::partitioner::{PartitionChoice, Partitioner};
 use crate::text::decode::InputFormat;
-use crate::text::partitioner::{PartitionChoice, Partitioner};
 use crate::text::time::parse_duration;
 use crate::text::values::{parse_bytes, parse_delimiter, parse_header, parse_hex, parse_positive};
 

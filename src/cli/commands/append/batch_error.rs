@@ -5,7 +5,7 @@ use std::io;
 use super::record_fault::RecordFault;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::listed;
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 
 /// The error code if an append was sent, but no response arrived.
 const OUTCOME_UNKNOWN: &str = "outcome_unknown";

@@ -5,8 +5,8 @@ use super::sink::TopicSink;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{CatalogError, LogError, LogName};
-use crate::text::TopicRecord;
-use crate::text::partitioner::{KeyCheck, PartitionChoice, Router};
+use crate::records::TopicRecord;
+use crate::records::partitioner::{KeyCheck, PartitionChoice, Router};
 
 /// The state by which the records of one command are assigned to partitions.
 pub(crate) struct Placement<'a> {

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::text::time_rules::TooFarAhead;
+use crate::records::time_rules::TooFarAhead;
 
 /// A fault of a single record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,8 +14,8 @@ use crate::cli::reporting::log_failure;
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::client::{FullStatus, TopicProducer, TopicProducerConfig};
 use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset, TimeRules};
+use crate::records::partitioner::KeyCheck;
 use crate::service::Batch;
-use crate::text::partitioner::KeyCheck;
 
 /// The size limit of a batch. A server takes messages of 4 MiB or more, whatever its records may have; half of that
 /// leaves space for the encoding.

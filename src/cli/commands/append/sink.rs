@@ -3,8 +3,8 @@
 
 use crate::cli::reporting::failure::Failure;
 use crate::log::{Appended, Offset, TimeRules};
-use crate::text::NewRecord;
-use crate::text::partitioner::KeyCheck;
+use crate::records::NewRecord;
+use crate::records::partitioner::KeyCheck;
 
 /// The records of a batch that belong to one partition, and the number of that partition.
 pub(crate) type Part<'a> = (u32, &'a [NewRecord]);

@@ -4,8 +4,8 @@ use super::args::{AppendArgs, TimestampSource};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::exact_bytes;
 use crate::log::LogConfig;
+use crate::records::partitioner::PartitionChoice;
 use crate::text::decode::InputFormat;
-use crate::text::partitioner::PartitionChoice;
 
 /// Reports the flags that other flags make useless.
 pub(super) fn note(args: &AppendArgs, context: &Context) {

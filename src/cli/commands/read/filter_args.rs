@@ -9,7 +9,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::cli::reporting::failure::Failure;
 use crate::log::Header;
-use crate::text::filter::{RecordFilter, parse_header};
+use crate::records::filter::{RecordFilter, parse_header};
 use crate::text::values::{parse_hex, split_header};
 
 #[derive(Args, Clone, Debug)]

@@ -10,7 +10,7 @@ use super::decoding;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::log::LogName;
-use crate::text::filter::RecordFilter;
+use crate::records::filter::RecordFilter;
 
 /// How long `--follow` waits for a first record before the notes are due.
 const FOLLOW_DELAY: Duration = Duration::from_secs(1);

@@ -15,7 +15,7 @@ use crate::cli::reporting::output::counted;
 use crate::cli::reporting::progress;
 use crate::cli::target::{Bounds, Gap, ScanRequest, Target};
 use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
-use crate::text::filter::RecordFilter;
+use crate::records::filter::RecordFilter;
 
 /// The bytes that a server sends at a time.
 const CHUNK_BYTES: u32 = 1 << 20;

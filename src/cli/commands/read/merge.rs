@@ -15,7 +15,7 @@ use crate::cli::reporting::held_back::note_stop;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{Gap, ScanRequest, Target};
 use crate::log::{LogEntry, Offset, RecordRef};
-use crate::text::filter::RecordFilter;
+use crate::records::filter::RecordFilter;
 
 /// The bytes that the buffers share, and the bounds of one share.
 const SHARED_BYTES: usize = 16 << 20;

@@ -8,7 +8,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
 use crate::log::{LogName, RecordRef};
-use crate::text::filter::RecordFilter;
+use crate::records::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 
 #[derive(Args, Clone, Debug)]

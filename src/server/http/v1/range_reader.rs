@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use super::chunk::undecoded_field;
 use super::tag::Tag;
+use crate::records::filter::RecordFilter;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{
     Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, search_decoded,
 };
-use crate::text::filter::RecordFilter;
 use crate::text::time::now_us;
 
 /// The size of a chunk. It is large enough that the costs for each read, such as the switch to another thread, matter

@@ -24,10 +24,10 @@ use super::super::query::Query;
 use super::super::request_error::RequestError;
 use super::append_body::{BodyFormat, EXPIRED};
 use crate::log::{LogEntry, LogError, count_partitions};
+use crate::records::TopicRecord;
+use crate::records::partitioner::{KeyCheck, PartitionChoice, Partitioner, Router};
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::service::{Batch, LogHandle, NewRecord, Producer, Receipt, ScanLimits, ServiceError};
-use crate::text::TopicRecord;
-use crate::text::partitioner::{KeyCheck, PartitionChoice, Partitioner, Router};
 
 const KNOWN: &[&str] = &["partition", "partitioner", "timestamp", "split"];
 

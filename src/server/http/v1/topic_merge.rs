@@ -16,11 +16,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::chunk::add_decoded;
+use crate::records::filter::RecordFilter;
 use crate::service::{
     DecodedFields, Decoder, Found, LogHandle, Missing, Offset, Record, ScanLimits, ServiceError,
     search_decoded,
 };
-use crate::text::filter::RecordFilter;
 use crate::text::json_record;
 
 /// The bytes that the buffers share, and the least and the most of one share.

@@ -7,7 +7,7 @@ use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
 
 use super::*;
 use crate::log::{Header, Headers, Offset};
-use crate::text::testing;
+use crate::records::testing;
 
 /// The last second that is printed as a date.
 const LAST_SECOND_US: u64 = 253_402_207_200_000_000;

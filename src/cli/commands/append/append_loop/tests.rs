@@ -8,7 +8,7 @@ use crate::cli::commands::append::batch::BatchLimits;
 use crate::cli::commands::append::sink::{Part, Sink, Stored};
 use crate::cli::commands::append::tally::Tally;
 use crate::log::{Appended, Durability, LogError, Offset};
-use crate::text::NewRecord;
+use crate::records::NewRecord;
 
 /// Keeps each batch it was given; rejects records of more than 9 bytes, can't sync `unsynced`, and loses the
 /// response to `lost`.

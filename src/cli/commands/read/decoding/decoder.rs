@@ -9,8 +9,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::decoding::{DecodeError, Decoded, FileSchema, Part, Side, Style};
 use crate::locks::Mutex;
 use crate::log::RecordRef;
+use crate::records::filter::RecordFilter;
 use crate::text::decoded_record::{DecodedRecord, framed, is_value_null};
-use crate::text::filter::RecordFilter;
 use crate::text::format::RecordFormat;
 
 #[allow(clippy::large_enum_variant, reason = "a command has one")]

@@ -7,8 +7,8 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
 use crate::decoding::{Caveat, DecodeError, Part, Side};
 use crate::log::Offset;
+use crate::records::filter::RecordFilter;
 use crate::text::decoded_record::DecodedRecord;
-use crate::text::filter::RecordFilter;
 
 /// With the wrong schema, every record of a topic is broken.
 const MAX_NOTES: u64 = 100;

@@ -9,8 +9,8 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::target::{ScanRequest, Target, entry_of};
 use crate::decoding::{Framed, Side};
 use crate::log::{LogEntry, LogName, Offset, RecordRef};
+use crate::records::filter::RecordFilter;
 use crate::text::decoded_record::framed;
-use crate::text::filter::RecordFilter;
 
 /// The size of the sample: the partitions, and the offsets at each end of one.
 const MAX_PARTITIONS: usize = 4;

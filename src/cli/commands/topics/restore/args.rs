@@ -10,7 +10,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
 use crate::log::copies::restore::source::Alterations;
 use crate::log::{LogId, LogName, SettingKey, SettingsChange};
-use crate::text::partitioner::Partitioner;
+use crate::records::partitioner::Partitioner;
 
 const DETAILS: &str = "\
 The topics appear together, with their offsets, timestamps, settings, cursors and groups' offsets.

@@ -8,7 +8,7 @@ use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::log::copies::restore::source::{Alterations, SourceLog};
 use crate::log::{CatalogError, CatalogReader, LogError, LogName};
-use crate::text::partitioner::{KeyCheck, Router};
+use crate::records::partitioner::{KeyCheck, Router};
 
 /// The directory with the newer records.
 pub(super) struct Newer {

@@ -215,7 +215,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::text::testing::record;
+    use crate::records::testing::record;
 
     #[test]
     fn literal_text_has_a_prefilter() {
