@@ -74,8 +74,6 @@ pub mod client;
 pub mod cluster;
 #[cfg(feature = "program")]
 mod decoding;
-#[cfg(feature = "text")]
-mod encoding;
 #[cfg(any(all(test, feature = "text"), feature = "fuzzing"))]
 #[doc(hidden)]
 #[path = "../fuzz/properties/mod.rs"]
@@ -102,6 +100,8 @@ pub mod service;
 pub mod telemetry;
 #[cfg(feature = "text")]
 mod text;
+#[cfg(feature = "text")]
+mod text_file;
 #[cfg(feature = "program")]
 #[doc(hidden)]
 pub mod wire;

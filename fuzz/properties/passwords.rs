@@ -1,8 +1,8 @@
 //! SCRAM's messages and the file of users: any bytes parse without a panic, and what is accepted means what it says.
 
-use crate::encoding::decode;
 #[cfg(feature = "program")]
 use crate::security::syntax;
+use crate::text_file::decode;
 
 #[cfg(not(feature = "program"))]
 #[allow(dead_code, unreachable_pub, reason = "the server isn't built")]

@@ -13,11 +13,11 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
 
-use crate::encoding::decode;
 use crate::locks::Mutex;
 use crate::security::syntax::users_file::check_user_name;
 use crate::security::{FileError, Password, PasswordError, read_secret};
 use crate::telemetry;
+use crate::text_file::decode;
 
 /// How long the contents of a file with a token or a password are cached.
 const MAX_AGE: Duration = Duration::from_secs(1);

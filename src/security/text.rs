@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::file::{FileError, read_public};
 use super::secret::Secret;
-use crate::encoding::decode;
+use crate::text_file::decode;
 
 /// Reads a text file that others may read, too. The lines of the result end with `\n`.
 pub(super) fn read_text(path: &Path) -> Result<String, FileError> {

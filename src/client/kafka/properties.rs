@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::iter::{self, Peekable};
 use std::str::Chars;
 
-use crate::encoding::decode;
+use crate::text_file::decode;
 
 /// The keys of librdkafka whose values may contain backslashes.
 const LITERAL_KEYS: [&str; 6] = [

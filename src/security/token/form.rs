@@ -8,7 +8,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
-use crate::encoding::decode;
+use crate::text_file::decode;
 
 /// The form of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use super::algorithm::Algorithm;
 use super::object::read_object;
 use super::public_key::{KeyResult, VerificationKey};
-use crate::encoding::decode;
+use crate::text_file::decode;
 
 const MAX_KEYS: usize = 100;
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use super::error::PasswordError;
-use crate::encoding::decode;
 use crate::security::secret::{Secret, read_secret};
+use crate::text_file::decode;
 
 pub(crate) const MAX_PASSWORD_BYTES: usize = 1024;
 

@@ -18,13 +18,13 @@ use super::accounts::{Accounts, Session};
 use super::error::{LoginError, UsersError};
 use super::exchange::ScramExchange;
 use super::keys::{is_password, random};
-use crate::encoding::decode;
 use crate::locks::Mutex;
 use crate::security::file::FileError;
 use crate::security::reload::{FileSource, LiveValue, Reload};
 use crate::security::secret::{Secret, read_secret};
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::users_file::{BadLine, UsersFile};
+use crate::text_file::decode;
 
 /// One password is hashed at a time for this many cores.
 const CORES_PER_HASH: usize = 4;

@@ -14,10 +14,10 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::stdin;
-use crate::encoding::decode;
 use crate::security::{MAX_TOKEN_BYTES, TokenConfig, TokenError, Unverified, Verifier};
 use crate::text::printable::printable;
 use crate::text::time::{display_time, now_us};
+use crate::text_file::decode;
 
 const VARIABLE: &str = "PROGLOG_TOKEN";
 

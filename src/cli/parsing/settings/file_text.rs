@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::encoding;
+use crate::text_file;
 
 /// The size limit of a configuration file.
 const MAX_BYTES: u64 = 1 << 20;
@@ -19,7 +19,7 @@ pub(super) fn read(path: &Path) -> Result<String, Failure> {
         let failure = Failure::io("read the configuration", path, &error);
         Failure { exit: Exit::Usage, code: "config".into(), ..failure }
     })?;
-    let text = encoding::decode(&bytes).map_err(|error| {
+    let text = text_file::decode(&bytes).map_err(|error| {
         let path = path.display().to_string();
         Failure::new(Exit::Usage, "config", format!("{path}: {error}")).field("path", path)
     });

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf, absolute};
 
 use crate::cli::reporting::failure::Failure;
 use crate::decoding::{DecodeError, FileSchema, MAX_SCHEMA_BYTES, SchemaText};
-use crate::encoding;
+use crate::text_file;
 
 const TYPES: &str =
     "--schema takes an .avsc, a .proto, a folder of them, or a descriptor set with its imports";
@@ -194,5 +194,5 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn text(bytes: &[u8]) -> Result<String, String> {
-    encoding::decode(bytes).map(String::from).map_err(|error| error.to_string())
+    text_file::decode(bytes).map(String::from).map_err(|error| error.to_string())
 }
