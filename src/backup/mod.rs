@@ -1,8 +1,8 @@
 //! The backup engine. It copies the logs of a directory, a server or a Kafka cluster into a standalone directory, and
 //! continues such a copy. A restore is the same copy in the other direction.
 //!
-//! This layer decides what is copied, and `src/log/copies/backup.rs` writes it. The caller supplies the [`Source`], repeats
-//! the passes, and prints their [`Outcome`].
+//! This layer decides what is copied, and `src/log/copies/backup.rs` writes it. The caller supplies the [`Source`],
+//! repeats the passes, and prints their [`Outcome`].
 //!
 //! - `pass`: one pass over a directory or a server
 //! - `kafka`: one pass over a Kafka cluster

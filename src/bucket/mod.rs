@@ -1,5 +1,5 @@
-//! A backup in an S3 bucket: the requests, and all that needs no server. `log::copies::bucket` has the formats of the objects,
-//! and `service/logs/bucket` the server's part.
+//! A backup in an S3 bucket: the requests, and all that needs no server. `log::copies::bucket` has the formats of the
+//! objects, and `service/logs/bucket` the server's part.
 //!
 //! - `url`, `store`, `s3`: where a bucket is, the four requests that are used, and their implementation
 //! - `transport`, `patience`: when a request times out, and when it is repeated

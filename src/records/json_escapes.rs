@@ -8,17 +8,17 @@ use memchr::{memchr, memmem};
 const ESCAPE_BYTES: usize = 6;
 
 /// Whether some writers escape this character, and others don't.
-pub(crate) const fn is_sometimes_escaped(character: char) -> bool {
+pub(super) const fn is_sometimes_escaped(character: char) -> bool {
     !character.is_ascii() || matches!(character, '&' | '\'' | '+' | '/' | '<' | '=' | '>' | '`')
 }
 
 /// If this is false, no part of the bytes has such an escape.
-pub(crate) fn may_be_in(bytes: &[u8]) -> bool {
+pub(super) fn may_be_in(bytes: &[u8]) -> bool {
     memmem::find(bytes, br"\u").is_some() || memmem::find(bytes, br"\/").is_some()
 }
 
 /// The text with the characters in place of such escapes; `None` if it has none.
-pub(crate) fn resolve(text: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn resolve(text: &[u8]) -> Option<Vec<u8>> {
     let mut resolved = Vec::new();
     let mut copied_to = 0;
     let mut at = 0;

@@ -7,49 +7,25 @@ use super::source::Source;
 /// Stands for the loose files of a layer, which may import all of its folders.
 const LOOSE: &str = "";
 
-/// What each folder of a layer may import from the rest of that layer.
-const FOLDERS: [(&str, &str, &[&str]); 41] = [
-    ("log", "types", &[]),
-    ("log", "system", &["types"]),
-    ("log", "format", &["types"]),
-    ("log", "raft", &["types", "system", "format"]),
-    ("log", "segments", &["types", "system", "format"]),
-    ("log", "transactions", &["types", "system", "format"]),
-    ("log", "reading", &["types", "system", "format", "segments", "transactions"]),
-    ("log", "opening", &["types", "system", "format", "segments", "transactions", "reading"]),
-    ("log", "writing", &["types", "system", "format", "segments", "transactions", "reading"]),
-    ("log", "packing", &["types", "system", "format", "segments", "transactions", "reading"]),
-    ("log", "catalog", &["types", "system", "format", "raft", "transactions", "reading"]),
-    (
-        "log",
-        "checking",
-        &[
-            "types",
-            "system",
-            "format",
-            "raft",
-            "segments",
-            "transactions",
-            "reading",
-            "catalog",
-            "opening",
-        ],
-    ),
-    (
-        "log",
-        "bucket",
-        &[
-            LOOSE,
-            "types",
-            "system",
-            "format",
-            "segments",
-            "transactions",
-            "reading",
-            "packing",
-            "catalog",
-        ],
-    ),
+/// What each folder of a layer may import from the rest of that layer. A folder with folders is a layer, too.
+const FOLDERS: [(&str, &str, &[&str]); 45] = [
+    ("log", "base", &[]),
+    ("log", "single", &["base"]),
+    ("log", "catalog", &["base", "single"]),
+    ("log", "checking", &["base", "single", "catalog"]),
+    ("log", "handles", &["base", "single", "catalog", "checking"]),
+    ("log", "copies", &["base", "single", "catalog", "checking", "handles"]),
+    ("log", "node", &["base", "single", "catalog", "checking", "handles", "copies"]),
+    ("log::base", "types", &[]),
+    ("log::base", "system", &["types"]),
+    ("log::base", "format", &["types"]),
+    ("log::base", "raft", &["types", "system", "format"]),
+    ("log::single", "segments", &[]),
+    ("log::single", "transactions", &[]),
+    ("log::single", "reading", &["segments", "transactions"]),
+    ("log::single", "opening", &["segments", "transactions", "reading"]),
+    ("log::single", "writing", &["segments", "transactions", "reading"]),
+    ("log::single", "packing", &["segments", "transactions", "reading"]),
     ("service", "error", &[]),
     ("service", "retention", &[]),
     ("service", "kafka_settings", &[]),
@@ -57,18 +33,18 @@ const FOLDERS: [(&str, &str, &[&str]); 41] = [
     ("service", "disk", &["error"]),
     ("service", "types", &["error", "disk"]),
     ("service", "meter", &["error", "types"]),
-    ("service", "appends", &["error", "types"]),
-    ("service", "logs", &[LOOSE, "error", "retention", "audit", "disk", "types", "meter"]),
+    ("service", "appends", &[LOOSE, "error", "types"]),
     (
         "service",
-        "local",
+        "logs",
+        &[LOOSE, "error", "retention", "audit", "disk", "types", "meter", "appends"],
+    ),
+    (
+        "service",
+        "standalone",
         &[LOOSE, "error", "retention", "disk", "types", "meter", "appends", "logs"],
     ),
-    (
-        "service",
-        "local_set",
-        &[LOOSE, "error", "retention", "disk", "meter", "appends", "logs", "local"],
-    ),
+    ("service::standalone", "local", &[]),
     ("cluster", "runtime", &[]),
     ("cluster", "peers", &["runtime"]),
     ("cluster", "raft", &["runtime", "peers"]),
@@ -201,19 +177,23 @@ fn branches(source: &Source, at: usize, path: &[String]) -> Vec<Vec<String>> {
 
 /// Imports from a folder into a part of its layer that the table doesn't allow.
 pub(crate) fn upward(imports: &Imports) -> Vec<String> {
-    let row = |module: &str| {
-        let is_its = |(layer, folder, _): &&(&str, &str, _)| {
-            module.split("::").take(2).eq([*layer, *folder])
-        };
-        FOLDERS.iter().find(is_its)
+    let is_in = |module: &str, path: &str| {
+        module.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
     };
     let mut violations = Vec::new();
-    for (module, imported) in imports {
-        let Some((layer, own, allowed)) = row(module) else { continue };
-        for target in imported.iter().filter(|target| target.split("::").next() == Some(layer)) {
-            let folder = row(target).map_or(LOOSE, |(_, folder, _)| folder);
-            if folder != *own && !allowed.contains(&folder) {
-                violations.push(format!("{module} must not import {target}"));
+    for (layer, own, allowed) in FOLDERS {
+        let folder_of = |module: &str| {
+            let name = module.split("::").nth(layer.split("::").count());
+            let row = FOLDERS.iter().find(|row| row.0 == layer && Some(row.1) == name);
+            row.map_or(LOOSE, |row| row.1)
+        };
+        let path = format!("{layer}::{own}");
+        for (module, imported) in imports.iter().filter(|(module, _)| is_in(module, &path)) {
+            for target in imported.iter().filter(|target| is_in(target, layer)) {
+                let folder = folder_of(target);
+                if folder != own && !allowed.contains(&folder) {
+                    violations.push(format!("{module} must not import {target}"));
+                }
             }
         }
     }
@@ -249,18 +229,15 @@ pub(crate) fn cycles(imports: &Imports) -> Vec<String> {
 fn cycles_and_upward_imports_are_found() {
     let source = |path: &str, text: &str| Source::new(path, text);
     let sources = [
-        source("log/mod.rs", "pub use types::Offset;"),
-        source("log/base/types/mod.rs", "pub use offset::Offset;"),
-        source("log/base/types/offset.rs", "use std::fmt;"),
-        source(
-            "log/single/writing/group.rs",
-            "use crate::log::{types::Offset, reading::view::View};",
-        ),
+        source("log/mod.rs", "pub use base::Offset;"),
+        source("log/base/mod.rs", "pub use offset::Offset;"),
+        source("log/base/offset.rs", "use std::fmt;"),
+        source("log/single/writing/group.rs", "use crate::log::{Offset, single::reading::view};"),
         source(
             "log/single/reading/view.rs",
-            "use super::scan::{self, Scan}; mod tests { use crate::log::writing::group; }",
+            "use super::scan::{self, Scan}; mod tests { use crate::log::single::writing::group; }",
         ),
-        source("log/single/reading/scan.rs", "use crate::log::types::Offset;"),
+        source("log/single/reading/scan.rs", "use crate::log::base::Offset;"),
     ];
     assert_eq!(upward(&imports(&sources)), [""; 0]);
     assert_eq!(cycles(&imports(&sources)), [""; 0]);
@@ -268,10 +245,10 @@ fn cycles_and_upward_imports_are_found() {
     with_cycle[5] = source("log/single/reading/scan.rs", "fn f() { super::view::g() }");
     assert_eq!(cycles(&imports(&with_cycle)).len(), 3, "view, scan, and group above them");
     with_cycle[5] =
-        source("log/single/reading/scan.rs", "use crate::log::{types::Offset, writing::{group}};");
+        source("log/single/reading/scan.rs", "use crate::log::{Offset, single::writing::{group}};");
     assert_eq!(
         upward(&imports(&with_cycle)),
-        ["log::single::reading::scan must not import log::writing::group"]
+        ["log::single::reading::scan must not import log::single::writing::group"]
     );
 }
 

@@ -16,7 +16,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
     ("wire", &["text", "records", "log", "zstd"]),
     ("security", &["text_file", "net"]),
     ("telemetry", &[]),
-    ("bucket", &["log", "text", "records"]),
+    ("bucket", &["log", "text"]),
     ("service", &["bucket", "decoding", "log", "text", "records", "wire", "security", "telemetry"]),
     ("cluster", &["service", "bucket", "log", "wire", "security", "telemetry", "net"]),
     (
@@ -38,7 +38,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
             "net",
         ],
     ),
-    ("backup", &["client", "service", "log", "text", "records"]),
+    ("backup", &["client", "service", "log", "text"]),
     (
         "cli",
         &[
@@ -145,11 +145,9 @@ pub(crate) fn file_system_calls(source: &Source) -> Vec<String> {
         match source.tokens[at].text.as_str() {
             name @ ("std" | "rustix") if source.matches(at + 1, &["::"]) => root = name,
             ";" => root = "",
-            "fs" if !root.is_empty() && !source.is_test(at) && is_in_path(source, at) => violations
-                .push(format!(
-                    "{}: only log/base/system/fs.rs may use {root}::fs",
-                    source.place(at)
-                )),
+            "fs" if !root.is_empty() && !source.is_test(at) && is_in_path(source, at) => {
+                violations.push(format!("{}: only system/fs may use {root}::fs", source.place(at)));
+            }
             _ => {}
         }
     }
@@ -255,7 +253,7 @@ fn each_way_up_is_found() {
         ("log/mod.rs", "use super::cli::X;"),
         ("log/store.rs", "mod tests { use super::super::super::cli::X; }"),
         ("log/store.rs", "use crate as everything;"),
-        ("service/standalone/local.rs", "use crate::server;"),
+        ("service/meter.rs", "use crate::server;"),
         ("client/mod.rs", "use crate::server::X;"),
         ("elsewhere/mod.rs", ""),
     ];
@@ -265,7 +263,7 @@ fn each_way_up_is_found() {
     let downward = [
         ("log/store.rs", "use super::frame; mod tests { use super::super::Offset; }"),
         ("cli/serve.rs", "use crate::{log::Log, server::{self, Config}, cli::Exit};"),
-        ("service/standalone/local.rs", "use crate::log::Log; // not crate::cli"),
+        ("service/meter.rs", "use crate::log::Log; // not crate::cli"),
         ("main.rs", "use proglog::cli;"),
     ];
     for (path, text) in downward {
@@ -296,7 +294,7 @@ fn foreign_crates_are_found() {
     assert_eq!(dependencies, ["arc_swap", "anyhow"]);
     let check = |path, text| foreign_crates(&Source::new(path, text), &dependencies).len();
     assert_eq!(check("log/store.rs", "use anyhow::Result; use arc_swap::ArcSwap;"), 1);
-    assert_eq!(check("service/standalone/local.rs", "fn f() -> anyhow::Result<()> {}"), 1);
+    assert_eq!(check("service/meter.rs", "fn f() -> anyhow::Result<()> {}"), 1);
     assert_eq!(check("cli/mod.rs", "use anyhow::Result;"), 0);
     let dependencies = ["openraft".to_owned()];
     let check = |path, text| foreign_crates(&Source::new(path, text), &dependencies).len();

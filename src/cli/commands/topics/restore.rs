@@ -1,4 +1,4 @@
-//! `proglog topics restore`: brings topics from a directory into a running server. `log/copies/restore` explains the steps.
+//! `proglog topics restore`: brings topics from a directory into a running server. `log/copies/restore` has the steps.
 //!
 //! A dry run takes the same way as a real one. Only `transfer` differs: it verifies each chunk instead of sending it.
 

@@ -1,4 +1,4 @@
-//! The steps in which a node repairs a damaged segment. `log/single/packing/repair.rs` says which parts make a sound pack.
+//! The steps in which a node repairs a damaged segment. `single/packing/repair.rs` says which parts make a sound pack.
 //!
 //! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is written
 //! in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.

@@ -47,9 +47,9 @@
 //!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
 //!    the records below a cluster's log start offset, which `truncate` or retention has moved. Tombstones have no key,
 //!    so they are copied like other records without one. The pass then syncs the file, and reads it back to verify it.
-//! 5. **Swap the pack in** (`Log::swap` in `log/handles/log/packs.rs`). The log renames the pack over the store of the group's
-//!    first segment, syncs the directory, renames the pack's index, and deletes the group's other segments. Steps 4
-//!    and 5 repeat for each group.
+//! 5. **Swap the pack in** (`Log::swap` in `log/handles/log/packs.rs`). The log renames the pack over the store of the
+//!    group's first segment, syncs the directory, renames the pack's index, and deletes the group's other segments.
+//!    Steps 4 and 5 repeat for each group.
 //!
 //! If a group is larger than the free disk space, a dry run before step 4 measures its pack without writing the blocks.
 //! A group whose pack doesn't fit is skipped, and is tried again if the other groups have freed some space.
@@ -141,7 +141,8 @@
 //!   the lock that retention takes, too. If one is gone, the pass discards the pack and starts again.
 //!
 //! `service/logs/packer.rs` says when a server runs a pass, and how that interacts with retention, a full disk and
-//! holds. `repair.rs` writes a pack in place of a damaged segment. `docs/internals/format-packs.md` specifies the bytes of a pack.
+//! holds. `repair.rs` writes a pack in place of a damaged segment. `docs/internals/format-packs.md` specifies the bytes
+//! of a pack.
 
 pub(in crate::log) mod control;
 pub(in crate::log) mod frame_copy;
