@@ -1,0 +1,261 @@
+//! One log of a backup, which receives the frames of its source, and is pruned and packed like that source.
+
+use std::ops::{ControlFlow, Range};
+
+use crate::log::base::format::frame::{self, Stamp};
+use crate::log::base::format::pack::ONLY_GAPS;
+use crate::log::base::format::record::{NewRecord, TYPE_LOST};
+use crate::log::base::system::dir::{LogDir, SegmentFiles};
+use crate::log::base::types::{LogError, Offset};
+use crate::log::catalog::LogEntry;
+use crate::log::copies::receiver::Receiver;
+use crate::log::handles::log::Log;
+use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
+use crate::log::single::reading::frames::{Frames, tag_before};
+use crate::log::single::transactions::{Numbers, Outcomes};
+
+/// With `--follow`, a backup compacts a log again once the log has doubled in size and has grown by at least this much.
+const MIN_DIRTY_BYTES: u64 = 16 << 20;
+
+const TOMBSTONES_PER_WRITE: u64 = 50_000;
+
+/// A log of a backup, open for writing.
+#[derive(Debug)]
+pub(crate) struct LogCopy {
+    pub(super) receiver: Receiver,
+    /// The directory of the backup.
+    root: LogDir,
+    is_default: bool,
+    /// Set if this copy has marked a complete backup as incomplete, which it does before it writes its first compacted
+    /// pack. Holds the log's end at that moment, to which [`LogCopy::finish`] can truncate the log.
+    marked_at: Option<Offset>,
+    /// The log's end before the first compacted pack since it was opened, even if the backup was incomplete then.
+    packed_from: Option<Offset>,
+    /// Whether [`LogCopy::finish`] has to truncate the log to `packed_from`, too, unless it is whole.
+    has_given_up: bool,
+    /// The tag of the last record that was appended. It can't be read from the log while its pack is being written.
+    last_tag: Option<u64>,
+    /// The base offset of the source's segment whose frames have last gone into a pack. Each run adds
+    /// a pack, so those from here on are merged. Older ones stay apart, so that pruning can follow the source.
+    merge_from: Option<Offset>,
+    /// The copy's file `outcomes`, with all aborts of its catalog. The open log has those of when it was opened.
+    pub(super) outcomes: Outcomes,
+    /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
+    pub(super) numbers: Numbers,
+}
+
+impl LogCopy {
+    pub(super) const fn new(
+        receiver: Receiver,
+        root: LogDir,
+        is_default: bool,
+        outcomes: Outcomes,
+        numbers: Numbers,
+    ) -> LogCopy {
+        LogCopy {
+            receiver,
+            root,
+            is_default,
+            marked_at: None,
+            packed_from: None,
+            has_given_up: false,
+            last_tag: None,
+            merge_from: None,
+            outcomes,
+            numbers,
+        }
+    }
+
+    pub(super) fn log(&self) -> &Log {
+        &self.receiver.log
+    }
+
+    pub(crate) fn offsets(&self) -> Range<Offset> {
+        self.log().first_stored()..self.receiver.next()
+    }
+
+    /// See [`Frames::previous_tag`].
+    pub(crate) fn tag_before(&self, offset: Offset) -> Result<Option<u64>, LogError> {
+        if offset == self.receiver.next() && offset > self.log().next_offset() {
+            return Ok(self.last_tag);
+        }
+        tag_before(self.log().view(), offset)
+    }
+
+    /// The first frames of a range of the copy.
+    pub(crate) fn frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
+        self.log().read_frames(range)
+    }
+
+    /// The offset after the last delete marker that is missing from the copy because it was purged.
+    pub(crate) fn purged_to(&self) -> Offset {
+        self.log().pack_status().purged_to
+    }
+
+    /// Whether the copy needs the producer table of its source to recognize retries after a restore.
+    pub(crate) fn needs_producers(&mut self) -> Result<bool, LogError> {
+        Ok(!self.is_default && self.is_whole() && self.receiver.needs_producers()?)
+    }
+
+    /// Saves the producer table of the source, after the last frames.
+    pub(crate) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
+        self.receiver.save_producers(table)
+    }
+
+    /// Whether a repair has discarded this record.
+    pub(crate) fn has_lost(&self, offset: Offset) -> bool {
+        matches!(self.log().read_raw(offset), Err(LogError::Lost { .. }))
+    }
+
+    /// Whether the source of these frames has purged delete markers that the copy needs. Deleted records need none.
+    pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
+        self.receiver.is_stale_from(self.deleted_to(), frames)
+    }
+
+    /// The offset that the copy has to reach to have the newest value of each key.
+    pub(crate) fn whole_at(&self) -> Offset {
+        self.receiver.whole_at()
+    }
+
+    pub(crate) fn is_whole(&self) -> bool {
+        self.whole_at() <= self.receiver.next()
+    }
+
+    /// Verifies frames that have the next offsets, and appends them.
+    pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
+        if frames.compacted_to > Offset(0)
+            && self.marked_at.is_none()
+            && !self.root.list()?.is_incomplete
+        {
+            self.root.mark_incomplete()?;
+            self.marked_at = Some(self.receiver.next());
+        }
+        if frames.compacted_to > Offset(0) {
+            self.packed_from.get_or_insert(self.receiver.next());
+        }
+        self.last_tag = frames.last_tag();
+        self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
+        self.receiver.append(frames)
+    }
+
+    /// Drops what this run has copied of a compacted log that can't become whole. The log then doesn't keep a first
+    /// backup of the others incomplete.
+    pub(crate) const fn give_up(&mut self) {
+        self.has_given_up = true;
+    }
+
+    /// Lets a copy without records begin at a later offset. After a crash it may begin with a gap instead.
+    pub(crate) fn begin_at(&mut self, start: Offset) -> Result<(), LogError> {
+        let log = self.log();
+        let mut gap = log.begin_pack(false, ONLY_GAPS, Default::default())?;
+        gap.put_copied(&Frames { next: start, ..Frames::default() }, true)?;
+        log.append_pack(gap)?;
+        self.prune(start)
+    }
+
+    /// Appends tombstones up to `end`, as a repair does for lost records.
+    pub(crate) fn mark_lost(&mut self, end: Offset) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
+        let timestamp_us = Some(self.log().last_timestamp_us().unwrap_or(0));
+        while self.log().next_offset() < end {
+            let first = self.log().next_offset();
+            let mut frames = Frames::default();
+            for offset in (first.0..end.0).take(TOMBSTONES_PER_WRITE as usize).map(Offset) {
+                let stamp = Stamp { offset, timestamp_us, ..Stamp::default() };
+                frame::encode(&mut frames.bytes, &tombstone, &stamp);
+            }
+            self.append(&frames)?;
+        }
+        Ok(())
+    }
+
+    /// Removes the segments that lie wholly below `offset`.
+    pub(crate) fn prune(&mut self, offset: Offset) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        self.log().trim(offset.min(self.log().next_offset())).map(drop)
+    }
+
+    /// Whether the copy has grown so much that compacting it again is worth the work.
+    pub(crate) fn is_dirty(&self) -> bool {
+        let status = self.log().pack_status();
+        status.dirty_bytes > status.clean_bytes.max(MIN_DIRTY_BYTES)
+    }
+
+    /// Compresses the copy if the log's settings say so. Also compacts it if the settings say so and `may_compact` is
+    /// set.
+    pub(crate) fn pack(
+        &mut self,
+        entry: &LogEntry,
+        may_compact: bool,
+        now_us: u64,
+        is_stopped: &dyn Fn() -> bool,
+    ) -> Result<(), LogError> {
+        self.receiver.end_pack()?;
+        let log = self.log();
+        // `finish` may have to cut the log at `marked_at`, so a segment has to begin there. Deleted offsets stay
+        // unmerged, since only an empty pack shows which of them were never copied.
+        if let Some(start) = self.merge_from {
+            log.merge_small_segments(
+                start.max(self.marked_at.unwrap_or_default()).max(self.deleted_to()),
+                self.receiver.layout,
+            )?;
+        }
+        let settings = entry.settings;
+        let mut options =
+            settings.pack_options(self.receiver.compresses, None, DEFAULT_COMPACT_MEMORY_BYTES);
+        options.layout = self.receiver.layout;
+        options.compact &= may_compact && self.is_whole();
+        let status = log.pack_status();
+        if options.compact {
+            log.seal()?;
+            let young = settings.first_within_lag(log, now_us)?;
+            options.keep_from = entry.hold().map_or(young, |hold| hold.min(young));
+        } else if options.compress && status.active_bytes >= early_seal_bytes(status.packed_bytes) {
+            log.seal()?;
+        } else if !options.compress || status.uncompressed_bytes == 0 {
+            return Ok(());
+        }
+        let mut progress =
+            |_| if is_stopped() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        log.pack_with(&options, &mut progress).map(drop)
+    }
+
+    /// Syncs all records, and returns their offsets.
+    ///
+    /// A backup that was complete before this run should stay complete. So if a named log's copy isn't whole, this
+    /// removes everything from the first pack that the run has added, and then removes the file `incomplete`. The
+    /// default log can't be truncated, because it stays open, so in its case the backup stays marked as incomplete.
+    pub(crate) fn finish(mut self) -> Result<Range<Offset>, LogError> {
+        self.receiver.end_pack()?;
+        let log = self.log();
+        // The default log is only synced and stays open, because it holds the lock on the backup's directory.
+        if self.is_default { log.sync().map(drop) } else { log.close() }?;
+        let mut offsets = self.offsets();
+        let whole_end = if self.has_given_up { self.packed_from } else { self.marked_at };
+        let Some(whole_end) = whole_end else { return Ok(offsets) };
+        if !self.is_whole() {
+            if self.is_default {
+                return Ok(offsets);
+            }
+            remove_segments_from(log.dir(), whole_end)?;
+            offsets.end = whole_end;
+        }
+        if self.marked_at.is_some() {
+            self.root.mark_complete()?;
+        }
+        Ok(offsets)
+    }
+}
+
+/// Removes all records of a closed log from the segment at `base` on, the newest segment first. The segment at `base`
+/// is replaced by an empty one, so that the log ends there.
+fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
+    Bounds::remove(dir)?;
+    for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
+        dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;
+    }
+    dir.replace_file(&dir.store_path(base), |_| Ok(()))?;
+    dir.replace_file(&dir.index_path(base), |_| Ok(())).map(drop)
+}
