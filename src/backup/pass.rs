@@ -41,6 +41,8 @@ pub(crate) struct BackupPass<'a> {
     stop: &'a Stop,
     /// The logs whose copies the present pass has created. While one is empty, it may begin later without a gap.
     created: Mutex<BTreeSet<LogId>>,
+    /// The logs of whose lost start this run has warned.
+    warned: Mutex<BTreeSet<LogId>>,
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
@@ -155,7 +157,7 @@ impl<'a> BackupPass<'a> {
     pub(crate) fn new(session: Session<'a>, source: &'a dyn Source) -> BackupPass<'a> {
         let Session { backup, path, options, observer, stop } = session;
         let created = Mutex::new(BTreeSet::from_iter(backup.is_new.then(LogId::default)));
-        BackupPass { source, backup, path, options, observer, stop, created }
+        BackupPass { source, backup, path, options, observer, stop, created, warned: Mutex::default() }
     }
 
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added
@@ -263,7 +265,7 @@ impl<'a> BackupPass<'a> {
         let deleted = self.check_source(catalog, &logs, outcome)?;
         for log in checked.iter().filter(|log| self.has_prunable(log)) {
             let mut copy = self.own(self.backup.open_log(&log.entry))?;
-            self.own(copy.prune(log.bounds.offsets.start).and_then(|()| copy.finish()))?;
+            self.own(copy.prune(log.bounds.removed_to).and_then(|()| copy.finish()))?;
         }
         let (replaced, deleted) = find_replaced(catalog, &logs, &checked, deleted);
         // Pruning comes first, since it may have to free a full disk.
@@ -370,8 +372,8 @@ impl<'a> BackupPass<'a> {
     }
 
     fn has_prunable(&self, log: &Checked) -> bool {
-        let lowest = log.bounds.offsets.start;
-        self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < lowest)
+        let removed_to = log.bounds.removed_to;
+        self.options.prunes && log.copied.as_ref().is_some_and(|copied| copied.start < removed_to)
     }
 
     /// Sets logs of the backup aside, those of each topic in one step.

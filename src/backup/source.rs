@@ -51,6 +51,9 @@ pub(crate) trait Source: Sync {
 pub(crate) struct Bounds {
     /// From the log start offset to the append offset. So they include evicted records and open transactions.
     pub(crate) offsets: Range<Offset>,
+    /// The records below this offset were removed on purpose. Those from here to the log start offset are lost, so a
+    /// backup may have their only copy.
+    pub(crate) removed_to: Offset,
     /// Damage that opening the log has found.
     pub(crate) damage: Option<BackupError>,
 }

@@ -219,7 +219,7 @@ impl<'a> BatchSend<'a> {
         let Some(first) = self.expected else { return Err(self.final_error(failed)) };
         let end = first.plus(self.records.len() as u64);
         let unknown = |error: ClientError| self.unknown(error.to_string());
-        let FullStatus { log: status, append_offset } =
+        let FullStatus { log: status, append_offset, .. } =
             self.client.status(&[]).await.map_err(unknown)?;
         if append_offset <= first {
             // The log hasn't grown after all. An earlier attempt may still be in flight.

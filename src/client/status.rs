@@ -46,6 +46,8 @@ pub struct LogStatus {
 pub(crate) struct FullStatus {
     pub(crate) log: LogStatus,
     pub(crate) append_offset: Offset,
+    /// The first of the offsets that a standalone log has lost before its oldest segment.
+    pub(crate) first_lost: Option<Offset>,
 }
 
 impl FullStatus {
@@ -59,7 +61,8 @@ impl From<extended::GetLogResponse> for FullStatus {
     fn from(response: extended::GetLogResponse) -> FullStatus {
         // A server that doesn't send it has no transactions.
         let append_offset = Offset(response.append_offset.unwrap_or(response.next_offset));
-        FullStatus { log: response.into(), append_offset }
+        let first_lost = response.first_lost_offset.map(Offset);
+        FullStatus { log: response.into(), append_offset, first_lost }
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) const LOG_ID: &str = "proglog-log-id";
 /// The messages and the gRPC service of `proto/log/v1/log.proto`, generated.
 ///
 /// Released structs get no new fields, since that would break programs. So `ProduceBatchRequest.producer`,
-/// `ProduceBatchResponse.duplicate` and `n_expired`, `GetLogResponse.log_id` and `append_offset`,
+/// `ProduceBatchResponse.duplicate` and `n_expired`, the fields of `GetLogResponse` from `log_id` on,
 /// `ConsumeBatchRequest.filter`, `ConsumeBatchResponse.next_offset`, `Filter.inverted_grep`, `Cursor.group`,
 /// `GroupMember.protocol`, `ServerHealth.n_repaired_segments`, `GetHealthResponse.restores`, the fields of `LogSummary`
 /// from `saved_bytes` on and those of `LogSettings` from `compact` on are missing here; [`crate::client::Client`] uses

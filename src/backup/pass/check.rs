@@ -9,6 +9,7 @@ use crate::backup::{mismatch, source};
 use crate::log::copies::backup::outcomes::SourceOutcomes;
 use crate::log::copies::backup::{LogCopy, MAX_GAP_RECORDS};
 use crate::log::{Catalog, Frames, LogEntry, Offset};
+use crate::text::words::offset_range;
 
 impl BackupPass<'_> {
     /// If the backup has a log with this id, fails unless that copy matches the start of the source's log.
@@ -28,6 +29,7 @@ impl BackupPass<'_> {
             return Ok(Checked { copied: None, ..checked });
         }
         let bounds = self.source.bounds_to_copy(log, Offset(0))?;
+        self.warn_of_lost_start(log, &bounds);
         Ok(Checked {
             entry,
             bounds,
@@ -43,6 +45,7 @@ impl BackupPass<'_> {
         let copy = self.own(self.backup.open_log(log))?;
         let copied = copy.offsets();
         let (bounds, outcomes) = self.read_source(log, copied.end, copy.has_transactions())?;
+        self.warn_of_lost_start(log, &bounds);
         let Range { start: lowest, end: next } = bounds.offsets;
         if next < copied.end {
             let beyond = next..copied.end;
@@ -66,6 +69,20 @@ impl BackupPass<'_> {
         let compared = self.compare(log, &copy, common, &outcomes)?;
         let has_outcomes = copy.has_outcomes_of(&log.numbers);
         Ok(Checked { entry, bounds, copied: Some(copied), compared, set_aside: None, has_outcomes })
+    }
+
+    /// Says once for each log that the source has lost its oldest segments.
+    fn warn_of_lost_start(&self, log: &LogEntry, bounds: &source::Bounds) {
+        let lost = bounds.removed_to..bounds.offsets.start;
+        if !lost.is_empty() && self.warned.lock().insert(log.id) {
+            tracing::warn!(
+                "log {}: the source has lost {}. The backup keeps what it has of them, until `proglog truncate \
+                 --before {}` for that log of the source accepts the loss",
+                log.name,
+                offset_range(&lost),
+                lost.end
+            );
+        }
     }
 
     /// Fails if the copy has a tombstone at `last` and the source doesn't. That happens when `repair` has accepted an

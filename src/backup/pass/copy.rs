@@ -204,7 +204,7 @@ impl BackupPass<'_> {
         if self.options.prunes {
             // Prune again. The pruning before the copy couldn't remove the segment that was then the newest, nor the
             // tombstones that have just been written for a gap.
-            self.own(copy.prune(bounds.offsets.start))?;
+            self.own(copy.prune(bounds.removed_to))?;
         }
         Ok(())
     }

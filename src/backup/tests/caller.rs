@@ -53,7 +53,8 @@ impl Source for Directory {
     fn bounds_to_copy(&self, log: &LogEntry, _: Offset) -> Result<Bounds, BackupError> {
         let reader = self.0.read(log).map_err(of_source)?;
         let offsets = reader.lowest_offset()..reader.append_offset();
-        Ok(Bounds { offsets: self.entry(&log.name)?.without_deleted(offsets), damage: None })
+        let offsets = self.entry(&log.name)?.without_deleted(offsets);
+        Ok(Bounds { removed_to: offsets.start, offsets, damage: None })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {

@@ -267,7 +267,7 @@ fn advise_on_damage(report: &Report, context: &Context) {
     {
         context.note(&format!(
             "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts \
-             that. Otherwise don't back up with --prune, and restore a bucket with --at a time before the loss"
+             that. Until then, backups keep those records"
         ));
     }
     if damage().any(is_revival) {

@@ -100,7 +100,9 @@ impl Source for Target {
         };
         let damage = unfinished.or(bounds.damage).map(BackupError::from);
         let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
-        Ok(Bounds { offsets: start..end, damage })
+        let deleted_to = entry.deleted_to.max(log.deleted_to);
+        let removed_to = bounds.first_lost.map_or(start, |lost| lost.max(deleted_to).min(start));
+        Ok(Bounds { offsets: start..end, removed_to, damage })
     }
 
     fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {

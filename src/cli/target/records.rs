@@ -28,6 +28,8 @@ pub(crate) struct Bounds {
     pub(crate) stop: Option<ReadStop>,
     /// Damage that opening the log has found.
     pub(crate) damage: Option<Failure>,
+    /// The first of the offsets that a standalone log has lost before its oldest segment.
+    pub(crate) first_lost: Option<Offset>,
 }
 
 /// A directory's log from its log start offset on. A cursor may point at an evicted record, and mustn't skip it.
@@ -112,19 +114,22 @@ impl Target {
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
                 let offsets = reader.lowest_offset()..reader.next_offset();
                 let stop = reader.stop();
-                Ok(Bounds { offsets, append_offset: reader.append_offset(), stop, damage })
+                let first_lost = reader.lost_start()?.map(|lost| lost.start);
+                let append_offset = reader.append_offset();
+                Ok(Bounds { offsets, append_offset, stop, damage, first_lost })
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let status = server.call(server.of(log).status(&[]))?;
                 let stop = status.stop();
-                let FullStatus { log: status, append_offset } = status;
+                let FullStatus { log: status, append_offset, first_lost } = status;
                 let damage = status.refusal.filter(|(code, _)| code == "damaged");
                 let damage = damage.map(|(code, message)| {
                     Failure::new(Exit::Damaged, code, message)
                         .hint("stop the server and run `proglog repair` on its directory")
                 });
-                Ok(Bounds { offsets: status.lowest..status.next, append_offset, stop, damage })
+                let offsets = status.lowest..status.next;
+                Ok(Bounds { offsets, append_offset, stop, damage, first_lost })
             }
         }
     }

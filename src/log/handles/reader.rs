@@ -14,6 +14,7 @@ pub(in crate::log) mod deleted;
 mod outcomes;
 mod refresh;
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -136,10 +137,10 @@ impl LogReader {
         self.last.lock().recovery.clone()
     }
 
-    /// Whether the log begins later than it did when it was last closed.
-    pub(crate) fn has_lost_start(&self) -> Result<bool, LogError> {
+    /// The offsets that the log had before its oldest segment when it was last closed, even if they are deleted.
+    pub(crate) fn lost_start(&self) -> Result<Option<Range<Offset>>, LogError> {
         let oldest = self.view.lowest_in_segments();
-        Ok(Bounds::load(&self.dir)?.is_some_and(|bounds| bounds.missing_before(oldest).is_some()))
+        Ok(Bounds::load(&self.dir)?.and_then(|bounds| bounds.missing_before(oldest)))
     }
 
     /// Saves the bounds of a log that was closed cleanly, and has none. Nobody may open it for writing meanwhile.

@@ -280,6 +280,7 @@ async fn describe(
         lowest_offset: info.lowest.0,
         next_offset: info.next.0,
         append_offset: Some(end.0),
+        first_lost_offset: log.first_lost().map(|offset| offset.0),
         committed_offset: info.committed.0,
         first_timestamp_us: details.ends.first_timestamp_us,
         last_timestamp_us: details.ends.last_timestamp_us,

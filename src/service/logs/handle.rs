@@ -112,6 +112,11 @@ impl LogHandle {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 
+    /// See [`LocalCopy::first_lost`].
+    pub(crate) fn first_lost(&self) -> Option<Offset> {
+        self.copy.as_ref()?.first_lost()
+    }
+
     /// See [`LocalCopy::submit_append`]. A log without a copy is the default one, which has the server's limit.
     pub(crate) fn submit_append(
         &self,
@@ -196,6 +201,8 @@ trait AnyCopy: Send + Sync {
     /// `None` if the log has no evicted records.
     fn first_local(&self) -> Option<Offset>;
 
+    fn first_lost(&self) -> Option<Offset>;
+
     fn with_cold_scan(
         &self,
         from: Offset,
@@ -230,6 +237,10 @@ impl<L: LocalCopy + Send> AnyCopy for L {
 
     fn first_local(&self) -> Option<Offset> {
         Some(self.evicted().ok()??.offsets.end)
+    }
+
+    fn first_lost(&self) -> Option<Offset> {
+        LocalCopy::first_lost(self)
     }
 
     fn with_cold_scan(

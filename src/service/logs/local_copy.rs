@@ -20,6 +20,11 @@ pub(crate) trait LocalCopy: Sync {
     /// The log's evicted records, if it has any. Never waits.
     fn evicted(&self) -> Result<Option<Evicted>, LogError>;
 
+    /// The first of the offsets that a standalone log has lost before its oldest segment.
+    fn first_lost(&self) -> Option<Offset> {
+        None
+    }
+
     /// Reads the records that clients may see, on a thread that may block.
     fn with_records<T: Send + 'static>(
         &self,

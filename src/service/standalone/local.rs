@@ -28,7 +28,7 @@ use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use crate::service::retention::size::SizeRule;
 use crate::service::{
-    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    ServedLog,    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
     PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
 };
 use crate::telemetry::Metrics;
@@ -159,6 +159,10 @@ impl LocalCopy for LocalLog {
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         self.slot.evicted()
+    }
+
+    fn first_lost(&self) -> Option<Offset> {
+        ServedLog::lost_start(&self.slot).map(|lost| lost.start)
     }
 
     async fn with_records<T: Send + 'static>(

@@ -169,6 +169,47 @@ fn a_restore_brings_a_lost_first_and_last_segment_back() {
 }
 
 #[test]
+fn pruning_keeps_a_lost_first_segment_until_the_loss_is_accepted() {
+    let place = served();
+    place.run("backup nightly").success();
+    let n_copied = |log| {
+        place.run_bare(&format!("-d nightly read --log {log}")).success().lines().count()
+    };
+    for log in LOGS {
+        lose(&place, log, 0);
+        append(&place, &format!("--log {log}"), 1).success();
+    }
+    let of_directory = place.run("backup nightly --prune");
+    let server = place.serve();
+    let prune = format!("backup nightly --prune --server {}", server.grpc);
+    for said in [of_directory, place.run(&prune)] {
+        assert!(said.stderr.contains("orders: the source has lost offsets 0 to 1"), "{}", said.stderr);
+        said.success();
+    }
+    assert_eq!(LOGS.map(n_copied), [7, 7], "PRUNED");
+
+    place.run(&format!("truncate --log orders --before 2 --server {}", server.grpc)).success();
+    place.run(&prune).success();
+    assert_eq!(LOGS.map(n_copied), [7, 5]);
+}
+
+#[test]
+fn a_backup_that_ends_inside_a_lost_segment_keeps_its_part_of_it() {
+    let place = Place::new();
+    place.run("logs create orders --segment-bytes 1KiB").success();
+    append(&place, "--log orders", 1).success();
+    place.run("backup nightly").success();
+    append(&place, "--log orders", 3).success();
+    stop(place.serve());
+    lose(&place, "orders", 0);
+    let said = place.run("backup nightly --prune");
+    assert_eq!(said.exit, Some(4), "{}", said.stderr);
+    assert!(said.stderr.contains("the source has lost offsets 0 to 1"), "{}", said.stderr);
+    place.run("backup nightly --prune --accept-loss").success();
+    place.run_bare("-d nightly read --log orders --offset 0:1").success();
+}
+
+#[test]
 fn a_log_that_only_commands_write_has_only_stores_and_indexes() {
     let place = Place::new();
     append(&place, "--log @default", 1).success();

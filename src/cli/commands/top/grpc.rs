@@ -47,7 +47,7 @@ impl GrpcSource {
     }
 }
 
-fn sample(FullStatus { log: status, append_offset }: FullStatus) -> Sample {
+fn sample(FullStatus { log: status, append_offset, .. }: FullStatus) -> Sample {
     Sample {
         at: Instant::now(),
         address: None,

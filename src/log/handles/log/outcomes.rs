@@ -151,6 +151,8 @@ impl Log {
         if outcomes.is_unused() {
             return Ok(None);
         }
+        // A bucket keeps the records that the log has lost before its oldest segment, and so needs their aborts.
+        let kept_from = kept_from.into_iter().chain(self.lost_start().map(|lost| lost.start)).min();
         // The writer checks a number under this lock, so no record of these aborts can land beyond the end.
         let writer = self.writer();
         let lowest = self.view.lowest();

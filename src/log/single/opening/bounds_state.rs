@@ -64,8 +64,8 @@ impl KeptBounds {
         match &self.lost_start {
             Some(Range { start, end }) => tracing::warn!(
                 "the oldest segments in {} are missing, from offset {start} on; if that is intended, \
-                 `proglog truncate --before {end}` for this log accepts it. Otherwise restore a state from \
-                 before the loss, since a bucket and `backup --prune` remove those records, too",
+                 `proglog truncate --before {end}` for this log accepts it. Until then, backups keep those \
+                 records, so a restore brings them back",
                 dir.path.display()
             ),
             None if self.is_kept => Bounds::remove(dir)?,

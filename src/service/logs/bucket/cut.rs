@@ -19,7 +19,7 @@ use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
 use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, Offset, Outcomes, SegmentInfo,
 };
-use crate::service::logs::backend::LogTable;
+use crate::service::logs::backend::{LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
@@ -43,6 +43,8 @@ pub(super) struct Cut {
     pub(super) waiting: VecDeque<LogId>,
     /// The logs that lack records of the cut, each with the reason.
     pub(super) failed: BTreeMap<LogId, (LogName, String)>,
+    /// The logs whose records stay in increments although a pack is due, each with the reason.
+    pub(super) unpacked: BTreeMap<LogName, String>,
     /// The logs that have missed the cut, but may well reach the next one.
     pub(super) missed: BTreeSet<LogId>,
     /// Whether the cut is finished even if logs have missed it.
@@ -105,6 +107,7 @@ impl Cut {
             logs: BTreeMap::new(),
             waiting: VecDeque::new(),
             failed: BTreeMap::new(),
+            unpacked: BTreeMap::new(),
             missed: BTreeSet::new(),
             is_last_attempt: false,
             is_abandoned: false,
@@ -199,12 +202,11 @@ impl Cut {
 impl CutLog {
     fn of(table: &dyn LogTable, entry: &LogEntry) -> Result<CutLog, LogError> {
         let log = table.log(entry)?;
-        let offsets = log.offsets();
         Ok(CutLog {
             entry: entry.clone(),
-            start: offsets.start,
+            start: start_of(&*log),
             first_local: log.first_local(),
-            end: offsets.end,
+            end: log.offsets().end,
             decided: Decided::default(),
             outcomes: None,
             segments: log.segments().into(),
@@ -227,7 +229,7 @@ impl CutLog {
             log.with_files(&mut |files| {
                 files.folded_outcomes(kept_from).map(|it| self.outcomes = it)
             })?;
-            self.start = log.offsets().start;
+            self.start = start_of(&*log);
         }
         Ok(self)
     }
@@ -281,6 +283,12 @@ impl CutLog {
             .as_ref()
             .is_some_and(|new| new.end >= self.end && !self.decided.is_overtaken(new.compacted_to))
     }
+}
+
+/// The offset below which a log's records were removed on purpose. The bucket may have the only copy of lost ones.
+fn start_of(log: &dyn ServedLog) -> Offset {
+    let start = log.offsets().start;
+    log.lost_start().map_or(start, |lost| lost.start.min(start))
 }
 
 /// About the size of the part of a segment that lies in a range.

@@ -11,6 +11,7 @@ use super::served::ServedBucket;
 use crate::bucket::{Arrival, PieceFile};
 use crate::log::copies::bucket::{BucketCopy, Manifest, StoredPack};
 use crate::log::{Catalog, LogError, LogId, LogName, ObjectId, Offset};
+use crate::text::words::offset_range;
 
 /// The result of an attempt that may need a download.
 #[derive(Debug)]
@@ -36,6 +37,17 @@ pub(crate) struct Evicted {
 
 pub(in crate::service) fn unavailable(reason: &str) -> LogError {
     LogError::BucketUnavailable { reason: reason.to_owned() }
+}
+
+/// The error of a step that would remove the records from the bucket which a log has lost before its oldest segment.
+pub(super) fn lost_start_error(lost: &Range<Offset>) -> LogError {
+    let reason = format!(
+        "it has lost {} from its disk: restore a backup, or give them up with `proglog truncate --before {}` for \
+         this log",
+        offset_range(lost),
+        lost.end
+    );
+    LogError::BucketRejected { reason }
 }
 
 impl Evicted {

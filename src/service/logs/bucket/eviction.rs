@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::context::Context;
+use super::evicted::lost_start_error;
 use super::losses::{Losses, check_packs};
 use super::pressure::{Ends, is_under_pressure, local_bytes, local_sizes, min_urgent_bytes, size};
 use crate::log::copies::bucket::Manifest;
@@ -175,7 +176,11 @@ async fn evict_log(
         failure.report();
         return Ok(LogEviction::Failed(failure.to_string()));
     }
-    match context.logs.backend.evict(context.term, log, before).await {
+    let evicted = match check_lost_start(context, manifest, log).await {
+        Ok(()) => context.logs.backend.evict(context.term, log, before).await,
+        Err(error) => Err(error),
+    };
+    match evicted {
         Ok(()) => {
             tracing::debug!(log = log.0.as_str(), before = before.0, "evicted");
             Ok(LogEviction::Done)
@@ -190,6 +195,35 @@ async fn evict_log(
         }
         Err(error) => Ok(LogEviction::Failed(error.to_string())),
     }
+}
+
+/// Fails if the bucket has records that the log has lost before its start. An eviction stores that start, and the
+/// bucket would then drop them.
+async fn check_lost_start(
+    context: Context<'_>,
+    manifest: &Manifest,
+    (name, id): &LogRef,
+) -> Result<(), ServiceError> {
+    // A node's checkpoint knows its start, so only a standalone log can lose that.
+    if context.logs.backend.is_replicated() {
+        return Ok(());
+    }
+    let Some(copied_from) = manifest.logs.get(id).map(|log| log.copy.start) else { return Ok(()) };
+    let name = name.clone();
+    let id = *id;
+    let check = move |table: &dyn LogTable| -> Result<(), LogError> {
+        let catalog = table.catalog()?;
+        let log = table.log(catalog.find(&name, Some(id))?)?;
+        // Only opening a log shows what it has lost since it was closed.
+        log.with_files(&mut |_| Ok(()))?;
+        match log.lost_start() {
+            Some(lost) if lost.end == log.offsets().start && copied_from < lost.end => {
+                Err(lost_start_error(&lost))
+            }
+            _ => Ok(()),
+        }
+    };
+    context.logs.with_table(check).await
 }
 
 /// Checks that a log's records below an offset can be read from the bucket, also after a restart.

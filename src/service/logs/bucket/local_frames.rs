@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use super::evicted::lost_start_error;
 use crate::log::copies::bucket::{BucketCopy, PackBuilder, PackInfo, PackReader};
 use crate::log::{CommittedLog, Frames, LogEntry, LogError, ONLY_GAPS, Offset};
 use crate::service::logs::backend::{LogTable, ServedLog};
@@ -15,6 +16,9 @@ use crate::text::time::now_us;
 pub(super) struct Survey {
     pub(super) start: Offset,
     pub(super) first_local: Offset,
+    /// The offsets that the disk has lost, if the copy has some of them. Like evicted ones, they lie between `start`
+    /// and `first_local`.
+    pub(super) lost: Option<Range<Offset>>,
     pub(super) compacted_to: Offset,
     /// The size of the frames up to the cut's end that no pack has.
     pub(super) unpacked_bytes: u64,
@@ -23,6 +27,7 @@ pub(super) struct Survey {
 /// How far a log's copy reaches.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Copied {
+    start: Offset,
     packed_to: Offset,
     end: Offset,
     last_tag: Option<u64>,
@@ -30,7 +35,7 @@ pub(super) struct Copied {
 
 impl Copied {
     pub(super) fn of(copy: &BucketCopy) -> Copied {
-        Copied { packed_to: copy.packed_to(), end: copy.end, last_tag: copy.last_tag }
+        Copied { start: copy.start, packed_to: copy.packed_to(), end: copy.end, last_tag: copy.last_tag }
     }
 }
 
@@ -82,7 +87,7 @@ pub(super) fn survey(
     end: Offset,
 ) -> Result<Survey, LogError> {
     let log = table.log(entry)?;
-    let Copied { packed_to, end: copied, last_tag: tag } = copied;
+    let Copied { start: copied_from, packed_to, end: copied, last_tag: tag } = copied;
     let survey = with_records(&*log, |records| {
         let first_local = records.first_stored();
         let is_other =
@@ -100,11 +105,19 @@ pub(super) fn survey(
         Ok(Survey {
             start: first_local,
             first_local,
+            lost: None,
             compacted_to: records.pack_status().compacted_to,
             unpacked_bytes,
         })
     })?;
-    Ok(Survey { start: log.offsets().start, ..survey })
+    let start = log.offsets().start;
+    let is_copied = |lost: &Range<Offset>| lost.start.max(copied_from) < lost.end.min(copied);
+    Ok(match log.lost_start() {
+        Some(lost) if lost.end == start && is_copied(&lost) => {
+            Survey { start: lost.start, lost: Some(lost), ..survey }
+        }
+        _ => Survey { start, ..survey },
+    })
 }
 
 /// Builds a pack. Returns `None` if compaction keeps the very first frames from continuing the copy.
@@ -172,8 +185,11 @@ impl Plan {
     }
 }
 
-/// Fails unless the frames after a copy's packs can still be read from the disk.
+/// Fails unless the frames after a copy's packs can still be read from the disk. Lost ones may stay in increments.
 pub(super) fn check_local(copy: &BucketCopy, survey: &Survey) -> Result<(), LogError> {
+    if let Some(lost) = &survey.lost {
+        return if copy.end >= lost.end { Ok(()) } else { Err(lost_start_error(lost)) };
+    }
     if copy.packed_to().max(survey.start) >= survey.first_local {
         return Ok(());
     }

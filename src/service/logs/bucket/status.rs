@@ -64,12 +64,14 @@ impl<'a> Reporter<'a> {
         });
     }
 
-    /// Notes the logs that have left a finished cut.
+    /// Notes the logs that have left a finished cut, or have got no pack in it.
     pub(super) fn note_failed_logs(&mut self, cut: &Cut) {
         let failed = cut.failed.values().take(MAX_NAMED_LOGS);
-        let problems = Vec::from_iter(
-            failed.map(|(log, reason)| format!("the log {log} isn't backed up: {reason}")),
-        );
+        let failed = failed.map(|(log, reason)| format!("the log {log} isn't backed up: {reason}"));
+        let unpacked = cut.unpacked.iter().take(MAX_NAMED_LOGS).map(|(log, reason)| {
+            format!("the log {log} is backed up, but its increments can't be packed: {reason}")
+        });
+        let problems = Vec::from_iter(failed.chain(unpacked));
         for problem in problems.iter().filter(|problem| !self.log_problems.contains(problem)) {
             tracing::error!("{problem}");
         }

@@ -14,6 +14,7 @@ mod eviction;
 mod fencing;
 mod increments;
 mod losses;
+mod lost_segments;
 mod model;
 mod restore;
 mod retention;

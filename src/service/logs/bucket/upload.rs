@@ -4,6 +4,7 @@
 //! compacted also uploads one pack of its new copy, which replaces the old one when a cut is finished. A log
 //! also uploads one lost pack again.
 
+use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
@@ -11,13 +12,14 @@ use tokio::time::Instant;
 
 use super::context::Context;
 use super::cut::{Cut, CutLog};
+use super::evicted::lost_start_error;
 use super::increments::Increments;
 use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
 use super::served::ServedBucket;
 use crate::log::copies::bucket::{
     BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
 };
-use crate::log::{LogError, LogId, ONLY_GAPS, ObjectId, Offset, max_segment_bytes};
+use crate::log::{LogError, LogId, LogName, ONLY_GAPS, ObjectId, Offset, max_segment_bytes};
 use crate::service::{Logs, ServiceError};
 use crate::text::time::now_us;
 
@@ -56,6 +58,8 @@ pub(super) struct Upload<'a> {
     increment: Increment,
     /// How many more bytes the increment takes. A cycle has only one increment, and its turns end when that is full.
     increment_room: u64,
+    /// See [`Cut::unpacked`].
+    unpacked: BTreeMap<LogName, String>,
 }
 
 impl<'a> Upload<'a> {
@@ -64,7 +68,9 @@ impl<'a> Upload<'a> {
         let Context { logs, served, .. } = context;
         let manifest = Manifest { id: ObjectId::new(cycle), ..base.clone() };
         let increment_room = served.settings.pack_bytes;
-        Upload { logs, served, base, manifest, increment: Increment::default(), increment_room }
+        let increment = Increment::default();
+        let unpacked = BTreeMap::new();
+        Upload { logs, served, base, manifest, increment, increment_room, unpacked }
     }
 
     /// Uploads frames until the cut has no more, or the interval is over. Returns the manifest that lists them.
@@ -93,6 +99,7 @@ impl<'a> Upload<'a> {
             }
         }
         self.put_increment(increments).await?;
+        cut.unpacked.append(&mut self.unpacked);
         self.finish(cut);
         increments.drop_unneeded(&self.served.bucket, &mut self.manifest).await;
         Ok(self.manifest)
@@ -163,16 +170,24 @@ impl<'a> Upload<'a> {
             survey.unpacked_bytes >= self.pack_bytes(log) && stored.copy.packed_to() < log.end;
         let is_compacted = survey.compacted_to > stored.copy.compacted_to.max(ONLY_GAPS)
             && survey.start == survey.first_local;
-        // Removed records that only increments have can't get into a pack. The next cut drops them.
-        let can_pack = !is_compacted && stored.copy.packed_to() >= survey.start;
+        // Removed or lost records that only increments have can't get into a pack. The next cut drops removed ones.
+        let can_pack = !is_compacted && stored.copy.packed_to() >= survey.first_local;
         let mut has_packed = false;
         if (is_full || log.is_pack_due(stored)) && can_pack {
             has_packed =
                 self.extend_by_pack(log, &mut stored.copy, survey).await? == Extension::Added;
         }
+        // Only a pack for size or age is missed, since the increments of such a log pile up.
+        let lacks_pack = !has_packed && (is_full || (log.is_pack_due(stored) && !log.packs_early));
+        if lacks_pack && let Some(lost) = &survey.lost {
+            self.unpacked.insert(log.entry.name.clone(), lost_start_error(lost).to_string());
+        }
         if !has_packed && stored.copy.end < log.end {
             is_blocked =
                 self.extend_by_increment(log, &mut stored.copy).await? == Extension::Blocked;
+        }
+        if is_blocked && let Some(lost) = &survey.lost {
+            return Err(lost_start_error(lost).into());
         }
         if is_blocked && survey.start < survey.first_local {
             let reason =

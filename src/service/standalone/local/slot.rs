@@ -177,6 +177,11 @@ impl Slot {
         slot
     }
 
+    /// Tells a new slot what its log has lost, so that nobody takes that for a truncation before the log is opened.
+    pub(in crate::service) fn set_lost_start(&self, lost_start: Option<Range<Offset>>) {
+        self.state.send_modify(|now| now.lost_start = lost_start);
+    }
+
     /// The name for messages, which name only named logs.
     pub(in crate::service) fn label(&self) -> Option<&str> {
         (!self.name.is_default()).then(|| self.name.as_str())

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use super::directory::Directory;
 use crate::locks::Mutex;
-use crate::log::{
+use crate::log::{LogReader, 
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
     Release, TopicChange,
 };
@@ -68,11 +68,13 @@ impl Slots {
         }
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
+        let lost_start = peeked.as_ref().map_or(Ok(None), LogReader::lost_start);
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion, new setting or outcome finds the slot.
         let catalog = directory.catalog()?;
         let entry = catalog.find_stored(&entry.name, Some(entry.id))?;
         let log = peeked?;
+        let lost_start = lost_start?;
         // A log without any store can't be opened, and its slot would pass for that of an empty log.
         if log.segments().is_empty() && !log.recovery().damage.is_empty() {
             let dir = directory.logs.catalog().path_of(entry);
@@ -92,13 +94,14 @@ impl Slots {
             );
             slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
             slot.hide_before(entry.deleted_to);
+            slot.set_lost_start(lost_start.clone());
             slot.follow_catalog();
             Arc::new(slot)
         });
         let slot = Arc::clone(slot);
         drop(named);
         // A sync alone would not do: after a failed one, only recovery writes the records again.
-        if !log.recovery().is_clean() || log.has_lost_start()? {
+        if !log.recovery().is_clean() || lost_start.is_some() {
             slot.with_log(|_| Ok(()))?;
         }
         Ok(slot)

@@ -3,11 +3,13 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use super::lost_segments::lose_two_records;
 use super::producers::{Server, batch, name, until};
 use super::scene::{FAIL, Scene, backing_up, evicting, large, numbers, stepping};
 use crate::bucket::Scope;
 use crate::bucket::memory::MemoryBucket;
 use crate::log::{Header, LogSettings, PackOptions, SettingsChange};
+use crate::service::logs::bucket::served::Goal;
 use crate::service::{BucketSettings, LocalLogSetConfig, Packing};
 
 fn compacted() -> LogSettings {
@@ -58,6 +60,24 @@ async fn a_log_is_uploaded_anew_after_each_compaction() {
     let requests = scene.watch_requests();
     writer.run(None).await.unwrap();
     assert_eq!(*requests.lock(), [""; 0]);
+}
+
+#[tokio::test]
+async fn no_new_copy_replaces_one_that_has_lost_records() {
+    let scene = scene_with(backing_up()).await;
+    put(&scene, 0..4).await;
+    scene.flush().await;
+    let scene = lose_two_records(&scene, backing_up()).await;
+    compact(&scene).await;
+    put(&scene, 4..6).await;
+    scene.flush().await;
+    assert_eq!(scene.restore().await.read("a").await, numbers(0..6));
+
+    put(&scene, 6..8).await;
+    compact(&scene).await;
+    let problems = scene.attempt(Goal::Flush).await.problems.concat();
+    assert!(problems.contains("isn't backed up: it has lost offsets 0 to 1"), "{problems}");
+    assert_eq!(scene.stored("a").await.start.0, 0);
 }
 
 #[tokio::test]
