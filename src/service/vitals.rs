@@ -50,14 +50,19 @@ impl Vitals {
 
     /// The problems other than damage in logs, each with advice.
     pub(crate) fn problems(&self) -> Vec<String> {
+        let faults = self.file_faults().into_iter().map(|fault| fault.message);
+        self.problems_without_damage().into_iter().chain(faults).collect()
+    }
+
+    /// The problems that [`Vitals::damage`] doesn't list.
+    pub(crate) fn problems_without_damage(&self) -> Vec<String> {
         // A process may embed several servers, and the failure doesn't say whose it is.
         let removal = if self.scrub.is_some() { UnsafeRemoval::first_reported() } else { None };
         let removal = removal.map(|failure| {
             format!("{failure}: please report it with this node's log. A restart clears it")
         });
         let certificate = self.certificate_problem.lock().clone();
-        let faults = self.file_faults().into_iter().map(|fault| fault.message);
-        [self.waits.problem(), certificate, removal].into_iter().flatten().chain(faults).collect()
+        [self.waits.problem(), certificate, removal].into_iter().flatten().collect()
     }
 
     /// `None` for an embedded server, which has no scrub and doesn't know its safeguards.

@@ -436,6 +436,7 @@ impl extended::logs_server::Logs for LogService {
             restores: restores.into_iter().map(restore).collect(),
             nodes: self.set()?.backend.health_of_nodes(),
             server: self.logs.vitals.report(0),
+            problems: self.logs.vitals.problems_without_damage(),
             damage: self.logs.vitals.damage(|name| caller.may_see(name)),
         }))
     }

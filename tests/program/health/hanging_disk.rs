@@ -29,6 +29,7 @@ async fn send(servers: &Servers, line: &str, headers: &str) -> TcpStream {
 async fn with_hanging_log() -> Servers {
     let mut servers = Servers::standalone(&["--scrub-interval=off"]).await;
     servers.run(0, "logs create orders").await.expect("a log");
+    servers.run(0, "logs create other").await.expect("a log");
     servers.end(0, Signal::TERM);
     let store = dir_of(&servers.log_dir(0), "orders").join("0.store");
     fs::remove_file(&store).expect("removed");
@@ -57,6 +58,22 @@ async fn a_request_that_hangs_shows_in_the_metrics_even_if_its_client_gives_up()
         wait_for_metric(&servers, "proglog_longest_wait_seconds", 3.0).await;
     };
     tokio::join!(over_http, over_grpc);
+}
+
+#[tokio::test]
+#[ignore = "slow; .ci/run runs it"]
+async fn info_says_that_clients_wait_even_if_its_own_log_hangs() {
+    const PROBLEM: &str = "it has kept clients waiting";
+    let servers = with_hanging_log().await;
+    let before = servers.run(0, "info --log other").await.expect("an intact log");
+    assert!(!before.contains(PROBLEM), "{before}");
+    let _client = send(&servers, "GET /v1/logs/orders/records/0", "").await;
+    // The command gives up after as long as it takes for a wait to become a problem, so it begins later.
+    wait_for_metric(&servers, "proglog_longest_wait_seconds", 1.0).await;
+    let of_hanging = servers.run(0, "info --log orders").await.expect_err("a timeout");
+    assert!(of_hanging.contains(PROBLEM), "{of_hanging}");
+    let of_other = servers.run(0, "info --log other").await.expect("an intact log");
+    assert!(of_other.contains(PROBLEM), "{of_other}");
 }
 
 #[tokio::test]

@@ -86,6 +86,9 @@ pub(super) struct Serving {
     /// The damage that the server knows of, in any log.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) damage: Vec<String>,
+    /// What else is wrong with the server, such as clients that wait.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) problems: Vec<String>,
     /// The topics whose restore hasn't finished.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) restores: Vec<String>,
@@ -228,6 +231,7 @@ impl Serving {
         }
         rows.extend(self.scrub.iter().map(|scrub| ("scrub", scrub.to_string())));
         rows.extend(self.damage.iter().map(|damage| ("damage", damage.clone())));
+        rows.extend(self.problems.iter().map(|problem| ("problem", problem.clone())));
         rows.extend(self.restores.iter().map(|restore| ("restore", restore.clone())));
         rows
     }

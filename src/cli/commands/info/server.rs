@@ -1,5 +1,7 @@
 //! `info --server`: the state of a server's log, and what only a server has.
 
+use std::time::Duration;
+
 use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
@@ -12,9 +14,13 @@ use crate::wire::extended::GetHealthResponse;
 
 const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
 
+/// How long a server that hasn't described its log may take to say why.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Asks the server for the state of its log.
 pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<Info, Failure> {
-    let (server, status) = args.connect(address, log, false, &[])?;
+    let connected = args.connect(address, log, false, &[]);
+    let (server, status) = connected.map_err(|failure| explain_timeout(failure, address, args))?;
     let status = status.map_err(|error| match error.code() {
         NO_LEADER | TAKES_NO_PART | "catching_up" => Failure::from(&error).hint(UNCONFIRMED_HINT),
         _ => Failure::from(&error),
@@ -37,6 +43,21 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
     };
     Ok(info.with_health(log, server.block_on(server.client.health_report()).unwrap_or_default()))
+}
+
+/// Adds the server's own problems to a timeout. A server whose disk hangs can still name those.
+fn explain_timeout(failure: Failure, address: &str, args: &ServerArgs) -> Failure {
+    if failure.code != "deadline" {
+        return failure;
+    }
+    let Ok(server) = args.client(address) else { return failure };
+    let report = async { tokio::time::timeout(HEALTH_TIMEOUT, server.client.health_report()).await };
+    match server.block_on(report) {
+        Ok(Ok(health)) if !health.problems.is_empty() => {
+            failure.hint(format!("the server has a problem: {}", health.problems.join("; ")))
+        }
+        _ => failure,
+    }
 }
 
 /// Asks a node for its own state, without a read index.
@@ -66,6 +87,7 @@ impl Info {
         if let Some(serving) = &mut self.serving {
             serving.scrub = health.server.as_ref().map(Into::into);
             serving.restores = health.restores.iter().map(describe_restore).collect();
+            serving.problems = health.problems;
             serving.damage = health.damage.into_iter().map(|file| file.message).collect();
         }
         self
@@ -105,6 +127,7 @@ impl Info {
                 unconfirmed,
                 scrub: None,
                 damage: Vec::new(),
+                problems: Vec::new(),
                 restores: Vec::new(),
             }),
         }
