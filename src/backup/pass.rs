@@ -157,7 +157,16 @@ impl<'a> BackupPass<'a> {
     pub(crate) fn new(session: Session<'a>, source: &'a dyn Source) -> BackupPass<'a> {
         let Session { backup, path, options, observer, stop } = session;
         let created = Mutex::new(BTreeSet::from_iter(backup.is_new.then(LogId::default)));
-        BackupPass { source, backup, path, options, observer, stop, created, warned: Mutex::default() }
+        BackupPass {
+            source,
+            backup,
+            path,
+            options,
+            observer,
+            stop,
+            created,
+            warned: Mutex::default(),
+        }
     }
 
     /// Runs the pass. Returns an error only for a failure that concerns all logs. The failures of single logs are added

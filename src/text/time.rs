@@ -26,6 +26,15 @@ pub(crate) fn display_time(micros: u64) -> String {
     format_rfc3339(micros).unwrap_or_else(|| format!("{micros} µs after 1970"))
 }
 
+/// A limit as its flag takes it, without rounding: `60h`.
+pub(crate) fn exact_duration(duration: Duration) -> String {
+    let millis = duration.as_millis();
+    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
+    let unit = units.into_iter().find(|(length, _)| millis.is_multiple_of(*length));
+    let (length, name) = unit.unwrap_or((1, "ms"));
+    format!("{}{name}", millis / length)
+}
+
 /// Parses a duration such as `1s`, `100ms`, `1h30m` or `2d`. A day has 24 hours. Negative durations are rejected.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let hint = || {

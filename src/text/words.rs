@@ -42,6 +42,11 @@ pub(crate) fn offset_range(offsets: &Range<Offset>) -> String {
     }
 }
 
+/// A byte count in binary units: `1.2 GiB`.
+pub(crate) fn binary_bytes(bytes: u64) -> String {
+    bytesize::ByteSize(bytes).display().iec().to_string()
+}
+
 /// A limit as its flag takes it, without rounding: `4095KiB`.
 pub(crate) fn exact_bytes(bytes: u64) -> String {
     let units = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];

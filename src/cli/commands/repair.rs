@@ -74,7 +74,7 @@ pub(crate) fn run(
             context.note(RESTORE_FIRST);
         }
         if let Some(advice) = outcome.advice(&args) {
-            context.note(advice);
+            context.note_for_directory(advice);
         }
     }
     if outcome.done.iter().chain(&outcome.left).any(RepairStep::loses_data) && is_compacted(context)

@@ -234,7 +234,7 @@ fn advise(report: &Report, context: &Context) {
     let node = log_dir::node_of(&context.dir);
     let is_of_cluster = node.is_some()
         || report.findings.iter().any(|finding| finding.kind == FindingKind::MemberFile);
-    context.note(match report.verdict() {
+    context.note_for_directory(match report.verdict() {
         Verdict::Sound if report.findings.is_empty() => return,
         Verdict::Sound => "move files that aren't the log's out of its directory",
         Verdict::NeedsRecovery if is_of_cluster => "the node recovers it when it starts",
@@ -259,13 +259,13 @@ fn advise_on_damage(report: &Report, context: &Context) {
     let is_revival = |finding: &Finding| finding.kind == FindingKind::RevivedKeys;
     if !damage().all(is_revival) {
         context.note(RESTORE_FIRST);
-        context.note("intact records stay readable; `proglog repair` shows what else can be done");
+        context.note_for_directory("intact records stay readable; `proglog repair` shows what else can be done");
     }
     let oldest = report.lowest_offset;
     if damage()
         .any(|finding| finding.kind == FindingKind::MissingRecords && finding.offset < oldest)
     {
-        context.note(&format!(
+        context.note_for_directory(&format!(
             "if the oldest segments were removed on purpose, `proglog truncate --before {oldest}` for this log accepts \
              that. Until then, backups keep those records"
         ));

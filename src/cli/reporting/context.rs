@@ -75,6 +75,17 @@ impl Context {
         })
     }
 
+    /// Prints a note of a command that works on a directory, and names that directory in the commands that it suggests
+    /// for the same log.
+    pub(crate) fn note_for_directory(&self, text: &str) {
+        let placed = format!("`proglog{} ", self.place_flags);
+        let text = ["repair", "truncate"].into_iter().fold(text.to_owned(), |text, command| {
+            let suggested = format!("`proglog {command}");
+            text.replace(&suggested, &self.for_log(&suggested).replace("`proglog ", &placed))
+        });
+        self.note(&text);
+    }
+
     /// Whether the user would see a progress bar.
     pub(crate) fn shows_progress(&self) -> bool {
         self.progress && io::stderr().is_terminal()

@@ -7,7 +7,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::Serialize;
 
 use crate::text::printable::printable;
-pub(crate) use crate::text::words::{counted, exact_bytes, named, quoted};
+pub(crate) use crate::text::words::{binary_bytes, counted, exact_bytes, named, quoted};
 
 /// How results and errors are printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -105,11 +105,6 @@ pub(crate) fn listed(noun: &str, numbers: &[u32]) -> String {
         return format!("{noun} {last}");
     }
     format!("{noun}s {} and {last}", words.join(", "))
-}
-
-/// A byte count in binary units: `1.2 GiB`.
-pub(crate) fn binary_bytes(bytes: u64) -> String {
-    bytesize::ByteSize(bytes).display().iec().to_string()
 }
 
 #[cfg(test)]

@@ -10,7 +10,8 @@ use crate::log::{
     Catalog, CatalogError, LogEntry, LogError, LogId, LogName, LogSettings, StoredFeature,
 };
 use crate::service::{Retention, ServiceError};
-use crate::text::time::now_us;
+use crate::text::time::{display_time, exact_duration, now_us};
+use crate::text::words::{binary_bytes, exact_bytes};
 use crate::wire::v1;
 
 impl Logs {
@@ -117,14 +118,12 @@ fn check_retention(log: &RestoredLog, of_server: Retention) -> Result<(), LogErr
     let whose = |is_own: bool| if is_own { "topic's" } else { "server's" };
     let reason = if let Some(max) = max_age.filter(|max| age > *max) {
         let whose = whose(settings.retain_age.is_some());
-        format!(
-            "the oldest one is {} seconds old, and the {whose} limit is {}",
-            age.as_secs(),
-            max.as_secs()
-        )
+        let oldest = display_time(log.oldest_us.unwrap_or_default());
+        format!("the oldest one is from {oldest}, and the {whose} limit is {}", exact_duration(max))
     } else if let Some(max) = max_bytes.filter(|max| log.count > *max) {
         let whose = whose(settings.retain_bytes.is_some());
-        format!("they count up to {} bytes, and the {whose} limit is {max}", log.count)
+        let count = binary_bytes(log.count);
+        format!("they count up to {count}, more than the {whose} limit of {}", exact_bytes(max))
     } else {
         return Ok(());
     };

@@ -275,6 +275,8 @@ fn a_recreated_log_is_set_aside() {
             let old = source.place.run_bare(advice.strip_prefix("proglog ").expect("a command"));
             assert_eq!(old.success().lines().count(), n_old, "LOST");
         }
+        let said = source.place.run_bare("-d copy verify --all").stderr;
+        assert!(said.contains("It may be the only copy of its records"), "{said}");
         source.in_copy("verify --all");
     });
 }

@@ -120,7 +120,8 @@ fn repair_does_what_loses_nothing_with_yes_alone() {
     let place = killed(b"\0\0\0\0\0\0\0\x20 garbage");
     let said = place.run("repair");
     assert_eq!(said.exit, Some(7), "{}", said.stdout);
-    assert!(said.stderr.contains("`proglog repair --yes` does it"), "{}", said.stderr);
+    let advice = format!("`proglog --dir {} repair --yes` does it", place.log().display());
+    assert!(said.stderr.contains(&advice), "{}", said.stderr);
     let said = place.run("repair --yes");
     assert_eq!(said.exit, Some(0), "{}", said.stderr);
     assert!(said.stdout.contains("done: segment 0: cut 16 bytes"), "{}", said.stdout);

@@ -96,14 +96,14 @@ fn a_list_of_topics_is_filtered_and_sorted() {
 }
 
 #[test]
-fn the_offsets_of_a_compacted_topic_are_not_called_records() {
+fn the_offsets_of_a_topic_are_not_called_records() {
     let place = Place::new();
     fill(&place, "");
     place.run("topics create prices --compact").success();
     place.run_with("--log prices append -k tea", b"1\n2\n").success();
     for (words, said) in [
         ("describe prices", "1 partition, 2 offsets"),
-        ("describe t", "3 partitions, 5 records"),
+        ("describe t", "3 partitions, 5 offsets"),
         ("list", " OFFSETS "),
         ("list t", " RECORDS "),
     ] {

@@ -119,6 +119,20 @@ fn a_lost_first_segment_stops_no_append_and_is_reported_until_it_is_accepted() {
 }
 
 #[test]
+fn the_commands_that_verify_suggests_work_as_they_are_printed() {
+    let place = served();
+    lose(&place, "orders", 0);
+    let said = assert_missing(&place, "orders", 0).stderr;
+    let suggested = |word: &str| {
+        let mut commands = said.split('`').filter_map(|text| text.strip_prefix("proglog "));
+        place.run_bare(commands.find(|command| command.contains(word)).expect(&said))
+    };
+    assert_eq!(suggested(" repair").exit, Some(3));
+    suggested(" truncate ").success();
+    place.run("verify").success();
+}
+
+#[test]
 fn commands_and_kills_leave_no_outdated_bounds() {
     let place = served();
     for log in LOGS {

@@ -38,8 +38,13 @@ fn records_beyond_a_retention_need_another_limit_or_consent() {
     scene.source.run_with("append --log old --format json", record).success();
     scene.source.run("topics create large --retain-bytes 4KiB").success();
     fill(&scene.source, "large", 0..200);
-    for (topic, flag) in [("old", "--retain-age unlimited"), ("large", "--retain-bytes 1MiB")] {
-        assert_rejected(&scene.restore(topic), "beyond_retention");
+    for (topic, flag, limit) in [
+        ("old", "--retain-age unlimited", "00.000000Z, and the server's limit is 1d"),
+        ("large", "--retain-bytes 1MiB", " KiB, more than the topic's limit of 4KiB"),
+    ] {
+        let rejected = scene.restore(topic);
+        assert_rejected(&rejected, "beyond_retention");
+        assert!(rejected.stderr.contains(limit), "{}", rejected.stderr);
         scene.restore(&format!("{topic} {flag}")).success();
         scene.assert_exact(topic);
         let accepted = scene.restore(&format!("{topic} --as {topic}-as-it-is --accept-loss"));

@@ -67,8 +67,8 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
     if let Some((logs, first)) = named("log", &names).zip(removed.first()) {
         let n_offsets = removed.iter().map(|it| it.offsets.end.since(it.offsets.start)).sum();
         tracing::warn!(
-            "{logs}: the restore brings back {} that the backup's source had removed, beginning \
-             with {} of {}. If that was on purpose, truncate them again",
+            "{logs}: the restore brings back {} that the backup's source no longer had, beginning with {} of {}. \
+             Retention applies again by itself. If `truncate` had removed them on purpose, repeat it",
             counted(n_offsets, "offset"),
             offset_range(&first.offsets),
             first.log

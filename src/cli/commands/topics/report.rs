@@ -47,7 +47,8 @@ pub(super) fn describe(
         return print_json(out, &json!(TopicDocument::whole(topic, None)));
     }
     let partitions = counted(topic.partitions().len() as u64, "partition");
-    let amount = counted(topic.n_records(), if is_compacted(topic) { "offset" } else { "record" });
+    // A summary can't tell which offsets are lost, aborted or compacted.
+    let amount = counted(topic.n_records(), "offset");
     let size = binary_bytes(topic.size_bytes());
     writeln!(out, "topic {}: {partitions}, {amount}, {size}", topic.name)?;
     let row = |log: &LogSummary| {

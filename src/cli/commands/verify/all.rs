@@ -82,7 +82,10 @@ fn is_deleted(reader: &CatalogReader, entry: &LogEntry) -> bool {
 pub(super) fn note_unlisted(reader: &CatalogReader, context: &Context) -> Result<(), LogError> {
     let advice = match log_dir::node_of(&context.root) {
         Some(_) => "isn't in the node's checkpoint, and wasn't checked; leave it to the node",
-        None => "isn't in the catalog; --dir reads it, and you may remove it",
+        None => {
+            "isn't in the catalog, and wasn't checked; --dir reads it. It may be the only copy of its records, such as \
+             one that a backup has set aside"
+        }
     };
     for path in reader.unlisted()? {
         context.note(&format!("{} {advice}", path.display()));
