@@ -3,6 +3,7 @@
 //! - `crashes`: the applier, checkpoints and the start
 //! - `snapshots`, `migration`: the other ways to a node's state
 //! - `packs`: a compacted log, its passes and its snapshots
+//! - `repairs`: what keeps a node from replacing a segment
 //! - `producers`: the producer tables
 //! - `topics`: rounds that change all logs of a topic
 //! - `transactions`: the outcomes through saves, compaction and snapshots
@@ -25,6 +26,7 @@ mod migration;
 mod node;
 mod packs;
 mod producers;
+mod repairs;
 mod snapshots;
 mod staging;
 #[cfg(feature = "directory")]

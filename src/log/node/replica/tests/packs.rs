@@ -16,9 +16,9 @@ use crate::log::{
     Packed, Verdict, verify_on,
 };
 
-const LOG: LogId = LogId(7);
-const N_ROUNDS: usize = 30;
-const HOUR_US: u64 = 3_600_000_000;
+pub(super) const LOG: LogId = LogId(7);
+pub(super) const N_ROUNDS: usize = 30;
+pub(super) const HOUR_US: u64 = 3_600_000_000;
 
 /// The key that the first append sets, and that is deleted for good in round `DELETED_IN`.
 const GONE: u8 = 99;
@@ -27,14 +27,14 @@ const DELETED_IN: usize = 12;
 /// The offset of each live key's newest value.
 type Table = BTreeMap<u8, u64>;
 
-struct Updates {
+pub(super) struct Updates {
     history: History,
     /// For each offset the key, and whether the record deletes it.
     records: Vec<(u8, bool)>,
 }
 
 impl Updates {
-    fn random(seed: u64, n_rounds: usize) -> Updates {
+    pub(super) fn random(seed: u64, n_rounds: usize) -> Updates {
         let random = &mut Random::new(seed);
         let mut updates = Updates { history: History::empty(), records: Vec::new() };
         let settings = LogSettings { compact: true, ..LogSettings::default() };
@@ -65,7 +65,7 @@ impl Updates {
         self.records.extend(batch);
     }
 
-    fn node(&self, disk: &MemoryDisk, n_rounds: usize) -> Replica {
+    pub(super) fn node(&self, disk: &MemoryDisk, n_rounds: usize) -> Replica {
         let replica = node::create(disk);
         self.follow(&replica, n_rounds);
         replica
@@ -87,7 +87,7 @@ impl Updates {
     }
 
     #[track_caller]
-    fn check(&self, replica: &Replica) {
+    pub(super) fn check(&self, replica: &Replica) {
         let Some(log) = replica.log(LOG) else { return };
         let next = log.extent().next.0;
         let mut expected = Table::new();
@@ -137,7 +137,7 @@ fn pack(replica: &Replica, now_us: u64, compress: bool) -> Result<Packed, LogErr
     replica.with_log(&log, |open| replica.pack((&log, open), &options, now_us, progress))
 }
 
-fn pass(replica: &Replica, now_us: u64, compress: bool) -> Result<Packed, LogError> {
+pub(super) fn pass(replica: &Replica, now_us: u64, compress: bool) -> Result<Packed, LogError> {
     replica.seal(&replica.log(LOG).unwrap())?;
     replica.checkpoint()?;
     pack(replica, now_us, compress)
