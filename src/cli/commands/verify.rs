@@ -259,7 +259,9 @@ fn advise_on_damage(report: &Report, context: &Context) {
     let is_revival = |finding: &Finding| finding.kind == FindingKind::RevivedKeys;
     if !damage().all(is_revival) {
         context.note(RESTORE_FIRST);
-        context.note_for_directory("intact records stay readable; `proglog repair` shows what else can be done");
+        context.note_for_directory(
+            "intact records stay readable; `proglog repair` shows what else can be done",
+        );
     }
     let oldest = report.lowest_offset;
     if damage()

@@ -28,8 +28,8 @@ use crate::service::meter::Meter;
 use crate::service::retention::enforcer::{KeepFrom, RetentionEnforcer, TICK};
 use crate::service::retention::size::SizeRule;
 use crate::service::{
-    ServedLog,    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
-    PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServiceError,
+    Append, Batch, Chunk, CommitLog, DiskCheck, DiskWatch, LocalLogConfig, LogDetails, LogInfo,
+    PendingAppend, Producer, Record, Records, Retention, ScanLimits, ServedLog, ServiceError,
 };
 use crate::telemetry::Metrics;
 

@@ -186,9 +186,8 @@ fn a_restore_brings_a_lost_first_and_last_segment_back() {
 fn pruning_keeps_a_lost_first_segment_until_the_loss_is_accepted() {
     let place = served();
     place.run("backup nightly").success();
-    let n_copied = |log| {
-        place.run_bare(&format!("-d nightly read --log {log}")).success().lines().count()
-    };
+    let n_copied =
+        |log| place.run_bare(&format!("-d nightly read --log {log}")).success().lines().count();
     for log in LOGS {
         lose(&place, log, 0);
         append(&place, &format!("--log {log}"), 1).success();
@@ -197,7 +196,11 @@ fn pruning_keeps_a_lost_first_segment_until_the_loss_is_accepted() {
     let server = place.serve();
     let prune = format!("backup nightly --prune --server {}", server.grpc);
     for said in [of_directory, place.run(&prune)] {
-        assert!(said.stderr.contains("orders: the source has lost offsets 0 to 1"), "{}", said.stderr);
+        assert!(
+            said.stderr.contains("orders: the source has lost offsets 0 to 1"),
+            "{}",
+            said.stderr
+        );
         said.success();
     }
     assert_eq!(LOGS.map(n_copied), [7, 7], "PRUNED");

@@ -51,7 +51,8 @@ fn explain_timeout(failure: Failure, address: &str, args: &ServerArgs) -> Failur
         return failure;
     }
     let Ok(server) = args.client(address) else { return failure };
-    let report = async { tokio::time::timeout(HEALTH_TIMEOUT, server.client.health_report()).await };
+    let report =
+        async { tokio::time::timeout(HEALTH_TIMEOUT, server.client.health_report()).await };
     match server.block_on(report) {
         Ok(Ok(health)) if !health.problems.is_empty() => {
             failure.hint(format!("the server has a problem: {}", health.problems.join("; ")))

@@ -35,7 +35,12 @@ pub(super) struct Copied {
 
 impl Copied {
     pub(super) fn of(copy: &BucketCopy) -> Copied {
-        Copied { start: copy.start, packed_to: copy.packed_to(), end: copy.end, last_tag: copy.last_tag }
+        Copied {
+            start: copy.start,
+            packed_to: copy.packed_to(),
+            end: copy.end,
+            last_tag: copy.last_tag,
+        }
     }
 }
 

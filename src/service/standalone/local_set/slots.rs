@@ -11,9 +11,9 @@ use tokio::sync::watch;
 
 use super::directory::Directory;
 use crate::locks::Mutex;
-use crate::log::{LogReader, 
-    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
-    Release, TopicChange,
+use crate::log::{
+    Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogReader,
+    LogSettings, Release, TopicChange,
 };
 use crate::service::standalone::local::slot::{Slot, SlotOwner};
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};

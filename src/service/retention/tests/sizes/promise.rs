@@ -225,6 +225,18 @@ fn run(case: Case, steps: &[Step]) {
     steps.iter().fold(partition, |partition, step| model.take(step, partition));
 }
 
+#[test]
+fn records_that_wait_for_compaction_count_nothing_once_it_is_turned_off() {
+    let case = Case {
+        producer: Producer::Plain,
+        ratio: 1,
+        is_kafkas_limit: false,
+        segment_bytes: LIMIT / 10,
+        n_keys: Some(1000),
+    };
+    run(case, &[Step::Append { n_batches: 30, noise_bytes: 19_000 }, Step::TurnCompactionOff]);
+}
+
 prop_compose! {
     fn cases()(
         producer in prop::sample::select(vec![Producer::Plain, Producer::Packed, Producer::Compressing]),
