@@ -1,25 +1,24 @@
 """The servers of `benches/bucket`, their bucket, and their clients."""
 
-import http.client
 import json
 import re
 import signal
 import socket
 import subprocess
-import tempfile
 import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from struct import pack
 
-from bucket_proxy import Proxy, proxy_of
-from kafka_brokers import Proglog, Servers, wait_until
+from kafka_brokers import Proglog
 from kafka_requests import FETCH, Kafka, of_topic
 from kafka_runs import Records, check_count
+from s3_proxy import Proxy
 from seaweed import BUCKET, Seaweed, environment
+from servers import WITH_KAFKA, Servers, running, scratch, status_of, wait_until
 
 TOPIC = "t"
 RECORD_BYTES = 1024
@@ -36,7 +35,7 @@ def bucket(s3: Seaweed) -> Iterator[Proxy]:
     """Yields a new proxy. Programs that are started meanwhile reach SeaweedFS through it."""
     # A SeaweedFS that has just started holds this upload back, instead of one that is measured.
     assert s3.request("PUT", "/warm", b"x")[0] == 200
-    with proxy_of(s3.address) as proxy, environment(s3.variables() | {"AWS_ENDPOINT_URL": proxy.url}):
+    with Proxy(s3) as proxy, proxy.listen(), environment(proxy.variables()):
         yield proxy
 
 
@@ -47,38 +46,32 @@ def new_url() -> str:
 class Server(Proglog):
     """A standalone server that can be restarted. Its topic is `TOPIC`."""
 
-    def __init__(self, binary: str, folder: Path, url: str | None) -> None:
-        self.binary, self.url, self.nodes = binary, url, Servers(folder)
-        self.data, self.messages = folder / "data", folder / "messages"
-        self.http_address = self.nodes.address("a", "http")
-        super().__init__(self.nodes.address("a", "kafka"), [], [self.data])
+    def __init__(self, servers: Servers, url: str | None) -> None:
+        super().__init__(servers)
+        self.binary = servers.binary
+        self.url = url
+        self.data = servers.folder / "a"
+        self.http_address = servers.address("a", "http")
 
     def start(self, *flags: str) -> None:
         """Kills the server if it runs, so its caches are empty afterwards. Waits for the first cycle."""
-        self.kill()
-        addresses = [f"--{each}-addr={self.nodes.address('a', each)}" for each in ("http", "grpc", "kafka")]
-        command = [self.binary, "-d", self.data, "serve", *addresses, *flags]
-        command += [f"--bucket={self.url}"] if self.url else []
-        with self.messages.open("ab") as messages:
-            self.nodes.processes["a"] = subprocess.Popen(command, stdout=messages, stderr=messages)
-        self.pids = [self.nodes.processes["a"].pid]
-        wait_until("proglog is ready", lambda: self.nodes.is_ready("a"))
+        if self.servers.processes:
+            self.servers.stop("a", signal.SIGKILL)
+        bucket_flags = [f"--bucket={self.url}"] if self.url else []
+        self.servers.start_all(WITH_KAFKA, *flags, *bucket_flags)
+        self.pids = self.servers.pids()
         if self.url:
             wait_until("the first cycle is committed", self.has_committed)
         if ON_REQUEST in flags:
             self.wait_until_idle(0.2)
 
-    def kill(self) -> None:
-        if self.nodes.processes:
-            self.nodes.stop("a", signal.SIGKILL)
-
     def get(self, path: str) -> dict:
-        status, body = self.nodes.call("a", "GET", path)
+        status, body = self.http_get(path)
         assert status == 200, f"GET {path}: {status} {body}"
         return json.loads(body)
 
     def has_committed(self) -> bool:
-        status, body = self.nodes.call("a", "GET", "/v1/bucket")
+        status, body = self.http_get("/v1/bucket")
         return status == 200 and json.loads(body)["cut_time"] is not None
 
     def check_backup(self) -> None:
@@ -131,16 +124,8 @@ class Server(Proglog):
 @contextmanager
 def stopped_server(binary: str, url: str | None) -> Iterator[Server]:
     """Yields a server without a directory, which isn't started yet."""
-    with tempfile.TemporaryDirectory(dir=".") as folder:
-        server = Server(binary, Path(folder).resolve(), url)
-        try:
-            yield server
-        except Exception:
-            with suppress(FileNotFoundError):
-                print("proglog said:", *server.messages.read_text().splitlines()[-15:], sep="\n    ")
-            raise
-        finally:
-            server.kill()
+    with scratch() as folder, running(Servers(binary, folder)) as servers:
+        yield Server(servers, url)
 
 
 @contextmanager
@@ -151,14 +136,12 @@ def new_server(binary: str, url: str | None, *flags: str) -> Iterator[Server]:
 
 
 def http_reader(server: Server, partition: int) -> tuple[socket.socket, Callable[[], None]]:
-    connection = http.client.HTTPConnection(server.http_address)
+    connection = server.servers.connect()
     connection.connect()
 
     def read() -> None:
-        connection.request("GET", f"/v1/logs/{TOPIC}{f'~{partition}' if partition else ''}/records/0")
-        response = connection.getresponse()
-        assert response.status == 503, f"a cold read has the status {response.status}"
-        response.read()
+        status = status_of(connection, "GET", f"/v1/logs/{TOPIC}{f'~{partition}' if partition else ''}/records/0")
+        assert status == 503, f"a cold read has the status {status}"
 
     return connection.sock, read
 

@@ -1,24 +1,19 @@
 """Running brokers, of Apache Kafka or of proglog: their topics, kcat as their client, and what they cost on Linux."""
 
-import itertools
 import json
 import os
 import subprocess
 import sys
-import tempfile
 import time
 import uuid
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from http.client import HTTPConnection
 from pathlib import Path
 from struct import pack, unpack_from
 
-from kafka_wire import Connection, array, string
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests" / "python"))
-from nodes import NAMES, PROTOCOLS, TIMEOUT_SECONDS, Nodes, wait_until  # noqa: E402
+from kafka_wire import TIMEOUT_SECONDS, Connection, array, string
+from servers import WITH_KAFKA, Servers, new_servers, wait_until
 
 CREATE_TOPICS, DELETE_TOPICS = 19, 20
 # A broker is idle if it uses less than this share of a core.
@@ -146,18 +141,15 @@ def kafka_at(address: str, *brokers: str) -> Brokers:
 
 
 class Proglog(Brokers):
-    def address_of(self, protocol: str) -> str:
-        host, port = self.address.split(":")
-        return f"{host}:{int(port) - PROTOCOLS.index('kafka') + PROTOCOLS.index(protocol)}"
+    def __init__(self, servers: Servers) -> None:
+        super().__init__(servers.address("a", "kafka"), servers.pids(), [servers.folder])
+        self.servers = servers
 
     def grpc_address(self) -> str:
-        return self.address_of("grpc")
+        return self.servers.address("a", "grpc")
 
     def http_get(self, path: str) -> tuple[int, bytes]:
-        with closing(HTTPConnection(self.address_of("http"), timeout=TIMEOUT_SECONDS)) as connection:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return response.status, response.read()
+        return self.servers.call("a", "GET", path)
 
     def metric(self, name: str) -> float:
         """The value of a metric without labels, on the first server."""
@@ -202,52 +194,8 @@ def loopback_bytes() -> int:
     return int(Path("/sys/class/net/lo/statistics/rx_bytes").read_text())
 
 
-class Servers(Nodes):
-    """Nodes with ports of their own, so that earlier ones can keep running."""
-
-    first_ports = itertools.count(20000, 10 * len(NAMES))
-
-    def __init__(self, folder: Path) -> None:
-        super().__init__(folder)
-        self.first_port = next(self.first_ports)
-
-    def address(self, name: str, protocol: str) -> str:
-        return f"{self._host}:{self.first_port + 10 * NAMES.index(name) + PROTOCOLS.index(protocol)}"
-
-    def is_ready(self, name: str) -> bool:
-        assert self.processes[name].poll() is None, "proglog has exited"
-        return self.call(name, "GET", "/readyz")[0] == 200
-
-
-def enter_scratch_directory(stack: ExitStack) -> None:
-    """Makes a temporary directory in PROGLOG_BENCH_DIR the current one, and the place of all servers."""
-    folder = os.path.realpath(os.environ.get("PROGLOG_BENCH_DIR", tempfile.gettempdir()))
-    os.environ["PROGLOG_BENCH_DIR"] = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
-    os.chdir(os.environ["PROGLOG_BENCH_DIR"])
-
-
 @contextmanager
-def serve(binary: str, n_nodes: int, *more_flags: str) -> Iterator[Proglog]:
+def serve(binary: str, n_nodes: int, *flags: str) -> Iterator[Proglog]:
     """Yields a new cluster, or a standalone server if `n_nodes` is 0."""
-    with tempfile.TemporaryDirectory(dir=os.environ.get("PROGLOG_BENCH_DIR")) as folder:
-        servers = Servers(Path(folder))
-        names = NAMES[: n_nodes or 1]
-        initial = ",".join(f"{name}={servers.address(name, 'peer')}" for name in names)
-        try:
-            for name in names:
-                flags = [f"--{each}-addr={servers.address(name, each)}" for each in ("http", "grpc", "kafka")]
-                flags += more_flags
-                program, node = [binary, "-q", "-d", servers.folder / name], f"--node-name={name}"
-                if n_nodes == 1:
-                    for command in ["append"], ["cluster", "init", node]:
-                        subprocess.run([*program, *command], input=b"x", check=True, stdout=subprocess.DEVNULL)
-                    flags += [node, f"--peer-addr={servers.address(name, 'peer')}"]
-                elif n_nodes:
-                    flags += [node, f"--initial-nodes={initial}"]
-                servers.processes[name] = subprocess.Popen([*program, "serve", *flags], stdout=subprocess.DEVNULL)
-            wait_until("proglog is ready", lambda: all(map(servers.is_ready, names)))
-            pids = [process.pid for process in servers.processes.values()]
-            yield Proglog(servers.address(names[0], "kafka"), pids, [servers.folder])
-        finally:
-            for name in list(servers.processes):
-                servers.stop(name, 9)
+    with new_servers(binary, n_nodes, WITH_KAFKA, *flags) as servers:
+        yield Proglog(servers)

@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 
-from kafka_brokers import enter_scratch_directory
+from servers import enter_scratch_directory
 
 # A row prints its figures, and yields each of its targets with whether it is met.
 Targets = Iterator[tuple[str, bool]]

@@ -15,11 +15,11 @@ PROTOCOLS = ["http", "grpc", "peer", "kafka", "external-kafka"]
 TIMEOUT_SECONDS = 120
 
 
-def wait_until(what: str, condition: Callable[[], object]) -> None:
+def wait_until(what: str, condition: Callable[[], object], pause_seconds: float = 0.01) -> None:
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not condition():
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
-        time.sleep(0.01)
+        time.sleep(pause_seconds)
 
 
 class Nodes:

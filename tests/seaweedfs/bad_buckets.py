@@ -3,18 +3,37 @@
 import contextlib
 import subprocess
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
+from botocore.auth import S3SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 from nodes import wait_until
 from observing import first_local_offset, get, metric
 from programs import GRPC, HTTP, run, server
-from proxy import Proxy
-from seaweed import BUCKET, KEYS, environment
+from s3_proxy import Proxy
+from seaweed import BUCKET, KEYS, REGION, environment
 from shared_s3 import new_url, s3
 
 TO = f"--server {GRPC}"
 WRONG_KEY, WRONG_SECRET = "MADEUPUNKNOWNKEY", "made-up-secret-of-nobody"
 SECRETS = [*KEYS["writer"], *KEYS["reader"], WRONG_KEY, WRONG_SECRET]
+FORWARDED = {"content-md5", "content-type", "if-match", "if-none-match", "range"}
+
+
+class DroppingProxy(Proxy):
+    """Stands for an S3 server that ignores one header."""
+
+    dropped_header = ""
+
+    def forwarded_headers(self, request: BaseHTTPRequestHandler, body: bytes) -> dict[str, str]:
+        names = FORWARDED - {self.dropped_header.lower()}
+        headers = {name: value for name, value in request.headers.items() if name.lower() in names}
+        # The client's signature covers the dropped header, so the proxy signs the request again.
+        signed = AWSRequest(request.command, f"http://{self.s3.address}{request.path}", headers, body)
+        S3SigV4Auth(Credentials(*KEYS["writer"]), "s3", REGION).add_auth(signed)
+        return dict(signed.headers)
 
 
 def without_keys(output: str) -> str:
@@ -101,7 +120,7 @@ def with_evicted_orders() -> tuple[Orders, str]:
 
 
 def check_rejected_requests_lose_nothing() -> None:
-    with Proxy(s3()) as proxy, proxy.listen():
+    with DroppingProxy(s3()) as proxy, proxy.listen():
         orders, url = with_evicted_orders()
         unreadable = [
             (url, {**s3().variables(), "AWS_ACCESS_KEY_ID": WRONG_KEY}, "rejects the keys"),

@@ -16,7 +16,7 @@ from incompressible import incompressible_lines
 from nodes import NAMES, Nodes, running, wait_until
 from observing import metric
 from programs import GRPC, HTTP, KAFKA, run, server
-from proxy import Proxy
+from s3_proxy import Proxy
 from seaweed import environment
 from shared_s3 import new_url, s3
 

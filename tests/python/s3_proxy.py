@@ -1,4 +1,4 @@
-"""A proxy on loopback in front of an S3 server. It counts the requests, and can delay them or let them hang."""
+"""A proxy on loopback in front of SeaweedFS. The proxy counts requests, and can be absent, slow, or hang."""
 
 import http.client
 import threading
@@ -8,6 +8,8 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
+
+from seaweed import HOST, Seaweed
 
 TIMEOUT_SECONDS = 120
 PACKS, INCREMENTS, MANIFESTS, ROOT = "logs", "increments", "manifests", "root"
@@ -41,15 +43,32 @@ class Requests(list[Request]):
 class Proxy(ThreadingHTTPServer):
     request_queue_size = 256
 
-    def __init__(self, upstream: str) -> None:
-        super().__init__(("127.0.0.1", 0), Forwarder)
-        self.upstream = upstream
-        self.url = f"http://127.0.0.1:{self.server_port}"
+    def __init__(self, s3: Seaweed) -> None:
+        # A port that is bound stays reserved, and refuses connections until `listen` is called.
+        super().__init__((HOST, 0), Forwarder, bind_and_activate=False)
+        self.server_bind()
+        self.s3 = s3
         self.delay_seconds = 0.0
         # While this is cleared, all requests hang.
-        self.responds = threading.Event()
-        self.responds.set()
+        self.is_responding = threading.Event()
+        self.is_responding.set()
         self.requests = Requests()
+
+    def variables(self) -> dict[str, str]:
+        return {**self.s3.variables(), "AWS_ENDPOINT_URL": f"http://{HOST}:{self.server_port}"}
+
+    @contextmanager
+    def listen(self) -> Iterator[None]:
+        self.server_activate()
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+        try:
+            yield
+        finally:
+            self.shutdown()
+
+    def forwarded_headers(self, request: BaseHTTPRequestHandler, body: bytes) -> dict[str, str]:
+        # The signature covers the header Host, so that stays as it is.
+        return dict(request.headers)
 
     def count_anew(self) -> Requests:
         """Returns the list that gets all requests from now until the next call."""
@@ -64,9 +83,8 @@ class Forwarder(BaseHTTPRequestHandler):
 
     def handle(self) -> None:
         # A server under test is killed with requests in flight.
-        with closing(http.client.HTTPConnection(self.server.upstream, timeout=TIMEOUT_SECONDS)) as self.upstream:
-            with suppress(ConnectionError):
-                super().handle()
+        with suppress(ConnectionError):
+            super().handle()
 
     def forward(self) -> None:
         n_bytes = int(self.headers.get("Content-Length", 0))
@@ -74,12 +92,12 @@ class Forwarder(BaseHTTPRequestHandler):
         self.server.requests.append(request)
         if len(body := self.rfile.read(n_bytes)) < n_bytes:
             raise ConnectionAbortedError
-        self.server.responds.wait()
+        self.server.is_responding.wait()
         time.sleep(self.server.delay_seconds)
-        # The signature covers the header Host, so that stays as it is.
-        self.upstream.request(self.command, self.path, body, dict(self.headers))
-        response = self.upstream.getresponse()
-        body = response.read()
+        with closing(http.client.HTTPConnection(self.server.s3.address, timeout=TIMEOUT_SECONDS)) as upstream:
+            upstream.request(self.command, self.path, body, self.server.forwarded_headers(self, body))
+            response = upstream.getresponse()
+            body = response.read()
         request.n_bytes += len(body)
         request.status = response.status
         self.send_response_only(response.status)
@@ -99,13 +117,3 @@ class Forwarder(BaseHTTPRequestHandler):
                 return self.command, kind
             case _:
                 return "LIST" if self.command == "GET" else "DELETE", ""
-
-
-@contextmanager
-def proxy_of(upstream: str) -> Iterator[Proxy]:
-    with Proxy(upstream) as proxy:
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        try:
-            yield proxy
-        finally:
-            proxy.shutdown()
