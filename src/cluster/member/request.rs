@@ -116,7 +116,7 @@ impl Request {
         match self {
             Request::Append { log, append } => peers::Proposal {
                 record_limit: append.record_limit,
-                records: append.to_batch().records.into_iter().map(Into::into).collect(),
+                records: append.clone().into_batch().records.into_iter().map(Into::into).collect(),
                 expected_offset: self.expected_offset().map(|offset| offset.0),
                 log: from_log(&log.0, log.1),
                 producer: append.producer.map(|(claim, _)| peers::Producer {

@@ -25,7 +25,7 @@ use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::record_check::check_records;
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::{
-    Batch, BatchSize, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
+    self, Append, Batch, LogHandle, LogRegistry, Offset, Producer, Receipt, Record, ServerInfo,
     ServerRole, ServiceError,
 };
 use crate::wire::{ALLOW_UNCONFIRMED, extended};
@@ -59,20 +59,15 @@ impl LogService {
     ) -> Result<(Receipt, u64), Status> {
         let max_record_bytes = log.info().max_record_bytes;
         let checked = check_records(&mut batch.records, max_record_bytes, self.timestamps.of(log));
+        let append = Append::new(service::Records::Plain(batch), producer);
         // The memory for the request's message is reserved already.
-        let BatchSize { content_bytes, memory_bytes } = batch.size();
-        let n_bytes = memory_bytes - content_bytes;
-        if let Err(invalid) = checked {
-            let stored = Box::pin(log.find_stored(batch.records, producer));
-            let stored =
-                self.limits.submit(n_bytes, stored).await.map_err(|error| status(&error))?;
-            let rejection = || with_record_number(status(&invalid.error), invalid.number);
-            return Ok((stored.ok_or_else(rejection)?, 0));
-        }
-        let n_expired = self.logs.count_expired(name, log, &batch.records).await;
-        let submitted = self.limits.submit(n_bytes, log.submit_by(batch, producer)).await;
-        let appended = async { submitted?.receipt().await };
-        Ok((appended.await.map_err(|error| status(&error))?, n_expired))
+        let n_bytes = append.size.memory_bytes - append.size.content_bytes;
+        let submitted =
+            self.limits.submit(n_bytes, self.logs.submit(name, log, append, checked)).await;
+        let (pending, n_expired) = submitted
+            .map_err(|error| status(&error))?
+            .map_err(|invalid| with_record_number(status(&invalid.error), invalid.number))?;
+        Ok((pending.receipt().await.map_err(|error| status(&error))?, n_expired))
     }
 
     fn source<T>(&self, log: LogHandle, request: &Request<T>) -> Result<LogSource, Status> {

@@ -84,8 +84,8 @@ impl MessageLimits {
         &self.budget
     }
 
-    /// Waits until the log accepts a batch. If it doesn't at once, `n_bytes` of memory are reserved meanwhile; from
-    /// then on the batch counts in the log's own budget.
+    /// Waits until the log accepts a batch. If that takes a wait, for its queue or for a look at its newest record,
+    /// `n_bytes` of memory are reserved meanwhile; from then on the batch counts in the log's own budget.
     ///
     /// # Errors
     /// The error of `submitting`; [`ServiceError::Busy`] if there is no memory.

@@ -3,6 +3,7 @@
 //! A stream has one batch in flight, and its next batch gathers meanwhile. With two in flight the log could reject the
 //! first and accept the second, as it does across a failover. So the log always holds a prefix of the stream.
 
+use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use super::messages::MessageLimits;
 use super::status::status;
 use crate::log::LogName;
 use crate::server::Shutdown;
-use crate::service::{Appended, Batch, LogHandle, LogRegistry, ServiceError};
+use crate::service::{Append, Appended, Batch, LogHandle, LogRegistry, Records, ServiceError};
 use crate::wire::v1;
 
 /// The most appended batches whose acknowledgements the client hasn't read. Beyond that, backpressure stops the stream.
@@ -89,9 +90,10 @@ async fn append(
     batch: Batch,
     batches: &mut BatchStream,
 ) -> Result<Appended, ServiceError> {
-    target.logs.count_expired(&target.name, &target.log, &batch.records).await;
-    let n_bytes = batch.size().memory_bytes + batches.held_back_bytes();
-    let mut pending = target.limits.submit(n_bytes, target.log.submit(batch)).await?;
+    let append = Append::new(Records::Plain(batch), None);
+    let n_bytes = append.size.memory_bytes + batches.held_back_bytes();
+    let submitting = target.logs.submit(&target.name, &target.log, append, Ok::<_, Infallible>(()));
+    let Ok((mut pending, _)) = target.limits.submit(n_bytes, submitting).await?;
     tokio::select! {
         biased;
         result = &mut pending => result,

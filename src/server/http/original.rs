@@ -27,7 +27,7 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::response_memory::mark_reserved;
 use super::{producer, welcome};
-use crate::service::{Batch, NewRecord, Offset, Record};
+use crate::service::{Append, Batch, NewRecord, Offset, Record, Records};
 use crate::text::go_json::{self, BASE64};
 
 const PRODUCE_BODY: &str = r#"one JSON object, such as {"record":{"value":"aGVsbG8="}}"#;
@@ -51,9 +51,8 @@ pub(super) async fn produce(context: Context, request: Request) -> Result<Respon
     let producer = producer.map_err(|problem| *problem)?;
     let value = go_json::produce_value(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, PRODUCE_BODY))?;
-    let batch = Batch::of(NewRecord::new(value));
-    let offset =
-        producer::append(&context.log().await?, batch, producer).await?.appended.first_offset;
+    let append = Append::new(Records::Plain(Batch::of(NewRecord::new(value))), producer);
+    let offset = context.log().await?.submit_append(append).await?.await?.first_offset;
     Ok(json(offset, format!("{{\"offset\":{offset}}}\n")))
 }
 

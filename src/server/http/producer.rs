@@ -7,7 +7,7 @@ use super::query::number;
 use super::request_error::RequestError;
 use crate::log::LogError;
 use crate::server::admission::Caller;
-use crate::service::{Batch, LogHandle, Offset, Producer, Receipt, ServiceError};
+use crate::service::{Offset, Producer, ServiceError};
 
 const KEY: &str = "idempotency-key";
 const ID: &str = "x-proglog-producer";
@@ -69,13 +69,4 @@ pub(super) fn key_for_topic(
         }
         None => of(headers, caller),
     }
-}
-
-/// Appends a batch.
-pub(super) async fn append(
-    log: &LogHandle,
-    batch: Batch,
-    producer: Option<Producer>,
-) -> Result<Receipt, ServiceError> {
-    log.submit_by(batch, producer).await?.receipt().await
 }

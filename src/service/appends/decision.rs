@@ -47,6 +47,13 @@ impl Records {
         }
     }
 
+    fn into_plain(self) -> Batch {
+        match self {
+            Records::Plain(batch) => batch,
+            Records::Compressed(_) => self.plain().into_owned(),
+        }
+    }
+
     fn plain(&self) -> Cow<'_, Batch> {
         match self {
             Records::Plain(batch) => Cow::Borrowed(batch),
@@ -101,6 +108,13 @@ impl Append {
     pub(crate) fn new(records: Records, producer: Option<Producer>) -> Append {
         let producer = producer.map(|producer| (producer.claim, records.content()));
         Append { size: records.size(), records, producer, record_limit: None, keeps_times: false }
+    }
+
+    /// Turns this into an append that is meant to fail, unless it is the retry of a stored one. No record can get its
+    /// expected offset, and leaders of all versions recognize a duplicate before they compare that offset.
+    pub(crate) fn into_duplicate_probe(self) -> Append {
+        let batch = Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_plain() };
+        Append { records: Records::Plain(batch), record_limit: None, keeps_times: false, ..self }
     }
 
     /// Decides the append, for a log with these producers and transactions that continues at `next`.
@@ -175,8 +189,8 @@ impl Append {
     }
 
     /// The records for a receiver that knows neither stored batches nor `keeps_times`.
-    pub(crate) fn to_batch(&self) -> Batch {
-        let mut batch = self.records.plain().into_owned();
+    pub(crate) fn into_batch(self) -> Batch {
+        let mut batch = self.records.into_plain();
         if self.keeps_times {
             batch.records.iter_mut().for_each(NewRecord::keep_time_in_header);
         }

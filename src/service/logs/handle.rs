@@ -14,7 +14,7 @@ use crate::bucket::Access;
 use crate::log::{Frames, LogError, LogId, Scan, TimeRules};
 use crate::service::{
     Append, Batch, Chunk, ClusterChange, ClusterInfo, CommitLog, LogDetails, LogInfo, Meter,
-    NewRecord, Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
+    Offset, PendingAppend, Producer, Receipt, Record, ScanLimits, ServiceError,
 };
 
 /// A log of any kind. Cheap to clone.
@@ -122,26 +122,22 @@ impl LogHandle {
         &self,
         append: Append,
     ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        match &self.copy {
-            Some(copy) => copy.submit_append(append),
-            None => self
-                .submit_by(append.to_batch(), append.producer.map(|(claim, _)| Producer { claim })),
+        match (&self.copy, append.producer) {
+            (Some(copy), _) => copy.submit_append(append),
+            (None, Some((claim, _))) => self.log.submit_as(append.into_batch(), Producer { claim }),
+            (None, None) => self.log.submit(append.into_batch()),
         }
     }
 
-    /// Looks for an earlier attempt that has stored these records, and never appends them. A request is rejected for
-    /// its records only if there is none, because the topic's settings may have changed since that attempt.
-    pub(crate) async fn find_stored(
+    /// Looks for an earlier attempt that has stored these records, and never appends them.
+    pub(super) async fn find_stored(
         &self,
-        records: Vec<NewRecord>,
-        producer: Option<Producer>,
+        append: Append,
     ) -> Result<Option<Receipt>, ServiceError> {
-        if producer.is_none() || self.copy.is_none() {
+        if append.producer.is_none() || self.copy.is_none() {
             return Ok(None);
         }
-        // No record can get this offset, and leaders of all versions recognize a duplicate before they compare it.
-        let batch = Batch { records, expected_offset: Some(Offset(u64::MAX)) };
-        let pending = self.submit_by(batch, producer).await?;
+        let pending = self.submit_append(append.into_duplicate_probe()).await?;
         match pending.receipt().await {
             Err(
                 ServiceError::OffsetMismatch { .. }
@@ -152,18 +148,6 @@ impl LogHandle {
             ) => Ok(None),
             // After any other error, such as a lost leader, the records may be stored all the same.
             result => result.map(Some),
-        }
-    }
-
-    /// Submits a batch, which is idempotent if it has a producer.
-    pub(crate) fn submit_by(
-        &self,
-        batch: Batch,
-        producer: Option<Producer>,
-    ) -> BoxFuture<'_, Result<PendingAppend, ServiceError>> {
-        match producer {
-            Some(producer) => self.log.submit_as(batch, producer),
-            None => self.log.submit(batch),
         }
     }
 }

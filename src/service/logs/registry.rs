@@ -11,7 +11,8 @@ use crate::log::{CatalogError, CursorStatus, CursorUpdate, LogError, LogId, LogN
 use crate::service::audit::{Actor, Event, Summary};
 use crate::service::vitals::Vitals;
 use crate::service::{
-    ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, ProgressNote, ServiceError,
+    Append, ClusterInfo, CommitLog, LogHandle, Logs, NewRecord, PendingAppend, ProgressNote,
+    Records, ServiceError,
 };
 
 /// The default and the largest number of logs in a page.
@@ -112,16 +113,34 @@ impl LogRegistry {
         }
     }
 
-    /// Counts the records of a batch that retention may remove as soon as they are appended, and logs a warning if
-    /// there are any. Every interface calls this before it submits a batch.
-    pub(crate) async fn count_expired(
+    /// Submits a client's append, and counts the records that retention may remove at once.
+    ///
+    /// `checked` is the result of checking the records. Its rejection is returned only if no earlier attempt has stored
+    /// them, because the topic's settings may have changed since that attempt.
+    pub(crate) async fn submit<E>(
         &self,
         name: &LogName,
         log: &LogHandle,
-        records: &[NewRecord],
-    ) -> u64 {
-        let Ok(set) = self.set() else { return 0 };
-        self.expiry.count(set, (name, log), records).await
+        append: Append,
+        checked: Result<(), E>,
+    ) -> Result<Result<(PendingAppend, u64), E>, ServiceError> {
+        if let Err(rejection) = checked {
+            // Boxing this future keeps that of every other append small.
+            let stored = Box::pin(log.find_stored(append)).await?;
+            return Ok(stored.map(|receipt| (PendingAppend::done(receipt), 0)).ok_or(rejection));
+        }
+        let records: &[NewRecord] = match &append.records {
+            Records::Plain(batch) => &batch.records,
+            Records::Compressed(records) => &[NewRecord {
+                timestamp_us: Some(records.first_timestamp_us()),
+                ..NewRecord::default()
+            }],
+        };
+        let n_expired = match self.set().ok() {
+            Some(set) => self.expiry.count(set, (name, log), records).await,
+            None => 0,
+        };
+        Ok(Ok((log.submit_append(append).await?, n_expired)))
     }
 
     /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.

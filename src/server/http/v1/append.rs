@@ -16,7 +16,7 @@ use super::super::producer;
 use super::super::query::{Query, number};
 use super::append_body::{BodyFormat, EXPIRED};
 use crate::server::limits::record_check::check_records;
-use crate::service::{self, Batch, Offset, Producer, Receipt};
+use crate::service::{self, Append, Batch, Offset, Producer, Receipt, Records};
 
 const KNOWN: &[&str] = &["expect_offset", "split"];
 
@@ -104,19 +104,12 @@ pub(super) fn append(
         let (mut records, _memory) =
             format.read(body, &app.bodies).await.map_err(|error| fail(error.into()))?;
         let max_record_bytes = log.info().max_record_bytes;
-        if let Err(invalid) = check_records(&mut records, max_record_bytes, app.timestamps.of(&log))
-        {
-            let rejection = fail(Problem::of_record(invalid, records.len()));
-            // Boxing this future keeps that of every other append small.
-            let stored = Box::pin(log.find_stored(records, producer)).await;
-            return Ok(created(
-                &stored.map_err(|error| fail(error.into()))?.ok_or(rejection)?,
-                false,
-            ));
-        }
-        let n_expired = app.logs.count_expired(context.name(), &log, &records).await;
-        let appended = producer::append(&log, Batch { records, expected_offset }, producer).await;
-        Ok(created(&appended.map_err(|error| fail(error.into()))?, n_expired > 0))
+        let checked = check_records(&mut records, max_record_bytes, app.timestamps.of(&log))
+            .map_err(|invalid| fail(Problem::of_record(invalid, records.len())));
+        let append = Append::new(Records::Plain(Batch { records, expected_offset }), producer);
+        let submitted = app.logs.submit(context.name(), &log, append, checked).await;
+        let (pending, n_expired) = submitted.map_err(|error| fail(error.into()))??;
+        Ok(created(&pending.receipt().await.map_err(|error| fail(error.into()))?, n_expired > 0))
     }
 }
 

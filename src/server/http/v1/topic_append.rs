@@ -27,7 +27,9 @@ use crate::log::{LogEntry, LogError, count_partitions};
 use crate::records::TopicRecord;
 use crate::records::partitioner::{KeyCheck, PartitionChoice, Partitioner, Router};
 use crate::server::limits::record_check::{InvalidRecord, check_records};
-use crate::service::{Batch, LogHandle, NewRecord, Producer, Receipt, ScanLimits, ServiceError};
+use crate::service::{
+    Append, Batch, LogHandle, NewRecord, Producer, Receipt, Records, ScanLimits, ServiceError,
+};
 
 const KNOWN: &[&str] = &["partition", "partitioner", "timestamp", "split"];
 
@@ -160,17 +162,17 @@ struct Part {
     log: LogHandle,
     max_record_bytes: u64,
     records: Vec<NewRecord>,
+    /// The number of the first invalid record in the request, and its problem.
+    rejection: Option<(u64, Box<Problem>)>,
 }
 
 /// The records of a request by partition, and what the check of the partitioner has to say.
 struct Placed {
     parts: BTreeMap<u32, Part>,
-    /// The parts that an earlier attempt has stored, and that the topic would no longer accept.
-    stored: Vec<PartitionAppended>,
     warning: Option<String>,
 }
 
-/// Assigns the records to their partitions, and rejects the request if any partition would reject one of them.
+/// Assigns the records to their partitions, and checks them.
 async fn split(
     context: &Context,
     mut records: Vec<TopicRecord>,
@@ -198,7 +200,6 @@ async fn split(
     }
     let n_records = records.len();
     let mut parts = BTreeMap::new();
-    let mut rejected = BTreeMap::new();
     for (mut record, number) in records.into_iter().zip(1..) {
         let invalid = |error| Problem::of_record(InvalidRecord { number, error }, n_records);
         let partition =
@@ -214,30 +215,28 @@ async fn split(
             check_records(slice::from_mut(&mut record.record), part.max_record_bytes, timestamps)
                 .map_err(|rejected| invalid(rejected.error))
         };
-        if let Err(rejection) = checked {
-            rejected.entry(partition).or_insert((number, rejection));
+        if let Err(problem) = checked {
+            part.rejection.get_or_insert_with(|| (number, Box::new(problem)));
         }
         part.records.push(record.record);
     }
     if parts.is_empty() {
         return Err(ServiceError::EmptyBatch.into());
     }
-    let mut rejected = Vec::from_iter(rejected);
-    rejected.sort_by_key(|(_, (number, _))| *number);
-    let mut stored = Vec::new();
-    for (partition, (_, rejection)) in rejected {
-        let Part { log, records, .. } = parts.remove(&partition).expect("a part has been rejected");
-        let receipt = log.find_stored(records, options.producer).await?.ok_or(rejection)?;
-        stored.push(PartitionAppended::new(partition, receipt));
-    }
-    Ok(Placed { parts, stored, warning })
+    Ok(Placed { parts, warning })
 }
 
 impl Part {
     async fn new(app: &App, entry: &LogEntry) -> Result<Part, ServiceError> {
         let log = app.logs.get(&entry.name, Some(entry.id)).await?;
         let max_record_bytes = log.info().max_record_bytes;
-        Ok(Part { entry: entry.clone(), log, max_record_bytes, records: Vec::new() })
+        Ok(Part {
+            entry: entry.clone(),
+            log,
+            max_record_bytes,
+            records: Vec::new(),
+            rejection: None,
+        })
     }
 }
 
@@ -281,17 +280,28 @@ async fn submit(
     let mut n_expired = 0;
     let mut in_flight = Vec::new();
     let mut failed = Vec::new();
-    for (partition, Part { entry, log, records, .. }) in placed.parts {
-        n_expired += app.logs.count_expired(&entry.name, &log, &records).await;
-        match log.submit_by(Batch { records, expected_offset: None }, producer).await {
-            Ok(pending) => in_flight.push((partition, pending)),
+    // Invalid parts come first: each rejects the whole request, unless an earlier attempt has stored it.
+    let mut parts = Vec::from_iter(placed.parts);
+    parts.sort_by_key(|(_, part)| part.rejection.as_ref().map_or(u64::MAX, |(number, _)| *number));
+    for (partition, Part { entry, log, records, rejection, .. }) in parts {
+        let is_invalid = rejection.is_some();
+        let checked = rejection.map_or(Ok(()), |(_, problem)| Err(problem));
+        let append =
+            Append::new(Records::Plain(Batch { records, expected_offset: None }), producer);
+        match app.logs.submit(&entry.name, &log, append, checked).await {
+            Ok(submitted) => {
+                let (pending, n_records) = submitted.map_err(|problem| *problem)?;
+                in_flight.push((partition, pending));
+                n_expired += n_records;
+            }
+            Err(error) if is_invalid => return Err(error.into()),
             Err(error) => {
                 failed.push((partition, error));
                 break;
             }
         }
     }
-    let mut partitions = placed.stored;
+    let mut partitions = Vec::new();
     for (partition, pending) in in_flight {
         match pending.receipt().await {
             Ok(receipt) => partitions.push(PartitionAppended::new(partition, receipt)),

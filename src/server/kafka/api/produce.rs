@@ -262,39 +262,25 @@ async fn submit_batch(
     let max_record_bytes = record_limit.unwrap_or(own_limit);
     let timed_log = log.time_rules().is_append_time.then(|| log.clone());
     let requires_keys = is_compacted(call, name);
-    let submit = |records| {
-        log.submit_append(Append {
-            record_limit,
-            keeps_times: true,
-            ..Append::new(records, producer)
-        })
-    };
     if !requires_keys && stored_batches::wants_plain(call, name, bytes) {
         batch.prepare_plain();
     }
-    let pending = if let Some(records) = batch.storable.take()
+    // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
+    let (records, checked, _memory) = if let Some(records) = batch.storable.take()
         && stored_batches::may_store(call, log, &records, max_record_bytes, requires_keys).await
     {
-        // The first record decides whether the server warns of old times.
-        let first =
-            NewRecord { timestamp_us: Some(records.first_timestamp_us()), ..NewRecord::default() };
-        call.broker.logs.count_expired(name, log, &[first]).await;
-        submit(Records::Compressed(records)).await?
+        (Records::Compressed(records), Ok(()), Reservation::default())
     } else {
-        // The reservation lasts until the log has accepted the batch. From then on, the log's own budget counts it.
-        let (mut batch, _memory) =
+        let (mut batch, memory) =
             decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
         let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
         let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
             .map_err(of_record)
             .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });
-        if let Err(rejection) = checked {
-            PendingAppend::done(log.find_stored(batch.records, producer).await?.ok_or(rejection)?)
-        } else {
-            call.broker.logs.count_expired(name, log, &batch.records).await;
-            submit(Records::Plain(batch)).await?
-        }
+        (Records::Plain(batch), checked, memory)
     };
+    let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
+    let (pending, _) = call.broker.logs.submit(name, log, append, checked).await??;
     let compressed = call.broker.producer_codecs.watch((name, log.id), bytes);
     Ok(Submitted { pending, is_pipelined, timed_log, compressed })
 }

@@ -23,7 +23,10 @@ fn gated() -> (Arc<GatedLog>, Receiver<Vec<Vec<u8>>>, Sender<()>) {
 fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
     let write = |log: &Arc<GatedLog>, group: Vec<Job>, _: &mut WriteBuffer| {
         let _ = log.groups.send(
-            group.iter().map(|job| job.append.to_batch().records[0].value.to_vec()).collect(),
+            group
+                .iter()
+                .map(|job| job.append.clone().into_batch().records[0].value.to_vec())
+                .collect(),
         );
         let _ = log.gate.lock().recv();
     };
