@@ -240,6 +240,8 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let takes_long_frames = config.max_header_list_bytes <= MAX_HEADER_BYTES_WITH_LONG_FRAMES;
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
+        // gRPC has no use for a date, and each response would search the table of HPACK through all earlier ones.
+        .auto_date_header(false)
         .max_concurrent_streams(config.max_concurrent_streams.saturating_add(N_SHORT_CALLS))
         // h2 rejects a list that reaches its limit, and counts the field that the coalescer adds.
         .max_header_list_size(config.max_header_list_bytes.saturating_add(1 + TAG_LIST_BYTES))
