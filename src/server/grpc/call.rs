@@ -15,12 +15,13 @@ use futures_util::{FutureExt, TryFutureExt};
 use hyper::Request;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use tonic::codec::CompressionEncoding::Gzip;
 use tonic::{Code, Status};
 use tower::Service;
 use tracing::{Instrument, Level};
 
 use super::access;
-use super::call_metrics::{CallMetrics, MeteredBody};
+use super::call_metrics::{CallMetrics, MeteredBody, STATUS};
 use super::deadline::Deadline;
 use super::early_response::respond_early;
 use super::log_service::{LogService, ResponseSummary};
@@ -41,8 +42,6 @@ use crate::wire::extended::log_server::LogServer;
 use crate::wire::extended::logs_server::LogsServer;
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
-const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
-const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 const DETAILS: HeaderName = HeaderName::from_static("grpc-status-details-bin");
 
 /// The starts of the paths of the logs' methods.
@@ -136,7 +135,7 @@ impl Calls {
         }
     }
 
-    fn begin<B>(&self, mut request: Request<B>, client: &Client) -> (Responding, Admitted)
+    fn begin<B>(&self, request: Request<B>, client: &Client) -> (Responding, Admitted)
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
@@ -146,7 +145,7 @@ impl Calls {
                 return (respond_early(request, *response).map(Ok).boxed(), Admitted::default());
             }
         };
-        match_compression(request.headers_mut());
+        let compresses = wants_compression(request.headers());
         let (mut request, memory) = self.limits.apply(request, access, caller.lease());
         // Extensions take allocations. A unary append needs neither of these, since its response has a few bytes.
         let path = request.uri().path();
@@ -165,9 +164,17 @@ impl Calls {
             request.extensions_mut().insert(caller.clone());
         }
         let responding = if request.uri().path().starts_with(LOG) {
-            self.methods.clone().call(request)
+            let mut methods = self.methods.clone();
+            if compresses {
+                methods = methods.send_compressed(Gzip);
+            }
+            methods.call(request)
         } else if request.uri().path().starts_with(LOGS) {
-            self.named_methods.clone().call(request)
+            let mut methods = self.named_methods.clone();
+            if compresses {
+                methods = methods.send_compressed(Gzip);
+            }
+            methods.call(request)
         } else {
             self.others
                 .clone()
@@ -251,21 +258,10 @@ fn is_grpc(headers: &HeaderMap) -> bool {
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
 }
 
-/// Compresses a response only if the request was compressed, and the client accepts the same encoding. Most clients
-/// declare by default that they accept compression, but few want to spend time on it.
-fn match_compression(headers: &mut HeaderMap) {
-    let accepted = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|names| names.to_str().ok());
-    let mut accepted = accepted.flat_map(|names| names.split(',')).map(str::trim);
-    let encoding = headers.get(ENCODING).filter(|encoding| *encoding != "identity");
-    let encoding = encoding.filter(|encoding| accepted.any(|name| **encoding == name)).cloned();
-    match encoding {
-        Some(encoding) => {
-            headers.insert(ACCEPT_ENCODING, encoding);
-        }
-        None => {
-            headers.remove(ACCEPT_ENCODING);
-        }
-    }
+/// A response is compressed only if its request is, and tonic finds that the client accepts it. Most clients declare by
+/// default that they accept compression, but few want to spend time on it.
+fn wants_compression(headers: &HeaderMap) -> bool {
+    headers.get(ENCODING).is_some_and(|encoding| encoding == "gzip")
 }
 
 /// Changes the code that tonic gives to a message over the limit to RESOURCE_EXHAUSTED, as in other implementations of
@@ -274,28 +270,5 @@ fn correct_size_code(headers: &mut HeaderMap) {
     let is_out_of_range = headers.get(STATUS).is_some_and(|code| code == "11");
     if is_out_of_range && !headers.contains_key(DETAILS) {
         headers.insert(STATUS, HeaderValue::from_static("8"));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn responses_are_compressed_if_the_request_is_and_the_client_accepts_it() {
-        for (encoding, accepted, expected) in [
-            (Some("gzip"), Some("identity, deflate,gzip"), Some("gzip")),
-            (Some("gzip"), Some("identity"), None),
-            (Some("gzip"), None, None),
-            (Some("identity"), Some("identity,gzip"), None),
-            (None, Some("gzip"), None),
-        ] {
-            let mut headers = HeaderMap::new();
-            headers.extend(encoding.map(|name| (ENCODING, HeaderValue::from_static(name))));
-            headers.extend(accepted.map(|name| (ACCEPT_ENCODING, HeaderValue::from_static(name))));
-            match_compression(&mut headers);
-            let outcome = headers.get(ACCEPT_ENCODING).map(|name| name.to_str().expect("text"));
-            assert_eq!(outcome, expected, "{encoding:?}, {accepted:?}");
-        }
     }
 }

@@ -9,7 +9,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use hyper::Request;
 use hyper::body::{Frame, SizeHint};
-use hyper::header::HeaderMap;
+use hyper::header::{HeaderMap, HeaderName};
 use tonic::Code;
 use tracing::Span;
 
@@ -17,6 +17,8 @@ use super::access::METHODS;
 use crate::telemetry::{
     MethodMetrics, Metrics, Protocol, continue_from, note_answer, request_span,
 };
+
+pub(super) const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
 /// The metrics of each method.
 #[derive(Debug)]
@@ -68,7 +70,7 @@ impl MeteredCall {
     }
 
     fn note(&mut self, headers: &HeaderMap) {
-        if let Some(code) = headers.get("grpc-status") {
+        if let Some(code) = headers.get(STATUS) {
             self.code = Some(Code::from_bytes(code.as_bytes()));
         }
     }

@@ -62,12 +62,10 @@ pub(in crate::server) fn calls(
         logs,
         methods: LogServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(max_message_bytes)
-            .accept_compressed(Gzip)
-            .send_compressed(Gzip),
+            .accept_compressed(Gzip),
         named_methods: LogsServer::from_arc(service)
             .max_decoding_message_size(max_message_bytes)
-            .accept_compressed(Gzip)
-            .send_compressed(Gzip),
+            .accept_compressed(Gzip),
         others: reflection::add_to(Routes::new(health).add_service(cluster))
             .prepare()
             .into_axum_router(),

@@ -1,5 +1,6 @@
 //! The context of an admitted call: its caller, and the log that its metadata or its message names.
 
+use hyper::header::{HeaderName, HeaderValue};
 use tonic::{Request, Status};
 
 use super::access;
@@ -11,7 +12,12 @@ use crate::service::audit::Actor;
 use crate::service::{LogHandle, LogRegistry, Offset, Producer};
 use crate::wire::{LOG_ID, v1};
 
-const IDEMPOTENCY_KEY: &str = "idempotency-key";
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+/// Looks up a key of the metadata. tonic's own lookup would parse the key each time.
+fn metadata<T>(request: &Request<T>, key: HeaderName) -> Option<&HeaderValue> {
+    request.metadata().as_ref().get(key)
+}
 
 /// The caller of a call. One without credentials and without a named log has no extension, which would cost time.
 pub(super) fn caller<T>(request: &Request<T>) -> Caller {
@@ -35,7 +41,8 @@ pub(super) fn log<'a, T>(
     request: &Request<T>,
 ) -> impl Future<Output = Result<LogHandle, Status>> + use<'a, T> {
     let name = name(request);
-    let id = request.metadata().get(LOG_ID).map(|id| log_id(id.to_str().unwrap_or("?")));
+    let id = metadata(request, const { HeaderName::from_static(LOG_ID) })
+        .map(|id| log_id(id.to_str().unwrap_or("?")));
     async move { logs.get(&name, id.transpose()?.flatten()).await.map_err(|error| status(&error)) }
 }
 
@@ -76,7 +83,7 @@ pub(super) fn producer<T>(
     of_message: Option<&v1::Producer>,
 ) -> Result<Option<Producer>, Status> {
     let subject = request.extensions().get::<Caller>().map_or("", Caller::name);
-    let producer = match (of_message, request.metadata().get(IDEMPOTENCY_KEY)) {
+    let producer = match (of_message, metadata(request, IDEMPOTENCY_KEY)) {
         (None, None) => return Ok(None),
         (None, Some(key)) => Producer::key(subject, key.as_bytes()),
         (Some(v1::Producer { id, epoch, sequence, not_before }), None) => {
@@ -90,7 +97,7 @@ pub(super) fn producer<T>(
 
 /// Rejects an idempotency key on a stream, whose batches the server forms.
 pub(super) fn expect_no_key<T>(request: &Request<T>) -> Result<(), Status> {
-    match request.metadata().contains_key(IDEMPOTENCY_KEY) {
+    match metadata(request, IDEMPOTENCY_KEY).is_some() {
         true => Err(bad_producer(ProducerError::Invalid("a stream has none; use ProduceBatch"))),
         false => Ok(()),
     }

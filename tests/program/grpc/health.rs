@@ -100,6 +100,9 @@ async fn responses_are_compressed_for_those_who_compress() {
     let mut accepting = server.client().await.accept_compressed(CompressionEncoding::Gzip);
     let read = accepting.consume(v1::ConsumeRequest { offset: 0 }).await.expect("read");
     assert_eq!(read.metadata().get("grpc-encoding"), None);
+    let mut sending = server.client().await.send_compressed(gzip);
+    let read = sending.consume(v1::ConsumeRequest { offset: 0 }).await.expect("read");
+    assert_eq!(read.metadata().get("grpc-encoding"), None);
     server.stop().await;
 }
 
