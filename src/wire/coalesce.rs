@@ -88,7 +88,7 @@ fn take_tag(headers: &mut HeaderMap) -> Option<Tag> {
         return None;
     };
     // The other side may have sent a field of this name, too.
-    Tag::parse(tags.remove_entry_mult().1.last()?.to_str().ok()?)
+    Tag::parse(tags.remove_entry_mult().1.last()?.as_bytes())
 }
 
 /// A connection whose short incoming DATA frames are merged. Writes aren't changed.

@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 
 use bytes::Buf;
 use prost::Message;
-use tonic::codec::{Codec, DecodeBuf, Decoder};
+use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
 use tonic::{Code, Status};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
@@ -24,6 +24,13 @@ const MIN_FIELD_BYTES: usize = 2;
 
 /// The most cursors that one request sets.
 pub(crate) const MAX_CURSORS: usize = 1000;
+
+/// The buffer that each call allocates for the messages that it sends, and that grows with them. Most are short, and
+/// tonic's default of 8 KiB is too large for the allocator's cache.
+const FIRST_BUFFER_BYTES: usize = 1 << 10;
+
+/// A stream sends its messages once it has this many bytes. This is tonic's default.
+const YIELD_BYTES: usize = 32 << 10;
 
 /// The codec of all methods of `log.v1`.
 #[derive(Debug)]
@@ -46,7 +53,7 @@ where
     type Decoder = BoundedDecoder<U>;
 
     fn encoder(&mut self) -> ProstEncoder<T> {
-        ProstEncoder::default()
+        ProstEncoder::new(BufferSettings::new(FIRST_BUFFER_BYTES, YIELD_BYTES))
     }
 
     fn decoder(&mut self) -> BoundedDecoder<U> {

@@ -45,8 +45,11 @@ pub(super) struct Tag {
 }
 
 impl Tag {
-    pub(super) fn parse(value: &str) -> Option<Tag> {
-        let both = u64::from_str_radix(value, 16).ok()?;
+    pub(super) fn parse(value: &[u8]) -> Option<Tag> {
+        let mut both = 0_u64;
+        for digit in <[u8; TAG_VALUE_BYTES]>::try_from(value).ok()? {
+            both = both << 4 | u64::from(char::from(digit).to_digit(16)?);
+        }
         Some(Tag { connection: (both >> 32) as u32, stream: both as u32 })
     }
 
@@ -56,8 +59,11 @@ impl Tag {
         output.put_slice(TAG_NAME.as_bytes());
         output.put_u8(TAG_VALUE_BYTES as u8);
         let both = u64::from(self.connection) << 32 | u64::from(self.stream);
-        let digit = |place: usize| b"0123456789abcdef"[(both >> (4 * place)) as usize & 15];
-        output.put_slice(&std::array::from_fn::<_, TAG_VALUE_BYTES, _>(|at| digit(15 - at)));
+        let mut digits = [0; TAG_VALUE_BYTES];
+        for (place, digit) in digits.iter_mut().rev().enumerate() {
+            *digit = b"0123456789abcdef"[(both >> (4 * place)) as usize & 15];
+        }
+        output.put_slice(&digits);
     }
 }
 
@@ -70,10 +76,10 @@ struct Head {
 }
 
 impl Head {
-    fn parse(mut bytes: &[u8]) -> Head {
-        let length = bytes.get_uint(3) as usize;
-        let kind = bytes.get_u8();
-        Head { length, kind, flags: bytes.get_u8(), stream: bytes.get_u32() & (u32::MAX >> 1) }
+    fn parse(bytes: &[u8]) -> Head {
+        let length = u32::from_be_bytes([0, bytes[0], bytes[1], bytes[2]]) as usize;
+        let stream = u32::from_be_bytes([bytes[5], bytes[6], bytes[7], bytes[8]]) & (u32::MAX >> 1);
+        Head { length, kind: bytes[3], flags: bytes[4], stream }
     }
 
     fn write(self, output: &mut BytesMut) {
@@ -259,7 +265,7 @@ impl Frames {
 
     /// Releases what needn't be held back any longer, if the output is between two frames.
     fn release_due(&mut self) {
-        if self.n_passing > 0 || self.is_in_header_block {
+        if self.due.is_empty() || self.n_passing > 0 || self.is_in_header_block {
             return;
         }
         for id in self.due.drain(..) {
