@@ -33,7 +33,12 @@ impl TimestampLimit {
 
     /// The limit that applies to a log now.
     pub(crate) fn of(self, log: &LogHandle) -> TimestampLimit {
-        let TimeRules { is_append_time, max_ahead } = log.time_rules();
+        self.under(log.time_rules())
+    }
+
+    /// The limit that applies to a topic with these rules.
+    pub(crate) fn under(self, rules: TimeRules) -> TimestampLimit {
+        let TimeRules { is_append_time, max_ahead } = rules;
         let own = if is_append_time { Some(Duration::MAX) } else { max_ahead };
         // The log applies these rules, too. But if they are removed before the append, a record that only they allow
         // would be stored with its time far ahead.

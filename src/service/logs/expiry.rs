@@ -30,12 +30,14 @@ impl ExpiryCheck {
     ) -> u64 {
         // Most records have no time of their own, and they shouldn't pay for a look at the catalog.
         let has_time = records.first().is_some_and(|first| first.timestamp_us.is_some());
-        let keeps_time = has_time && !log.time_rules().is_append_time;
-        let Some(age) = keeps_time.then(|| retain_age(logs, name)).flatten() else { return 0 };
+        let Some(age) = has_time.then(|| retain_age(logs, name)).flatten() else { return 0 };
         let oldest_us = micros_ago(age);
         let n_records = NewRecord::count_before(records, oldest_us);
-        // If the log has a newer record, the batch gets that record's time.
-        if n_records == 0 || newest_time(log).await >= Some(oldest_us) {
+        if n_records == 0 || log.time_rules().is_append_time {
+            return 0;
+        }
+        // If the log has a newer record, the batch gets that record's time. The box keeps every append's future small.
+        if Box::pin(newest_time(log)).await >= Some(oldest_us) {
             return 0;
         }
         if self.is_due(name.topic_name()) {

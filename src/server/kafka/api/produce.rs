@@ -260,7 +260,8 @@ async fn submit_batch(
     let fits_compressed = RecordBatch::is_compressed_in(bytes) && bytes.len() as u64 <= own_limit;
     let record_limit = fits_compressed.then(|| call.set.backend.limits().max_record_bytes);
     let max_record_bytes = record_limit.unwrap_or(own_limit);
-    let timed_log = log.time_rules().is_append_time.then(|| log.clone());
+    let time_rules = log.time_rules();
+    let timed_log = time_rules.is_append_time.then(|| log.clone());
     let requires_keys = is_compacted(call, name);
     if !requires_keys && stored_batches::wants_plain(call, name, bytes) {
         batch.prepare_plain();
@@ -273,7 +274,8 @@ async fn submit_batch(
     } else {
         let (mut batch, memory) =
             decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
-        let timestamps = TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).of(log);
+        let timestamps =
+            TimestampLimit::for_kafka(call.broker.max_timestamp_ahead()).under(time_rules);
         let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
             .map_err(of_record)
             .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });

@@ -11,7 +11,7 @@
 //! - Each caller gets a result, unless the process ends. A panic of a thread aborts it: the log's state in memory
 //!   can't be trusted then, and callers must not hang.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::{fmt, io, mem, process};
@@ -48,7 +48,7 @@ struct Shared<L> {
 
 struct State<L> {
     /// The batches of each log that is ready or being written, by its address.
-    queues: HashMap<usize, VecDeque<Job>>,
+    queues: BTreeMap<usize, VecDeque<Job>>,
     /// The logs that wait for a thread.
     ready: VecDeque<Arc<L>>,
     threads: Vec<JoinHandle<()>>,
@@ -59,7 +59,7 @@ struct State<L> {
 impl<L: Send + Sync + 'static> Pool<L> {
     /// Starts the first thread.
     pub(super) fn start(max_group_bytes: u64, write: WriteGroup<L>) -> io::Result<Pool<L>> {
-        let queues = HashMap::new();
+        let queues = BTreeMap::new();
         let ready = VecDeque::new();
         let threads = Vec::new();
         let state = Mutex::new(State { queues, ready, threads, n_idle: 0, is_closed: false });
