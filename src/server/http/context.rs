@@ -63,9 +63,11 @@ pub(super) fn log_name(request: &Request) -> Option<Cow<'_, str>> {
 
 /// The parameter `log_id`. The handler checks the rest of the query.
 pub(super) fn log_id(request: &Request) -> Result<Option<LogId>, RequestError> {
-    let query = request.uri().query().filter(|_| request.uri().path().starts_with(NAMED_PREFIX));
-    let pairs =
-        query.unwrap_or_default().split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    let query = match request.uri().query() {
+        Some(query) if request.uri().path().starts_with(NAMED_PREFIX) => query,
+        _ => return Ok(None),
+    };
+    let pairs = query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     let mut ids = pairs.filter(|(name, _)| percent_decode_str(name).eq(LOG_ID.bytes()));
     let bad =
         || RequestError::BadParameter { name: LOG_ID, reason: "must be 16 hex digits".to_owned() };

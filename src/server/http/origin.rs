@@ -49,23 +49,18 @@ impl Origins {
 
     /// Rejects cross-site requests.
     pub(super) fn check(&self, request: &Request) -> Result<(), RequestError> {
-        let host = request.headers().get(HOST);
-        let target = request.uri().authority().cloned().or_else(|| authority(host?));
+        let host = || request.headers().get(HOST).map(HeaderValue::as_bytes);
+        let target = request.uri().authority().map(|it| it.as_str().as_bytes()).or_else(host);
         // Browsers always name the host. A client that doesn't is no browser.
-        if self.needs_name && (host.is_some() || target.is_some()) {
-            let is_ours = |target: &Authority| {
-                is_localhost_or_an_address(target)
-                    || self.names(target)
-                    || self.host.eq_ignore_ascii_case(target.host())
-            };
-            if !target.as_ref().is_some_and(is_ours) {
-                let host = target.map_or_else(|| text(host), |target| target.to_string());
-                return Err(RequestError::ForeignHost { host });
-            }
+        if self.needs_name
+            && let Some(target) = target
+            && !str::from_utf8(target).is_ok_and(|target| self.is_own_host(without_port(target)))
+        {
+            return Err(RequestError::ForeignHost { host: text(target) });
         }
         for origin in request.headers().get_all(ORIGIN) {
-            if !self.is_allowed(origin, target.as_ref()) {
-                return Err(RequestError::ForeignOrigin { origin: text(Some(origin)) });
+            if !self.is_allowed(origin, target) {
+                return Err(RequestError::ForeignOrigin { origin: text(origin.as_bytes()) });
             }
         }
         Ok(())
@@ -84,14 +79,14 @@ impl Origins {
 
     /// Whether a page comes from this server, or is allowed by name. Pages of other servers on this machine are
     /// foreign.
-    fn is_allowed(&self, origin: &HeaderValue, target: Option<&Authority>) -> bool {
+    fn is_allowed(&self, origin: &HeaderValue, target: Option<&[u8]>) -> bool {
         let is_of_this_server = || {
             let (scheme, origin) = self.parse(origin)?;
             let default_port = if scheme == "https" { 443 } else { 80 };
             let port = |authority: &Authority| authority.port_u16().unwrap_or(default_port);
-            let target = target?;
+            let target = Authority::try_from(target?).ok()?;
             let is_same = target.host().eq_ignore_ascii_case(origin.host());
-            Some(is_same && port(target) == port(&origin))
+            Some(is_same && port(&target) == port(&origin))
         };
         self.is_named(origin) || is_of_this_server().unwrap_or(false)
     }
@@ -100,8 +95,8 @@ impl Origins {
     fn is_named(&self, origin: &HeaderValue) -> bool {
         let is_of_a_name = || {
             let (_, origin) = self.parse(origin)?;
-            let has_a_name = origin.port().is_none() && !is_localhost_or_an_address(&origin);
-            Some(has_a_name && self.names(&origin))
+            let has_a_name = origin.port().is_none() && !is_localhost_or_an_address(origin.host());
+            Some(has_a_name && self.names(origin.host()))
         };
         self.pages.iter().any(|page| page.as_bytes() == origin.as_bytes())
             || is_of_a_name().unwrap_or(false)
@@ -117,22 +112,28 @@ impl Origins {
         Some((scheme.to_owned(), uri.authority()?.clone()))
     }
 
-    fn names(&self, authority: &Authority) -> bool {
-        self.names.iter().any(|name| name.eq_ignore_ascii_case(authority.host()))
+    fn is_own_host(&self, host: &str) -> bool {
+        let is_listener = !host.is_empty() && self.host.eq_ignore_ascii_case(host);
+        is_listener || is_localhost_or_an_address(host) || self.names(host)
+    }
+
+    fn names(&self, host: &str) -> bool {
+        self.names.iter().any(|name| name.eq_ignore_ascii_case(host))
     }
 }
 
-fn authority(host: &HeaderValue) -> Option<Authority> {
-    host.to_str().ok()?.parse().ok()
+fn without_port(authority: &str) -> &str {
+    let before_digits = authority.trim_end_matches(|digit: char| digit.is_ascii_digit());
+    before_digits.strip_suffix(':').unwrap_or(authority)
 }
 
-fn is_localhost_or_an_address(authority: &Authority) -> bool {
-    let host = authority.host().trim_start_matches('[').trim_end_matches(']');
+fn is_localhost_or_an_address(host: &str) -> bool {
+    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok()
 }
 
-fn text(value: Option<&HeaderValue>) -> String {
-    String::from_utf8_lossy(value.map_or(b"", HeaderValue::as_bytes)).into_owned()
+fn text(value: &[u8]) -> String {
+    String::from_utf8_lossy(value).into_owned()
 }
 
 #[cfg(test)]
@@ -170,7 +171,9 @@ mod tests {
     fn on_a_loopback_address_requests_have_to_name_the_server() {
         for host in [
             "127.0.0.1:8080",
+            "127.0.0.1",
             "[::1]:8080",
+            "[::1]",
             "localhost:8080",
             "LOCALHOST",
             "log.example:80",
@@ -179,7 +182,16 @@ mod tests {
         ] {
             check(LOOPBACK, host, None).expect(host);
         }
-        for host in ["evil.example:8080", "localhost.evil.example", "127.0.0.1.evil.example", "?"] {
+        for host in [
+            "evil.example:8080",
+            "localhost.evil.example",
+            "127.0.0.1.evil.example",
+            "localhost1",
+            "localhost:80.evil.example",
+            "evil.example:localhost",
+            ":8080",
+            "?",
+        ] {
             let rejected = check(LOOPBACK, host, None).expect_err(host);
             assert!(matches!(rejected, RequestError::ForeignHost { .. }), "{rejected}");
             check("[::1]:8080", host, None).expect_err(host);

@@ -17,7 +17,7 @@ const NOT_BEFORE: &str = "x-proglog-not-before";
 
 /// Whether a header is one of a producer.
 pub(super) fn is_header(name: &str) -> bool {
-    [KEY, ID, SEQUENCE, EPOCH, NOT_BEFORE].contains(&name)
+    matches!(name, KEY | ID | SEQUENCE | EPOCH | NOT_BEFORE)
 }
 
 /// The producer of a request, if it names one, or an idempotency key.

@@ -32,22 +32,22 @@ impl BodyType {
         let Some(content_type) = content_type.filter(|value| !value.is_empty()) else {
             return Ok(BodyType::Raw);
         };
-        let content_type = String::from_utf8_lossy(content_type);
-        let (essence, parameters) = content_type.split_once(';').unwrap_or((&content_type, ""));
-        let mut essence = Cow::from(essence.trim());
-        if essence.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        let (essence, parameters) = split_at_first(content_type, b';');
+        let mut essence = Cow::from(essence.trim_ascii());
+        if essence.iter().any(u8::is_ascii_uppercase) {
             essence.to_mut().make_ascii_lowercase();
         }
-        if !is_media_type(&essence) {
+        let (kind, subtype) = split_at_first(&essence, b'/');
+        if !is_token(kind) || !is_token(subtype) {
             return Err(unsupported("the Content-Type is not a type/subtype", EXPECTED));
         }
-        if essence == "multipart/form-data" {
+        if *essence == *b"multipart/form-data" {
             let file = "only the file: with curl, `--data-binary @FILE` instead of `-F`";
             return Err(unsupported("it is a form, with other parts around the data", file));
         }
-        let body_type = of_essence(&essence);
+        let body_type = of_essence(kind, subtype);
         if body_type != BodyType::Raw {
-            charset::check(parameters)?;
+            charset::check(&String::from_utf8_lossy(parameters))?;
         }
         Ok(body_type)
     }
@@ -66,22 +66,21 @@ impl BodyType {
 
 /// The suffixes of other formats with one JSON text in each line, such as Elasticsearch's
 /// `application/vnd.elasticsearch+x-ndjson`.
-const OTHER_LINE_SUFFIXES: [&str; 4] = ["+json-seq", "+ndjson", "+x-ndjson", "+jsonl"];
+const OTHER_LINE_SUFFIXES: [&[u8]; 4] = [b"+json-seq", b"+ndjson", b"+x-ndjson", b"+jsonl"];
 
 /// Recognizes the names of JSON types. Lines of JSON have no registered type, so there are many names for them.
-fn of_essence(essence: &str) -> BodyType {
-    let (kind, subtype) = essence.split_once('/').unwrap_or_default();
-    if !matches!(kind, "application" | "text") {
-        return if subtype.ends_with("+json") { BodyType::OtherDocument } else { BodyType::Raw };
+fn of_essence(kind: &[u8], subtype: &[u8]) -> BodyType {
+    if !matches!(kind, b"application" | b"text") {
+        return if subtype.ends_with(b"+json") { BodyType::OtherDocument } else { BodyType::Raw };
     }
-    match subtype.strip_prefix("x-").unwrap_or(subtype) {
-        "ndjson" | "ldjson" | "jsonl" | "jsonlines" | "json-lines" | "json-l" | "json-seq"
-        | "json-stream" | "stream+json" | "jsonstream" => BodyType::Lines,
-        "json" => BodyType::Document,
+    match subtype.strip_prefix(b"x-").unwrap_or(subtype) {
+        b"ndjson" | b"ldjson" | b"jsonl" | b"jsonlines" | b"json-lines" | b"json-l"
+        | b"json-seq" | b"json-stream" | b"stream+json" | b"jsonstream" => BodyType::Lines,
+        b"json" => BodyType::Document,
         subtype if OTHER_LINE_SUFFIXES.iter().any(|ending| subtype.ends_with(ending)) => {
             BodyType::Lines
         }
-        subtype if subtype.ends_with("+json") => BodyType::OtherDocument,
+        subtype if subtype.ends_with(b"+json") => BodyType::OtherDocument,
         _ => BodyType::Raw,
     }
 }
@@ -90,14 +89,17 @@ fn unsupported(reason: &str, expected: &'static str) -> RequestError {
     RequestError::UnsupportedMediaType { reason: reason.to_owned(), expected }
 }
 
-/// Checks that a type is two tokens (RFC 9110) with a slash between them.
-fn is_media_type(essence: &str) -> bool {
-    let is_token = |text: &str| {
-        let of_token =
-            |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
-        !text.is_empty() && text.bytes().all(of_token)
+/// The bytes before and after a separator. Without one, the second part is empty.
+fn split_at_first(text: &[u8], separator: u8) -> (&[u8], &[u8]) {
+    memchr::memchr(separator, text).map_or((text, &[][..]), |at| (&text[..at], &text[at + 1..]))
+}
+
+/// Whether a type or a subtype, in lower case, is a token (RFC 9110).
+fn is_token(text: &[u8]) -> bool {
+    let of_token = |byte: &u8| {
+        matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-') || b"!#$%&'*+.^_`|~".contains(byte)
     };
-    essence.split_once('/').is_some_and(|(kind, subtype)| is_token(kind) && is_token(subtype))
+    !text.is_empty() && text.iter().all(of_token)
 }
 
 #[cfg(test)]
