@@ -1,7 +1,5 @@
 //! `POST /v1/records`: appends the records of a body as one batch, all or none.
 
-use std::fmt::Write;
-
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
@@ -137,15 +135,22 @@ impl AppendOptions {
 
 fn created(receipt: &Receipt, has_expired: bool) -> Response {
     let service::Appended { first_offset, last_offset, durability } = receipt.appended;
-    let duplicate = if receipt.is_duplicate { ",\"duplicate\":true" } else { "" };
-    let warning = if has_expired { format!(",\"warning\":\"{EXPIRED}\"") } else { String::new() };
-    let mut document = String::with_capacity(112);
-    // Writing to a string never fails.
-    let _ = writeln!(
-        document,
-        "{{\"first_offset\":{first_offset},\"last_offset\":{last_offset},\"durability\":\"{}\"{duplicate}{warning}}}",
-        durability.as_str()
-    );
+    // The formatter of `write!` is too slow for every append. Writing to a vector never fails.
+    let mut document = Vec::with_capacity(112);
+    document.extend_from_slice(b"{\"first_offset\":");
+    let _ = serde_json::to_writer(&mut document, &first_offset.0);
+    document.extend_from_slice(b",\"last_offset\":");
+    let _ = serde_json::to_writer(&mut document, &last_offset.0);
+    document.extend_from_slice(b",\"durability\":\"");
+    document.extend_from_slice(durability.as_str().as_bytes());
+    document.push(b'"');
+    if receipt.is_duplicate {
+        document.extend_from_slice(b",\"duplicate\":true");
+    }
+    if has_expired {
+        document.extend_from_slice(format!(",\"warning\":\"{EXPIRED}\"").as_bytes());
+    }
+    document.extend_from_slice(b"}\n");
     let mut response = Response::new(Body::from(document));
     *response.status_mut() = StatusCode::CREATED;
     response
