@@ -12,6 +12,8 @@ pub(crate) mod partitioner;
 pub(crate) mod testing;
 #[cfg(feature = "directory")]
 pub(crate) mod time_rules;
+#[cfg(feature = "directory")]
+pub(crate) mod topic_rules;
 
 pub(crate) use new_record::AROUND_RECORD;
 pub use new_record::{NewRecord, TopicRecord};

@@ -59,13 +59,6 @@ impl NewRecord {
         self.borrowed().content_bytes()
     }
 
-    /// Rejects a batch for a compacted log, if a record has no key.
-    #[cfg(feature = "directory")]
-    pub(crate) fn check_keys(records: &[NewRecord]) -> Result<(), log::LogError> {
-        let keyless = records.iter().position(|record| record.key.is_none());
-        keyless.map_or(Ok(()), |index| Err(log::LogError::KeyRequired { record: index as u64 + 1 }))
-    }
-
     /// Removes the record's times, so that it gets the time of its append.
     pub(crate) fn forget_times(&mut self) {
         self.timestamp_us = None;

@@ -3,11 +3,10 @@
 //! Every method here changes nothing when it is called for the same record again. So a server can apply the rules when
 //! a request arrives, where a rejection can name the record, and again where the order of appends is decided.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use super::new_record::NewRecord;
-use crate::log::{CompressedRecords, Reserved, TimeRules};
+use crate::log::{Reserved, TimeRules};
 
 /// How far in the future a timestamp may be, and still become the record's time in the log. Times never decrease in a
 /// log, so a later one would become the time of all records that follow, and keep retention from removing them.
@@ -56,7 +55,7 @@ impl NewRecord {
     }
 
     /// Whether [`NewRecord::follow`] would neither change nor reject the record.
-    fn follows(&self, rules: TimeRules, now_us: u64) -> bool {
+    pub(super) fn follows(&self, rules: TimeRules, now_us: u64) -> bool {
         if rules.is_append_time {
             return self.timestamp_us.is_none() && !Reserved::has_created_ms(&self.headers);
         }
@@ -66,29 +65,10 @@ impl NewRecord {
 
     /// Makes the record follow the rules of its topic. As in Kafka, the limit doesn't apply to a timestamp that is
     /// replaced anyway.
-    fn follow(&mut self, rules: TimeRules, now_us: u64) -> Result<(), TooFarAhead> {
+    pub(super) fn follow(&mut self, rules: TimeRules, now_us: u64) -> Result<(), TooFarAhead> {
         if rules.is_append_time {
             self.forget_times();
         }
         rules.max_ahead.map_or(Ok(()), |max_ahead| self.limit_time(max_ahead, now_us))
     }
-}
-
-/// Whether the rules neither change nor reject any of these records.
-pub(crate) fn leave_alone(records: &CompressedRecords, rules: TimeRules, now_us: u64) -> bool {
-    NewRecord { timestamp_us: Some(records.max_timestamp_us()), ..NewRecord::default() }
-        .follows(rules, now_us)
-}
-
-/// The records as their topic stores them. They are copied only if one has to change.
-pub(crate) fn following(
-    records: &[NewRecord],
-    rules: TimeRules,
-    now_us: u64,
-) -> Result<Cow<'_, [NewRecord]>, TooFarAhead> {
-    let mut records = Cow::Borrowed(records);
-    if !records.iter().all(|record| record.follows(rules, now_us)) {
-        records.to_mut().iter_mut().try_for_each(|record| record.follow(rules, now_us))?;
-    }
-    Ok(records)
 }

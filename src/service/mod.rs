@@ -30,7 +30,7 @@ mod types;
 pub(crate) mod vitals;
 
 pub(crate) use appends::append_span::AppendSpan;
-pub(crate) use appends::decision::{Append, Decision, Records, TopicRules};
+pub(crate) use appends::decision::{Append, Decision, Records};
 pub use appends::queue::LocalLogConfig;
 pub(crate) use appends::queue::{Queue, Ticket};
 pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
@@ -82,4 +82,5 @@ pub use types::record::{Batch, BatchSize, NewRecord, Record};
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset, RecoveryProgress};
 
 pub(crate) use crate::bucket::Arrival;
+pub(crate) use crate::records::topic_rules::TopicRules;
 pub(crate) use crate::text::bucket_status::BucketStatus;

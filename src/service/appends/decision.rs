@@ -8,9 +8,9 @@ use std::borrow::Cow;
 use crate::log::handles::producers::{self, Claim, Content, ProducerTable};
 use crate::log::{
     CompressedRecords, INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin,
-    ProducerError, TimeRules, TransactionError,
+    ProducerError, TransactionError,
 };
-use crate::records::time_rules::{following, leave_alone};
+use crate::records::topic_rules::TopicRules;
 use crate::service::{Batch, BatchSize, NewRecord, Producer, ServiceError};
 
 /// The records of an append.
@@ -61,23 +61,6 @@ impl Records {
                 Cow::Owned(Batch { records: NewRecord::all_of(records), expected_offset: None })
             }
         }
-    }
-}
-
-/// What a topic demands of new records. The log that stores them checks their size and their expected offset.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TopicRules {
-    pub(crate) requires_keys: bool,
-    pub(crate) times: TimeRules,
-    pub(crate) stores_batches: bool,
-}
-
-impl TopicRules {
-    /// Whether the topic stores these records as their producer has sent them.
-    pub(crate) fn may_store(self, records: &CompressedRecords, now_us: u64) -> bool {
-        self.stores_batches
-            && (records.has_all_keys() || !self.requires_keys)
-            && leave_alone(records, self.times, now_us)
     }
 }
 
@@ -160,12 +143,7 @@ impl Append {
             return Ok(Cow::Borrowed(self));
         }
         let mut batch = self.records.plain();
-        if rules.requires_keys {
-            NewRecord::check_keys(&batch.records)?;
-        }
-        if rules.times != TimeRules::default()
-            && let Cow::Owned(records) = following(&batch.records, rules.times, now_us())?
-        {
+        if let Cow::Owned(records) = rules.apply::<ServiceError>(&batch.records, now_us)? {
             batch = Cow::Owned(Batch { records, ..*batch });
         }
         let Cow::Owned(batch) = batch else { return Ok(Cow::Borrowed(self)) };
