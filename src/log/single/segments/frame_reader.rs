@@ -190,6 +190,7 @@ impl FrameReader {
     /// Reads the frame at `position` into the buffer, with the byte after it if that lies before
     /// `end`. Returns the length of the frame.
     fn load_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
+        self.window.takes_frames = true;
         let n_bytes = self.frame_len(position, end)?;
         let n_viewed = (n_bytes + 1).min(end - position) as usize;
         self.view(position, n_viewed, end)?;
@@ -267,6 +268,17 @@ impl FrameReader {
         let mut bytes = vec![0; n_bytes];
         let n_read = read_full(self.window.file(), &mut bytes, position).ok()?;
         (n_read == n_bytes).then_some(bytes)
+    }
+
+    /// Like [`FrameReader::view`], for a section of a plain batch.
+    pub(super) fn view_section(
+        &mut self,
+        position: u64,
+        n_bytes: usize,
+        end: u64,
+    ) -> Result<&[u8], FrameError> {
+        self.window.takes_frames = false;
+        self.window.view(position, n_bytes, end)
     }
 
     /// The bytes `position..position + n_bytes`, which have to lie before `end`.

@@ -107,8 +107,8 @@ impl PlainBatch {
         }
         self.forget_buffer();
         let section = self.outline.section_holding(number).ok_or(MISMATCH)?;
-        let bytes = reader.view(self.position_of(section.start), section.n_bytes(), self.end)?;
-        section.verify(bytes)?;
+        let position = self.position_of(section.start);
+        section.verify(reader.view_section(position, section.n_bytes(), self.end)?)?;
         self.next = section.start;
         self.verified = section.end;
         Ok(())

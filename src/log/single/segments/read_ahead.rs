@@ -12,7 +12,7 @@ use std::io;
 use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 
@@ -68,6 +68,8 @@ struct BlockQueue {
     end: u64,
     /// Where the first of them starts.
     next: AtomicU64,
+    /// Whether blocks are searched for frames to verify.
+    checks_frames: AtomicBool,
 }
 
 impl ReadAhead {
@@ -87,7 +89,8 @@ impl ReadAhead {
         position: u64,
         end: u64,
     ) -> Option<ReadAhead> {
-        let queue = Arc::new(BlockQueue { file, end, next: AtomicU64::new(position) });
+        let next = AtomicU64::new(position);
+        let queue = Arc::new(BlockQueue { file, end, next, checks_frames: AtomicBool::new(true) });
         let (filled, blocks) = mpsc::sync_channel(N_BLOCKS - 2);
         let (used, to_use) = mpsc::sync_channel(N_BLOCKS);
         let thread = thread::Builder::new().name("proglog-ahead".to_owned());
@@ -104,6 +107,11 @@ impl ReadAhead {
     /// Where the next block starts.
     pub(in crate::log) fn position(&self) -> u64 {
         self.position
+    }
+
+    /// Sets whether the blocks that are read from now on are searched for frames to verify.
+    pub(in crate::log) fn check_frames(&self, checks_frames: bool) {
+        self.queue.checks_frames.store(checks_frames, Ordering::Relaxed);
     }
 
     /// The next block; `None` after the last one.
@@ -185,7 +193,8 @@ impl BlockQueue {
         let n_wanted = (self.end - position).min(BLOCK_BYTES as u64) as usize;
         let content = &mut buffer[HEADROOM_BYTES..][..n_wanted];
         let n_bytes = read_full(&*self.file, content, position)?;
-        let intact = intact_run(&content[..n_bytes]);
+        let checks_frames = self.checks_frames.load(Ordering::Relaxed);
+        let intact = if checks_frames { intact_run(&content[..n_bytes]) } else { 0..0 };
         let checked = position + intact.start as u64..position + intact.end as u64;
         Ok(Block { position, buffer, n_bytes, checked })
     }
@@ -238,6 +247,16 @@ mod tests {
         let (reached, n_checked) = take_all(start(&file_of(&store), 5, end), &store, 5);
         assert_eq!(reached, end);
         assert!(end - n_checked < 21 * 2 * 1040, "{n_checked} of {end} bytes were checked");
+    }
+
+    #[test]
+    fn blocks_are_not_searched_for_a_reader_that_takes_no_frames() {
+        let store = store();
+        let ahead = start(&file_of(&store), 0, store.len() as u64);
+        ahead.check_frames(false);
+        // The thread may have filled its buffers by now.
+        let (_, n_checked) = take_all(ahead, &store, 0);
+        assert!(n_checked <= (N_BLOCKS * BLOCK_BYTES) as u64, "{n_checked} bytes were checked");
     }
 
     #[test]

@@ -31,6 +31,9 @@ pub(in crate::log) struct Window {
     /// The part of the buffer that holds the window.
     held: Range<usize>,
     pub(super) block_bytes: usize,
+    /// Whether the reader takes whole frames, which read-ahead can verify for it. Within a plain batch, the search for
+    /// them would be in vain, and take longer than reading the block.
+    pub(super) takes_frames: bool,
     /// Consecutive blocks that were read.
     n_in_a_row: u32,
     ahead: Option<ReadAhead>,
@@ -47,6 +50,7 @@ impl Window {
             start: 0,
             held: 0..0,
             block_bytes,
+            takes_frames: true,
             n_in_a_row: 0,
             ahead: None,
             checked: 0..0,
@@ -151,6 +155,7 @@ impl Window {
         if n_kept > HEADROOM_BYTES {
             return Ok(());
         }
+        ahead.check_frames(self.takes_frames);
         let Some(block) = ahead.next() else { return Ok(()) };
         let mut block = block?;
         let start = HEADROOM_BYTES - n_kept;
