@@ -4,6 +4,7 @@
 //! `verify` reports the findings, and `repair` plans its steps by them.
 
 use std::io;
+use std::ops::Range;
 
 use super::entry_order::EntryOrder;
 use super::finding::{Finding, FindingKind};
@@ -15,6 +16,7 @@ use crate::log::base::system::fs::Access;
 use crate::log::base::types::{LogError, Offset, Position};
 use crate::log::single::opening::damage::MAX_LISTED;
 use crate::log::single::opening::examine::{OtherWriter, examine_fully};
+use crate::log::single::opening::recovery_scan::Intact;
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::segments::frame_cursor::RecordPosition;
 use crate::log::single::segments::frame_run::FrameRun;
@@ -63,9 +65,14 @@ pub(in crate::log) fn check_segment(
 ) -> Result<SegmentCheck, LogError> {
     let mut checker = Checker::new(dir, files)?;
     let mut n_unreported = 0;
-    let examined = examine_fully(dir, files, other_writer, &mut |record| {
-        checker.record(record);
-        n_unreported += record.frame_bytes;
+    let examined = examine_fully(dir, files, other_writer, &mut |intact| {
+        match intact {
+            Intact::Record(record) => {
+                checker.record(record);
+                n_unreported += record.frame_bytes;
+            }
+            Intact::Between { offsets, position } => checker.records_between(offsets, position),
+        }
         if n_unreported >= PROGRESS_BYTES {
             progress(n_unreported);
             n_unreported = 0;
@@ -150,12 +157,19 @@ impl Checker {
         NumberedRecord::note_highest(&mut self.highest_numbered, record);
         self.check_time(record);
         self.check_unsynced(record);
-        self.check_entry(record);
+        self.check_entry(RecordPosition { offset: record.offset, position: record.position });
         self.previous = Some(PreviousRecord {
             offset: record.offset,
             unsynced: record.unsynced,
             is_tombstone: record.record_type == TYPE_LOST,
         });
+    }
+
+    fn records_between(&mut self, offsets: Range<Offset>, position: Position) {
+        self.counts.n_records += offsets.end.since(offsets.start);
+        for offset in offsets.start.0..offsets.end.0 {
+            self.check_entry(RecordPosition { offset: Offset(offset), position });
+        }
     }
 
     fn check_time(&mut self, record: &RecordRef<'_>) {
@@ -190,7 +204,8 @@ impl Checker {
         }
     }
 
-    fn check_entry(&mut self, record: &RecordRef<'_>) {
+    #[inline(always)]
+    fn check_entry(&mut self, record: RecordPosition) {
         let Some(entries) = &mut self.entries else { return };
         let relative = record.offset.since(self.segment);
         let expected = record
@@ -209,8 +224,7 @@ impl Checker {
             let is_absent = found.is_none_or(|entry| entry.position.0 == 0);
             let entries = if is_absent { &mut self.absent } else { &mut self.wrong };
             entries.count += 1;
-            let at = RecordPosition { offset: record.offset, position: record.position };
-            entries.first.get_or_insert(at);
+            entries.first.get_or_insert(record);
         }
     }
 

@@ -16,6 +16,7 @@ mod expansion;
 mod kafka_records;
 pub(in crate::log) mod outline;
 pub(in crate::log) mod plain_records;
+pub(in crate::log) mod record_check;
 pub(in crate::log) mod sections;
 
 use std::borrow::Cow;

@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
 use super::examine_pack::{examine_blocks, examine_checksums, examine_head};
-use super::recovery_scan::RecoveryScan;
+use super::recovery_scan::{Intact, RecoveryScan};
 use super::segment_state::{Files, LastRecord, SegmentReport, State};
-use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::{LogDir, SegmentFiles};
 use crate::log::base::system::fs::{Access, StorageFile};
 use crate::log::base::types::{CorruptReason, LogError, Offset, Position};
@@ -29,7 +28,7 @@ pub(in crate::log) enum OtherWriter {
     Live,
 }
 
-/// Examines one segment. If its frames have to be read, `on_progress` gets the position of each intact record and the
+/// Examines one segment. If its frames have to be read, `on_progress` gets the position of each intact frame and the
 /// length of the store.
 pub(in crate::log) fn examine(
     dir: &LogDir,
@@ -58,17 +57,21 @@ pub(in crate::log) fn examine(
     let start = walk_start(&report, &files).map_err(failed)?;
     let walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
     let store_len = report.store_len;
-    let on_record = &mut |record: &RecordRef<'_>| on_progress(record.position.0, store_len);
-    walk.run(&mut report, on_record).map_err(failed)?;
+    let on_intact = &mut |intact: Intact<'_>| {
+        if let Intact::Record(record) = intact {
+            on_progress(record.position.0, store_len);
+        }
+    };
+    walk.run(&mut report, on_intact).map_err(failed)?;
     Ok(report)
 }
 
-/// Like [`examine`], but always reads every frame, and calls `on_record` for each intact record.
+/// Like [`examine`], but always reads every frame, and calls `on_intact` for the intact records.
 pub(in crate::log) fn examine_fully(
     dir: &LogDir,
     files: SegmentFiles,
     other_writer: OtherWriter,
-    on_record: &mut dyn FnMut(&RecordRef<'_>),
+    on_intact: &mut dyn FnMut(Intact<'_>),
 ) -> Result<SegmentReport, LogError> {
     let (mut report, files) = match open_segment(dir, files)? {
         OpenSegment::Whole(report, files) => (report, files),
@@ -78,7 +81,8 @@ pub(in crate::log) fn examine_fully(
     let failed = |error| LogError::io("read", &store_path, error);
     if let Some(pack) = Pack::open(&files.store, report.base()).map_err(failed)? {
         examine_head(&mut report, &pack);
-        examine_blocks(&mut report, &pack, &store_path, on_record).map_err(failed)?;
+        examine_blocks(&mut report, &pack, &store_path, &mut |it| on_intact(Intact::Record(it)))
+            .map_err(failed)?;
         return Ok(report);
     }
     let is_clean = examine_clean(&mut report, &files).map_err(failed)?;
@@ -90,7 +94,7 @@ pub(in crate::log) fn examine_fully(
     if is_live || is_clean {
         walk.expect(report.extent);
     }
-    walk.run(&mut report, on_record).map_err(failed)?;
+    walk.run(&mut report, on_intact).map_err(failed)?;
     if let State::Unclean { .. } = report.state {
         match (is_clean, is_live) {
             (true, _) => report.state = State::Clean,

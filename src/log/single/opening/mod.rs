@@ -9,5 +9,5 @@ pub(in crate::log) mod damage;
 pub(in crate::log) mod examine;
 mod examine_pack;
 pub(in crate::log) mod recover;
-mod recovery_scan;
+pub(in crate::log) mod recovery_scan;
 pub(in crate::log) mod segment_state;

@@ -1,6 +1,7 @@
 //! Reads the frames of a segment in order, to tell intact records, a torn tail and damage apart.
 
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -15,6 +16,18 @@ use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_run::FrameRun;
 use crate::log::single::segments::index::{Entry, Index, SparseIndex};
 use crate::log::single::segments::segment::{SegmentExtent, corruption};
+
+/// Records that a scan has found intact.
+pub(in crate::log) enum Intact<'a> {
+    Record(&'a RecordRef<'a>),
+    /// The records between the first and the last one of a plain batch, whose frame is at `position`. The scan doesn't
+    /// build them, because only their index entries are left to check: they have the Raft entry and the transaction of
+    /// the first record, and their timestamps never decrease.
+    Between {
+        offsets: Range<Offset>,
+        position: Position,
+    },
+}
 
 /// The start of a batch, to which a segment is truncated if the batch has no end.
 #[derive(Clone, Copy)]
@@ -125,20 +138,23 @@ impl RecoveryScan {
         }
     }
 
-    /// Reads to the end, calls `on_record` for each intact record, and stores the result in `report`.
+    /// Reads to the end, calls `on_intact` for the intact records, and stores the result in `report`.
     pub(in crate::log) fn run(
         mut self,
         report: &mut SegmentReport,
-        on_record: &mut dyn FnMut(&RecordRef<'_>),
+        on_intact: &mut dyn FnMut(Intact<'_>),
     ) -> io::Result<()> {
         loop {
+            if self.take_plain_batch(on_intact)? {
+                continue;
+            }
             let here = self.here();
             match self.cursor.next(self.end) {
                 Ok(record) => {
-                    on_record(&record);
+                    on_intact(Intact::Record(&record));
                     self.intact.note(&record);
                     self.intact.run.note(self.cursor.position() - here.position.0);
-                    self.take_run(on_record);
+                    self.take_run(on_intact);
                 }
                 Err(FrameError::Io(error)) => return Err(error),
                 Err(FrameError::Corrupt(reason)) => {
@@ -168,9 +184,33 @@ impl RecoveryScan {
         self.conclude(report)
     }
 
-    fn take_run(&mut self, on_record: &mut dyn FnMut(&RecordRef<'_>)) {
+    /// Returns `false` unless the next frame is an intact plain batch.
+    fn take_plain_batch(&mut self, on_intact: &mut dyn FnMut(Intact<'_>)) -> io::Result<bool> {
+        let take = |first: &RecordRef<'_>, last: &RecordRef<'_>| {
+            if first.offset < last.offset {
+                on_intact(Intact::Record(first));
+                let offsets = first.offset.next()..last.offset;
+                on_intact(Intact::Between { offsets, position: first.position });
+                self.intact.note(first);
+                for _ in first.offset.0..last.offset.0 {
+                    self.intact.run.note(0);
+                }
+            }
+            on_intact(Intact::Record(last));
+            self.intact.note(last);
+            self.intact.run.note(last.frame_bytes);
+        };
+        match self.cursor.skip_plain_batch(self.end, take) {
+            Ok(is_taken) => Ok(is_taken),
+            Err(FrameError::Io(error)) => Err(error),
+            // Damage is reported in one way for all frames, when the whole frame is read.
+            Err(FrameError::Corrupt(_)) => Ok(false),
+        }
+    }
+
+    fn take_run(&mut self, on_intact: &mut dyn FnMut(Intact<'_>)) {
         let take = |record: &RecordRef<'_>| {
-            on_record(record);
+            on_intact(Intact::Record(record));
             self.intact.note(record);
             self.intact.run.note(record.frame_bytes);
             true

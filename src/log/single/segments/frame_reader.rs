@@ -260,14 +260,18 @@ impl FrameReader {
         self.window.held(position)
     }
 
-    /// Copies bytes without moving the buffer. `None` if they can't be read.
-    pub(super) fn read_apart(&self, position: u64, n_bytes: usize) -> Option<Vec<u8>> {
+    /// Copies bytes without moving the buffer.
+    pub(super) fn read_apart(&self, position: u64, n_bytes: usize) -> Result<Vec<u8>, FrameError> {
         if let Some(held) = self.window.held(position).get(..n_bytes) {
-            return Some(held.to_vec());
+            return Ok(held.to_vec());
         }
         let mut bytes = vec![0; n_bytes];
-        let n_read = read_full(self.window.file(), &mut bytes, position).ok()?;
-        (n_read == n_bytes).then_some(bytes)
+        let n_read = read_full(self.window.file(), &mut bytes, position)?;
+        if n_read < n_bytes {
+            let needed = n_bytes as u64;
+            return Err(CorruptReason::Truncated { needed, available: n_read as u64 }.into());
+        }
+        Ok(bytes)
     }
 
     /// Like [`FrameReader::view`], for a section of a plain batch.

@@ -8,6 +8,7 @@ use super::frame_reader::FrameReader;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::outline::{HEAD_BYTES, Outline};
 use crate::log::base::format::stored_batch::plain_records::PlainRecords;
+use crate::log::base::format::stored_batch::record_check::RecordCheck;
 use crate::log::base::format::stored_batch::{MIN_PLAIN_BATCH_BYTES, MISMATCH, Place, StoredBatch};
 use crate::log::base::types::Offset;
 
@@ -32,15 +33,28 @@ impl PlainBatch {
     /// failed read, which the caller then meets when it reads the whole frame.
     #[inline]
     pub(super) fn read(reader: &mut FrameReader, position: u64, end: u64) -> Option<PlainBatch> {
+        PlainBatch::try_read(reader, position, end).ok().flatten()
+    }
+
+    /// Like [`PlainBatch::read`], but reports a failed read.
+    #[inline]
+    pub(super) fn try_read(
+        reader: &mut FrameReader,
+        position: u64,
+        end: u64,
+    ) -> Result<Option<PlainBatch>, FrameError> {
         let available = end.saturating_sub(position);
         if available < MIN_PLAIN_BATCH_BYTES as u64 {
-            return None;
+            return Ok(None);
         }
-        let head: [u8; HEAD_BYTES] = *reader.view(position, HEAD_BYTES, end).ok()?.first_chunk()?;
-        let tail = Outline::tail_of(&head).filter(|tail| tail.end <= available)?;
+        let mut head = [0; HEAD_BYTES];
+        head.copy_from_slice(reader.view(position, HEAD_BYTES, end)?);
+        let Some(tail) = Outline::tail_of(&head).filter(|tail| tail.end <= available) else {
+            return Ok(None);
+        };
         let bytes = reader.read_apart(position + tail.start, (tail.end - tail.start) as usize)?;
-        Some(PlainBatch {
-            outline: Outline::decode(&head, &bytes)?,
+        Ok(Outline::decode(&head, &bytes).map(|outline| PlainBatch {
+            outline,
             position,
             n_bytes: tail.end,
             end,
@@ -48,7 +62,7 @@ impl PlainBatch {
             verified: Place::default(),
             expanded: None,
             frame: Vec::new(),
-        })
+        }))
     }
 
     pub(super) const fn batch(&self) -> &StoredBatch {
@@ -136,6 +150,25 @@ impl PlainBatch {
         self.next = records.place();
         self.expanded = Some((offset, self.next.position - start.position));
         Ok(())
+    }
+
+    /// Verifies all sections, and checks their records. Returns the frames of the first record and the last one.
+    pub(super) fn check(mut self, reader: &mut FrameReader) -> Result<[Vec<u8>; 2], FrameError> {
+        let batch = *self.batch();
+        let mut check = RecordCheck::new(batch.summary);
+        let mut first = Vec::new();
+        while check.n_records() < batch.summary.n_records {
+            self.load(reader, batch.offset.plus(check.n_records()))?;
+            if !check.add_section(self.verified_bytes(reader), self.verified) {
+                return Err(MISMATCH.into());
+            }
+            if first.is_empty() {
+                self.expand(reader, batch.offset)?;
+                first.clone_from(&self.frame);
+            }
+        }
+        self.expand(reader, batch.offset.plus(batch.summary.n_records - 1))?;
+        if check.is_as_described() { Ok([first, self.frame]) } else { Err(MISMATCH.into()) }
     }
 
     /// Where a run can begin that has `offset` first. A record of the batch must have been expanded before, since only

@@ -6,16 +6,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::expansion::decompress;
+use super::expansion::{decompress, max_frame_bytes};
 use super::kafka_records::KafkaRecords;
 use super::sections::{SectionWriter, Sections};
 use super::{BatchSummary, MAX_EXPANDED_BYTES, MIN_PLAIN_BATCH_BYTES, PLAIN_BYTES, StoredBatch};
 use crate::log::base::format::batch_codec::BatchCodec;
 use crate::log::base::format::content::Content;
-use crate::log::base::format::frame::MAX_OVERHEAD_BYTES;
 use crate::log::base::format::producer::ProducerStamp;
 use crate::log::base::format::record::NewRecord;
-use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::base::types::{LogError, Offset};
 
 /// Checked records that are within the limits of a stored batch.
@@ -83,7 +81,7 @@ impl CompressedRecords {
             first_timestamp_us = first_timestamp_us.or(record.timestamp_us);
             content.add_new(&record);
             max_record_bytes = max_record_bytes.max(n_bytes);
-            max_expanded_bytes += n_bytes + MAX_CREATED_BYTES + MAX_OVERHEAD_BYTES;
+            max_expanded_bytes += max_frame_bytes(n_bytes);
             has_all_keys &= record.key.is_some();
             if codec.is_none() {
                 sections.note(plain, records.place());

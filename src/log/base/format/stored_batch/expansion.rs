@@ -13,8 +13,9 @@ use super::kafka_records::KafkaRecords;
 use super::sections::SectionWriter;
 use super::{BatchSummary, EXPECTED_GROWTH_BYTES, MAX_EXPANDED_BYTES, StoredBatch, StoredFrame};
 use crate::log::base::format::batch_codec::BatchCodec;
-use crate::log::base::format::frame::{self, BatchFields, Stamp};
+use crate::log::base::format::frame::{self, BatchFields, MAX_OVERHEAD_BYTES, Stamp};
 use crate::log::base::format::kafka_fields::{MALFORMED, Parsed};
+use crate::log::base::format::reserved_headers::MAX_CREATED_BYTES;
 use crate::log::base::format::{batch_decoders, compression};
 use crate::log::base::types::CorruptReason;
 
@@ -56,6 +57,11 @@ impl Expansion {
             && sections.table == stored.sections.table;
         if is_as_described { Ok(Expansion { frames }) } else { Err(MALFORMED) }
     }
+}
+
+/// The most bytes of the frame to which a record with this much content expands.
+pub(super) const fn max_frame_bytes(content_bytes: u64) -> u64 {
+    content_bytes + MAX_CREATED_BYTES + MAX_OVERHEAD_BYTES
 }
 
 /// Reads the next record of a batch, and appends its frame.

@@ -11,7 +11,7 @@ use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::reserved_headers::{CREATED_MS, Reserved};
 
 /// A place between two records of a batch, with all that is needed to go on from there. The default is the start.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct Place {
     /// The bytes of the records before it.
     pub(in crate::log) position: usize,

@@ -102,6 +102,12 @@ impl Section {
     }
 }
 
+/// Whether the section that begins at `start` ends at `place`, in a batch whose records take `plain_bytes`.
+#[inline]
+pub(super) const fn ends_section(start: Place, place: Place, plain_bytes: usize) -> bool {
+    place.position - start.position >= SECTION_BYTES || place.position == plain_bytes
+}
+
 /// Builds the table while the records of a plain batch are parsed.
 #[derive(Default)]
 pub(super) struct SectionWriter {
@@ -113,8 +119,8 @@ impl SectionWriter {
     /// Notes that one of the records in `plain` ends at `place`.
     #[inline]
     pub(super) fn note(&mut self, plain: &[u8], place: Place) {
-        let section = &plain[self.last.place.position..place.position];
-        if section.len() >= SECTION_BYTES || place.position == plain.len() {
+        if ends_section(self.last.place, place, plain.len()) {
+            let section = &plain[self.last.place.position..place.position];
             self.last = Entry { place, checksum: checksum::extend(self.last.checksum, section) };
             self.last.encode(&mut self.table);
         }

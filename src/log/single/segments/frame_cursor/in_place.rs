@@ -1,11 +1,13 @@
 //! Lets a reader's cursor take the records of a plain batch where they are, without reading or expanding all of it.
 //!
-//! Recovery, `verify` and `repair` don't read in this way. They accept or reject a frame as a whole, and so do copies.
+//! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
 
 use super::run::Run;
 use super::{FrameCursor, RecordPosition};
+use crate::log::base::format::frame;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::types::{Offset, Position};
+use crate::log::single::segments::frame_error::FrameError;
 use crate::log::single::segments::frame_reader::FrameReader;
 use crate::log::single::segments::plain_batch::PlainBatch;
 
@@ -30,6 +32,36 @@ impl FrameCursor {
             && PlainBatch::read(&mut self.reader, self.position, end)
                 .is_some_and(|plain| self.enter_in_place(plain))
             && self.meets_demand(end)
+    }
+
+    /// Moves past the next frame if it is the expected plain batch, and all of it is intact. Passes its first record and
+    /// its last one to `take`; the latter counts all bytes of the frame. Returns `false` for any other kind of frame.
+    /// After an error the cursor hasn't moved.
+    pub(in crate::log) fn skip_plain_batch(
+        &mut self,
+        end: u64,
+        take: impl FnOnce(&RecordRef<'_>, &RecordRef<'_>),
+    ) -> Result<bool, FrameError> {
+        if self.current_batch().is_some() {
+            return Ok(false);
+        }
+        let Some(plain) = PlainBatch::try_read(&mut self.reader, self.position, end)? else {
+            return Ok(false);
+        };
+        let batch = *plain.batch();
+        let n_bytes = plain.n_bytes;
+        let [first, last] = plain.check(&mut self.reader)?;
+        let first = frame::decode_with(&first, true)?;
+        let last = frame::decode_with(&last, true)?;
+        self.enter(batch, n_bytes)?;
+        let segment = self.base;
+        let position = Position(self.position);
+        self.advance_in_batch(batch.end());
+        take(
+            &RecordRef { segment, position, frame_bytes: 0, ..first },
+            &RecordRef { segment, position, frame_bytes: n_bytes, ..last },
+        );
+        Ok(true)
     }
 
     /// Makes the cursor return no record of a plain batch that is damaged anywhere. A copy needs that, because a repair

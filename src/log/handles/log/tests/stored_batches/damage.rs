@@ -6,7 +6,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::fs::{Access, FileSystem, StorageFile};
 use crate::log::single::opening::examine::{CheckDepth, examine_known, live_extent};
 use crate::log::single::segments::segment::SegmentExtent;
-use crate::log::{Consent, PackOptions, StoredBatch, repair_on};
+use crate::log::{Consent, FindingKind, PackOptions, StoredBatch, repair_on};
 
 /// A log whose stored batches are first, adjacent, after a single record, and last.
 struct Original {
@@ -20,13 +20,29 @@ struct Original {
 impl Original {
     fn new(kinds: &[(Option<BatchCodec>, u64)]) -> Original {
         let random = &mut Random::new(1);
+        let sample =
+            |(number, &(codec, n_records))| Sample::random(random, number, n_records, codec);
+        Original::of(&Vec::from_iter((0..).zip(kinds).map(sample)))
+    }
+
+    /// Has a plain batch of 200 records between two single records.
+    fn plain() -> Original {
+        let random = &mut Random::new(1);
+        Original::of(&[
+            Sample::random(random, 0, 1, None),
+            Sample::random_plain(random, 2),
+            Sample::random(random, 4, 1, None),
+        ])
+    }
+
+    fn of(samples: &[Sample]) -> Original {
+        let random = &mut Random::new(1);
         let disk = MemoryDisk::new(true);
         let log = open(&disk, LogConfig::default()).unwrap();
         let mut frames = Vec::new();
-        for (number, (codec, n_records)) in (0..).zip(kinds) {
+        for sample in samples {
             let start = log.segments()[0].store_bytes;
-            let appended =
-                Sample::random(random, number, *n_records, *codec).append_to(&log).unwrap();
+            let appended = sample.append_to(&log).unwrap();
             frames.push((
                 appended.first_offset..appended.last_offset.next(),
                 start..log.segments()[0].store_bytes,
@@ -165,6 +181,89 @@ fn a_batch_that_does_not_expand_as_its_frame_says_is_damage() {
     };
     assert_eq!([CheckDepth::Checksums, CheckDepth::Records].map(is_found_by_scrub), [false, true]);
     original.check(&disk, offsets, "a wrong summary");
+}
+
+#[test]
+fn verify_counts_the_records_of_a_plain_batch_and_checks_the_index_entry_of_each() {
+    let original = Original::plain();
+    let disk = copy(&original.disks[1]);
+    let report = verify_on(Arc::new(disk.clone()), Path::new(DIR), &|_| {}).unwrap();
+    let store_bytes = original.frames[2].1.end;
+    assert_eq!(
+        (report.verdict(), report.records, report.store_bytes),
+        (Verdict::Sound, 202, store_bytes)
+    );
+    for offset in [1, 2, 100, 199, 200] {
+        let disk = copy(&disk);
+        file(&disk, "0.index").write_at(&[1], 12 * offset + 8).unwrap();
+        let report = verify_on(Arc::new(disk), Path::new(DIR), &|_| {}).unwrap();
+        let found = Vec::from_iter(report.findings.iter().map(|it| (it.kind, it.offset)));
+        assert!(found.contains(&(FindingKind::StaleIndex, Offset(offset))), "{found:?}");
+    }
+}
+
+#[test]
+fn the_index_of_a_plain_batch_is_rebuilt() {
+    let disk = copy(&Original::plain().disks[1]);
+    let index = || {
+        let mut bytes = vec![0; 202 * 12];
+        assert_eq!(file(&disk, "0.index").read_at(&mut bytes, 0).unwrap(), bytes.len());
+        bytes
+    };
+    let before = index();
+    disk.remove_file(&Path::new(DIR).join("0.index")).unwrap();
+    open(&disk, LogConfig::default()).unwrap().close().unwrap();
+    assert!(index() == before);
+}
+
+#[test]
+fn verify_finds_a_flipped_bit_anywhere_in_a_plain_batch() {
+    let original = Original::plain();
+    let bytes = original.frames[1].1.clone();
+    let disk = copy(&original.disks[1]);
+    for position in bytes.clone().step_by(12_000).chain((bytes.end - 400..bytes.end).step_by(57)) {
+        flip(&disk, position);
+        assert_eq!(verdict(&disk), Verdict::Damaged, "byte {position}");
+        flip(&disk, position);
+    }
+}
+
+#[test]
+fn a_plain_batch_whose_records_are_not_as_its_frame_says_is_damage() {
+    let original = Original::plain();
+    let bytes = original.frames[1].1.clone();
+    let mut frame = vec![0; (bytes.end - bytes.start) as usize];
+    file(&original.disks[1], "0.store").read_at(&mut frame, bytes.start).unwrap();
+    let stored = crate::log::StoredFrame::decode(&frame).unwrap();
+    let with = |change: fn(&mut StoredBatch)| {
+        let mut batch = stored.batch;
+        change(&mut batch);
+        batch.encode(stored.compressed, stored.sections).concat()
+    };
+    // The greatest timestamp in the second entry of the table is wrong, but the frame's checksum holds.
+    let after_records = stored.records_in(&frame).end;
+    // The table begins with the length of the first section, which is a little over 0x2000.
+    let is_start = |bytes: &[u8]| matches!(bytes, [0, 0, 0x20..0x24, _, 0, 0, 0]);
+    let table = after_records + frame[after_records..].windows(7).position(is_start).unwrap();
+    let mut wrong_table = frame.clone();
+    wrong_table[table + 35] ^= 1;
+    let (covered, checksum) = wrong_table.split_last_chunk_mut().unwrap();
+    *checksum = crc32c::crc32c(covered).to_le_bytes();
+    for (number, wrong) in [
+        with(|batch| batch.summary.content_bytes -= 1),
+        with(|batch| batch.summary.max_timestamp_ms -= 1),
+        with(|batch| batch.timestamp_us -= 1),
+        wrong_table,
+    ]
+    .iter()
+    .enumerate()
+    {
+        assert!(wrong.len() == frame.len() && crate::log::StoredFrame::decode(wrong).is_some());
+        let disk = copy(&original.disks[1]);
+        file(&disk, "0.store").write_at(wrong, bytes.start).unwrap();
+        let report = verify_on(Arc::new(disk), Path::new(DIR), &|_| {}).unwrap();
+        assert_eq!((report.verdict(), report.records), (Verdict::Damaged, 2), "case {number}");
+    }
 }
 
 #[test]
