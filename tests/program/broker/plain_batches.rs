@@ -99,6 +99,29 @@ fn every_reader_gets_the_same_records_as_without_plain_batches() {
 }
 
 #[test]
+fn a_fetch_reads_a_batch_only_once_although_a_single_record_follows() {
+    let broker = start(&[]);
+    let batch = Batch::of(&compressible(4 * N_RECORDS));
+    // The connection's thread takes the batch, and has to leave the single record to a thread that may block.
+    let offset = send(&broker, &batch);
+    send(&broker, &Batch::of(&compressible(1)));
+    let read_bytes = || {
+        let io = fs::read_to_string(format!("/proc/{}/io", broker.0.process_id(0))).expect("read");
+        let count = io.lines().find_map(|line| line.strip_prefix("rchar: ")).expect("a count");
+        count.parse::<usize>().expect("a number")
+    };
+    let mut consumer = Fetcher::new(broker.address(), "");
+    let fetch = |_| {
+        let before = read_bytes();
+        assert_eq!(consumer.fetch(offset).expect("records").len(), 2);
+        read_bytes() - before
+    };
+    // Background work may read at the same time, but hardly in each round.
+    let n_bytes = (0..3).map(fetch).min().expect("a round");
+    assert_eq!(n_bytes / batch.records.len(), 1, "{n_bytes} bytes are read");
+}
+
+#[test]
 fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
     let mut broker = start(&[]);
     let batch = large_batch();

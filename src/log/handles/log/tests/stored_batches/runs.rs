@@ -2,7 +2,10 @@
 
 use super::damage::flip;
 use super::*;
+use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::fs::{Access, FileSystem, OsFileSystem, ReadMode};
+use crate::log::single::writing::writer::Role;
 use crate::log::{BatchRun, CommitPolicy, PackOptions, RunEnd, ScanItem, SyncPolicy};
 
 /// The first offset of a batch, and the producer's records.
@@ -123,6 +126,22 @@ fn a_run_ends_when_the_tail_is_truncated() {
     assert!(run.read_next(&mut buffer, usize::MAX).is_ok());
     log.truncate_after(Offset(110)).unwrap();
     assert_eq!(run.read_next(&mut buffer, usize::MAX).err(), Some(RunEnd::NeedsScan));
+}
+
+#[test]
+fn a_run_finds_the_batches_that_a_node_has_not_synced_yet() {
+    let disk = MemoryDisk::new(true);
+    let dir = LogDir::open_or_create(Arc::new(disk.clone()), Path::new(DIR)).unwrap();
+    let lock = WriterLock::take(&dir).unwrap();
+    let log = Log::recover(dir, lock, LogConfig::default(), Role::Member).unwrap();
+    append_large(&log, 3);
+    let mut entry = [0; 12];
+    let index = disk.open(&Path::new(DIR).join("0.index"), Access::Read).unwrap();
+    index.read_at(&mut entry, 110 * 12).unwrap();
+    assert_eq!(entry, [0; 12], "the entries are only in memory");
+    let (taken, end) = by_run(&log, Offset(110), usize::MAX);
+    assert!(taken == by_scan(&log, Offset(110)));
+    assert_eq!((taken.len(), end), (2, RunEnd::EndOfSegment));
 }
 
 #[test]
