@@ -140,6 +140,11 @@ impl Frames {
             }
             let ratio = scan.last_count_ratio();
             count += n_bytes as f64 * ratio.unwrap_or(1.0);
+            // Only such a record may be followed by others of the same plain batch.
+            if ratio.is_some() && has_more {
+                count += scan.expand_run(end, &mut self.bytes) as f64;
+                self.next = scan.position();
+            }
             if ratio.is_some() || self.count.is_some() {
                 self.count = Some(count as u64);
             }

@@ -210,6 +210,23 @@ impl Scan {
         run
     }
 
+    /// Like [`Scan::take_run`] for a raw scan within a plain batch, but appends the frames of the records. Leaves the
+    /// batch's last record to [`Scan::next_record`]. Returns the bytes that the others take in the batch.
+    pub(super) fn expand_run(&mut self, to: Offset, frames: &mut Vec<u8>) -> usize {
+        debug_assert!(self.gate.is_raw, "aborted records would be returned");
+        let Some(current) = &mut self.current else { return 0 };
+        if self.at != current.cursor.expected() || self.view.n_truncations() != self.n_truncations {
+            return 0;
+        }
+        // In a pack, a copy has to apply the count ratio of each record's block.
+        if current.blocks.is_some() {
+            return 0;
+        }
+        let n_bytes = current.cursor.expand_run(current.until.min(to), frames);
+        self.at = current.cursor.expected();
+        n_bytes
+    }
+
     /// The length of the next frame, if its record can be returned at once: it is visible and in memory, isn't a
     /// tombstone, and belongs to no transaction or to the one that passed last. That holds for nearly all records.
     #[inline(always)]

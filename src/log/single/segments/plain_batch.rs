@@ -208,6 +208,22 @@ impl PlainBatch {
         }
     }
 
+    /// Appends the frames of the next records before `until`, as far as they are verified. Returns the place after them.
+    pub(super) fn expand_run(
+        &mut self,
+        reader: &FrameReader,
+        until: Offset,
+        frames: &mut Vec<u8>,
+    ) -> Place {
+        let batch = &self.outline.batch;
+        let n_available = until.since(batch.offset).min(self.verified.n_records);
+        let mut records = PlainRecords::new(batch, self.verified_bytes(reader), self.next);
+        while self.next.n_records < n_available && records.expand_next(frames).is_ok() {
+            self.next = records.place();
+        }
+        self.next
+    }
+
     /// Verifies the section that begins at the next record. Returns `false` unless it is in the buffer and intact.
     fn verify_held_section(&mut self, reader: &FrameReader) -> bool {
         let Some(section) = self.outline.section_holding(self.next.n_records) else { return false };

@@ -130,6 +130,18 @@ impl FrameCursor {
         Some(self.current_batch()?.plain.as_ref()?.batch().transaction)
     }
 
+    /// In a plain batch, appends the frames of the next records before `until`, but never that of its last record.
+    /// Returns the bytes that they take in the batch.
+    pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
+        let from = self.expected;
+        let Some(plain) = self.batch.as_mut().and_then(|it| it.plain.as_mut()) else { return 0 };
+        let Some(start) = plain.start_of_run(from) else { return 0 };
+        let last = Offset(plain.batch().end().0 - 1);
+        let end = plain.expand_run(&self.reader, until.min(last), frames);
+        self.advance_in_batch(from.plus(end.n_records - start.n_records));
+        end.position - start.position
+    }
+
     /// [`FrameCursor::take_run`] within the current plain batch. Also returns the offset after the run.
     #[inline(never)]
     pub(in crate::log) fn take_run_in_place(

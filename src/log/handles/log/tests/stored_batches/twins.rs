@@ -91,6 +91,14 @@ fn plain_batches_give_the_same_records_and_frames_too() {
     ];
     let twins = Twins::of(&samples, &LogConfig::default());
     twins.compare(random, "after the appends");
+    for offsets in [3..4, 3..150, 100..199, 100..200, 199..300, 350..602] {
+        let [mixed, plain] = [&twins.mixed, &twins.plain]
+            .map(|log| log.read_frames(Offset(offsets.start)..Offset(offsets.end)).unwrap());
+        assert!(
+            (mixed.next, mixed.bytes) == (plain.next, plain.bytes),
+            "OTHER FRAMES of {offsets:?}"
+        );
+    }
     let mut scan = twins.mixed.scan(Offset(3)).unwrap();
     let mut records = Vec::new();
     let mut n_in_runs = 0;
