@@ -23,9 +23,10 @@ pub(in crate::log) struct NewPack {
     store_path: PathBuf,
     index_path: Option<PathBuf>,
     pub(super) writer: PackWriter,
-    /// With `Own`, neither the copied frames nor the finished store are verified. The pack must not become the only
-    /// copy of its records then.
+    /// With `Own`, the copied frames aren't verified.
     pub(in crate::log) source: FrameSource,
+    /// Whether the finished store is read back and decoded. A pack that replaces segments always has to be.
+    pub(in crate::log) is_read_back: bool,
 }
 
 impl NewPack {
@@ -43,6 +44,7 @@ impl NewPack {
             index_path: None,
             writer,
             source: FrameSource::Foreign,
+            is_read_back: true,
         })
     }
 
@@ -90,7 +92,7 @@ impl NewPack {
     pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
-        if self.source == FrameSource::Foreign {
+        if self.is_read_back {
             verify(&pack, &self.writer)
                 .map_err(|error| LogError::io("verify", &self.store_path, error))?;
         }
