@@ -1,6 +1,7 @@
 //! A scan: records in order, borrowed from a read buffer.
 
 mod batch_run;
+mod position;
 mod ruling;
 mod whole_batches;
 
@@ -19,9 +20,8 @@ use crate::log::single::segments::frame_cursor::FrameCursor;
 use crate::log::single::segments::frame_cursor::run::Run;
 use crate::log::single::segments::open_files::OpenFiles;
 use crate::log::single::segments::pack::block::Block;
-use crate::log::single::segments::pack::cursor::{Found, PackCursor};
+use crate::log::single::segments::pack::cursor::PackCursor;
 use crate::log::single::segments::segment::Segment;
-use crate::log::single::segments::segment_list::SegmentList;
 
 /// Reads records in order. A scan keeps the files open that it is reading, so the record it
 /// returned last stays valid while the log is truncated. It may outlive the log that it came from,
@@ -46,15 +46,6 @@ pub struct Scan {
     is_pinned: bool,
     uses_cache: bool,
     gate: Gate,
-}
-
-/// The file that a scan is pinned to.
-pub(super) struct Pinned {
-    pub(super) offsets: Range<Offset>,
-    pub(super) compacted_to: Offset,
-    pub(super) purged_to: Offset,
-    pub(super) is_pack: bool,
-    pub(super) is_compressed: bool,
 }
 
 /// The position of a scan in its segment.
@@ -114,32 +105,6 @@ impl Scan {
             self.last = Fingerprint::find(&segments, Offset(before))?;
         }
         Ok(())
-    }
-
-    /// Opens the segment of the next offset, and lets the scan end with it. `None` at the end of the log.
-    pub(super) fn pin_segment(&mut self) -> Result<Option<Pinned>, LogError> {
-        let next = self.view.next();
-        if self.at >= next || !self.open_segment(next)? {
-            return Ok(None);
-        }
-        self.is_pinned = true;
-        Ok(self.current.as_ref().map(|current| {
-            let head = current.files.pack.as_ref().map(|pack| pack.head);
-            let plain = current.segment.base..current.segment.next();
-            Pinned {
-                offsets: head.map_or(plain, |head| head.base..head.end),
-                compacted_to: head.unwrap_or_default().compacted_to,
-                purged_to: head.unwrap_or_default().purged_to,
-                is_pack: head.is_some(),
-                is_compressed: head.unwrap_or_default().is_compressed,
-            }
-        }))
-    }
-
-    /// If the scan is in a lost block that began before `offset` and covers it: the offset after that block.
-    pub(super) fn end_of_lost_block(&self, offset: Offset) -> Option<Offset> {
-        let lost = self.current.as_ref()?.blocks.as_ref()?.lost_offsets()?;
-        (lost.start < offset && offset < lost.end).then_some(lost.end)
     }
 
     /// The next record; `None` at the end of the visible ones.
@@ -330,104 +295,6 @@ impl Scan {
         current.cursor.next(current.end).is_ok()
     }
 
-    /// Moves to the first record from `self.at` on. Returns `false` if it isn't visible yet.
-    fn advance(&mut self) -> Result<bool, LogError> {
-        loop {
-            let next = self.visible_end();
-            if self.at > next && self.view.surely_ends_before(self.at, self.n_truncations) {
-                return Err(self.view.replaced(Offset(self.at.0 - 1)));
-            }
-            if self.at >= next {
-                return Ok(false);
-            }
-            if !self.gate.is_raw && self.at < self.view.first_readable() {
-                self.view.check_start(self.at)?;
-            }
-            if self.at < self.view.lowest() {
-                return Err(self.view.out_of_range(self.at));
-            }
-            let continues = self.current.as_mut().is_some_and(|it| it.continues_at(self.at, next));
-            if !continues && (self.is_pinned || !self.open_segment(next)?) {
-                return Ok(false);
-            }
-            if self.seek_in_pack(next)? {
-                return Ok(true);
-            }
-        }
-    }
-
-    /// Opens the segment that holds `self.at`. Returns `false` if it has just been truncated.
-    fn open_segment(&mut self, next: Offset) -> Result<bool, LogError> {
-        self.current = None;
-        self.gate.reset();
-        let segments = self.view.segments();
-        self.check_log(&segments)?;
-        let Some(segment) = segments.holding(self.at) else {
-            return Err(self.view.missing(&segments, self.at));
-        };
-        let files = match segment.files() {
-            // A tail truncation removed the segment after the list was loaded.
-            Err(_) if self.at >= self.view.next() => return Ok(false),
-            files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
-        };
-        if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {
-            return Err(self.view.replaced(self.at));
-        }
-        // The segment may have been packed since the last refresh.
-        if files.pack.as_ref().is_some_and(|pack| pack.head.has_gaps()) {
-            self.view.check_gap(self.at)?;
-        }
-        let opened = ScanPosition::open(segment, files, self.at..next);
-        let mut opened = opened.map_err(|error| self.view.unless_removed(self.at, error))?;
-        if !self.uses_cache {
-            opened.cursor.cached_as = None;
-        }
-        if self.returns_tombstones {
-            opened.cursor.demand_whole_batches(opened.end);
-        }
-        self.current = Some(opened);
-        Ok(true)
-    }
-
-    /// In a pack, loads the run at `self.at`. Returns `false` if it has stepped over offsets without a record instead.
-    fn seek_in_pack(&mut self, next: Offset) -> Result<bool, LogError> {
-        let Some(current) = &mut self.current else { return Ok(false) };
-        let Some(blocks) = &mut current.blocks else { return Ok(true) };
-        let found = blocks.seek(&mut current.cursor, self.at);
-        let found = match found.map_err(|error| current.segment.io(error))? {
-            Found::Lost { .. } if self.returns_tombstones => {
-                blocks.tombstones(&mut current.cursor, self.at)
-            }
-            found => found,
-        };
-        match found {
-            Found::Run { until, end } => {
-                current.until = until.min(next);
-                current.end = end;
-                return Ok(true);
-            }
-            Found::Removed { until } => self.at = until.min(next),
-            Found::Lost { until } => {
-                note_lost(&mut self.lost, self.at..until.min(next));
-                self.at = until.min(next);
-            }
-            Found::Damaged(damaged) => {
-                return Err(current.segment.explain_blocks(blocks.pack(), damaged, self.at));
-            }
-        }
-        Ok(false)
-    }
-
-    /// Checks, before another segment is opened, that the directory still holds the log that was
-    /// read so far.
-    fn check_log(&self, segments: &SegmentList) -> Result<(), LogError> {
-        let Some(last) = self.last.filter(|_| self.view.is_reopened) else { return Ok(()) };
-        match Fingerprint::find(segments, last.offset)? {
-            Some(found) if found != last => Err(self.view.replaced(last.offset)),
-            _ => Ok(()),
-        }
-    }
-
     /// Moves to the next intact record and returns the offsets that are skipped. Without another intact record these
     /// reach to the end of the visible ones.
     ///
@@ -480,61 +347,6 @@ fn note_lost(lost: &mut Vec<Range<Offset>>, offsets: Range<Offset>) {
     match lost.last_mut() {
         Some(range) if range.end == offsets.start => range.end = offsets.end,
         _ => lost.push(offsets),
-    }
-}
-
-impl ScanPosition {
-    /// The position at the start of `visible`. In a pack no run is loaded yet.
-    fn open(
-        segment: &Arc<Segment>,
-        files: Arc<OpenFiles>,
-        visible: Range<Offset>,
-    ) -> Result<ScanPosition, LogError> {
-        let segment = Arc::clone(segment);
-        if let Some((blocks, cursor)) = files.pack.as_ref().map(|pack| segment.pack_cursor(pack)) {
-            let until = visible.start;
-            return Ok(ScanPosition {
-                segment,
-                files,
-                cursor,
-                until,
-                end: 0,
-                blocks: Some(blocks),
-            });
-        }
-        let extent = segment.extent();
-        let cursor = segment.cursor_at(&files, visible.start)?;
-        let until = segment.base.plus(extent.n_records).min(visible.end);
-        Ok(ScanPosition { segment, files, cursor, until, end: extent.end, blocks: None })
-    }
-
-    /// Whether the open file has the offset `at`. Takes the records that have become visible below `next`.
-    fn continues_at(&mut self, at: Offset, next: Offset) -> bool {
-        if let Some(blocks) = &self.blocks {
-            return at < blocks.pack().head.end;
-        }
-        let extent = self.segment.extent();
-        let until = self.segment.base.plus(extent.n_records).min(next);
-        let continues = at < until && self.cursor.expected() == at;
-        if continues {
-            self.until = until;
-            self.end = extent.end;
-        }
-        continues
-    }
-
-    /// Moves to the next intact record below `until`. Returns `false` if there is none.
-    fn resync(&mut self) -> Result<bool, LogError> {
-        if self.cursor.skip_section() {
-            return Ok(true);
-        }
-        let resynced = self.cursor.resync(&self.files.index, self.until, self.end);
-        resynced.map_err(|error| self.segment.io(error))
-    }
-
-    /// Whether the segment has records that the scan hasn't looked at, since they are newer.
-    fn has_grown(&self) -> bool {
-        self.cursor.expected() < self.until && self.until < self.segment.next()
     }
 }
 
