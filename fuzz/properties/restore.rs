@@ -108,9 +108,9 @@ fn append(dir: &Path, chunks: Vec<Chunk>) -> bool {
     drop(log);
     let log = Log::open(dir, config()).expect("the restored log");
     assert!(log.recovery().damage.is_empty(), "a verified chunk has DAMAGED its log");
-    assert_eq!(log.next_offset(), extent.next);
+    assert_eq!(log.next_offset(), extent.append_offset);
     for (offset, value) in values {
         assert_eq!(log.read(offset).expect("a restored record").value, value);
     }
-    extent.next > Offset(0)
+    extent.append_offset > Offset(0)
 }

@@ -89,7 +89,7 @@ impl Cut {
         let is_standalone = reader.check_standalone().is_ok();
         let stable_offset = |log: &LogEntry| {
             let log = refreshed(log).ok()?;
-            (!log.outcomes().is_backup()).then(|| log.next_offset())
+            (!log.outcomes().is_backup()).then(|| log.stable_offset())
         };
         let earlier = reader.load()?;
         let logs = earlier.logs().filter(is_wanted);

@@ -92,7 +92,7 @@ pub fn writes_counts(logs: &ClusterLogSet) -> bool {
 /// The offset of the first record that a node has on its disk; `None` if it lacks the log.
 #[must_use]
 pub fn first_local(logs: &ClusterLogSet, id: LogId) -> Option<Offset> {
-    Some(logs.0.member.consensus.replica().log(id)?.extent().lowest)
+    Some(logs.0.member.consensus.replica().log(id)?.extent().first_local)
 }
 
 /// Restores the newest backup up to a time, or the newest of all, into `dir`.

@@ -24,11 +24,11 @@ pub(crate) trait Extent {
 
 impl Extent for LogReader {
     fn lowest(&self) -> Offset {
-        self.lowest_offset()
+        self.first_readable()
     }
 
     fn next(&self) -> Offset {
-        self.next_offset()
+        self.stable_offset()
     }
 
     fn end(&self) -> Offset {

@@ -189,7 +189,7 @@ fn print(
     let now_us = now_us();
     let range = resolve(args.offset, &log, true, now_us).map_err(|error| advise(&error))?;
     let mut scan = log.scan(range.from)?;
-    let mut printer = printer(&args, format, context, out, (range, log.next_offset()));
+    let mut printer = printer(&args, format, context, out, (range, log.stable_offset()));
     printer.start_time_us = start_time(args.offset, now_us);
     let printed = if args.follow {
         follow::follow(&log, &mut scan, &mut printer)

@@ -33,7 +33,7 @@ impl TopicRestore {
             sources.push(SourceLog::new(
                 &dir,
                 entry,
-                dir.read(entry)?.lowest_offset(),
+                dir.read(entry)?.first_readable(),
                 &alterations,
             )?);
         }

@@ -92,7 +92,7 @@ impl Source for Target {
         };
         let end = bounds.append_offset;
         // Evicted records aren't removed, so a copy must neither skip nor prune them.
-        let start = entry.eviction.log_start(bounds.offsets.start.max(trimmed_to).min(end));
+        let start = entry.eviction.first_retained(bounds.offsets.start.max(trimmed_to).min(end));
         let unfinished = match self {
             Target::Directory(dir) => dir.check_copied(log, end).err(),
             #[cfg(feature = "program")]

@@ -84,7 +84,7 @@ impl Directory {
         let catalog = self.standalone_catalog()?;
         let offsets_of = |log: &LogEntry| {
             let reader = self.refreshed(log)?;
-            Ok(log.eviction.log_start(reader.lowest_offset())..reader.append_offset())
+            Ok(log.eviction.first_retained(reader.first_readable())..reader.append_offset())
         };
         Ok(read(&catalog, GroupReader::new(&catalog, &offsets_of, &|_| true))?)
     }
@@ -100,7 +100,7 @@ impl Directory {
         for log in logs {
             let reader = self.refreshed(log)?;
             let end = match options.to {
-                ResetTo::End => reader.next_offset(),
+                ResetTo::End => reader.stable_offset(),
                 _ => reader.append_offset(),
             };
             let offset = match plan.destination(log, reader.log_start()?..end) {

@@ -49,7 +49,7 @@ impl Target {
                 let reader = dir.catalog()?.read(log)?;
                 let summary = LogSummary::of(log, &reader.segments(), None);
                 Ok(summary
-                    .with_stable_offset(reader.next_offset())
+                    .with_stable_offset(reader.stable_offset())
                     .with_packs(&reader.pack_status()))
             }
             #[cfg(feature = "program")]
@@ -112,7 +112,8 @@ impl Directory {
                 let damage =
                     log.recovery().damage.first().map(|damage| format!("damaged: {damage}"));
                 let damage = damage.or_else(|| Some(log.outcomes_damage()?.to_string()));
-                LogSummary::of(entry, &log.segments(), damage).with_stable_offset(log.next_offset())
+                LogSummary::of(entry, &log.segments(), damage)
+                    .with_stable_offset(log.stable_offset())
             }
             Err(error) => LogSummary::of(entry, &[], Some(error.to_string())),
         };

@@ -44,7 +44,7 @@ impl Extent for WithEvicted<'_> {
     }
 
     fn next(&self) -> Offset {
-        self.reader.next_offset()
+        self.reader.stable_offset()
     }
 
     fn end(&self) -> Offset {
@@ -112,7 +112,7 @@ impl Target {
                 }
                 let damage = reader.recovery().damage.into_iter().next();
                 let damage = damage.map(|damage| LogError::Corrupt(damage).into());
-                let offsets = reader.lowest_offset()..reader.next_offset();
+                let offsets = reader.first_readable()..reader.stable_offset();
                 let stop = reader.stop();
                 let first_lost = reader.lost_start()?.map(|lost| lost.start);
                 let append_offset = reader.append_offset();

@@ -55,7 +55,7 @@ impl Target {
             Target::Directory(dir) => {
                 let log = if name.is_default() { LogEntry::default() } else { dir.entry(name)? };
                 let reader = dir.existing(&log)?;
-                Ok((log, reader.lowest_offset()..reader.append_offset()))
+                Ok((log, reader.first_readable()..reader.append_offset()))
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
@@ -201,7 +201,7 @@ impl Truncation {
         }
         recovery_notes::print(context, log.recovery());
         let segments = log.segments();
-        let trimmed = self.check(&(log.lowest_offset()..log.next_offset())).and_then(|()| {
+        let trimmed = self.check(&(log.first_readable()..log.append_offset())).and_then(|()| {
             let before = self.unheld(dir, name, &segments, context)?;
             let entry = dir.entry(name)?;
             let eviction = evicted_after(&entry, &segments, before);
@@ -252,8 +252,8 @@ impl Removal {
     ) -> Removal {
         let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         let n_evicted =
-            eviction.log_start(first_local).since(entry.eviction.log_start(first_local));
-        let lowest = eviction.log_start(self.lowest).max(entry.deleted_to);
+            eviction.first_retained(first_local).since(entry.eviction.first_retained(first_local));
+        let lowest = eviction.first_retained(self.lowest).max(entry.deleted_to);
         // Records that were deleted earlier don't count again.
         let records = (self.records + n_evicted).min(lowest.since(entry.deleted_to));
         Removal { records, lowest, ..self }

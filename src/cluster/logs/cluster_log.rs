@@ -107,7 +107,7 @@ impl ClusterLog {
 
     /// The log start offset, as far as this node knows.
     fn log_start(&self) -> Offset {
-        self.frontend.member.consensus.replica().first_readable(&self.log)
+        self.frontend.member.consensus.replica().log_start(&self.log)
     }
 
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
@@ -148,7 +148,7 @@ impl LocalCopy for ClusterLog {
     }
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
-        let first_local = self.log.extent().lowest;
+        let first_local = self.log.extent().first_local;
         let catalog = self.frontend.member.consensus.replica().catalog();
         Ok(Evicted::of(
             (&self.log.name, self.log.id),
@@ -290,7 +290,7 @@ impl CommitLog for ClusterLog {
     }
 
     fn append_offset(&self) -> Offset {
-        self.log.extent().next
+        self.log.extent().append_offset
     }
 
     async fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, ServiceError> {
@@ -317,7 +317,7 @@ impl CommitLog for ClusterLog {
 
     async fn truncate_before(&self, offset: Offset) -> Result<Offset, ServiceError> {
         self.wait_for_read_index().await?;
-        let next = self.log.extent().next;
+        let next = self.log.extent().append_offset;
         let member = &self.frontend.member;
         if offset > next {
             return Err(ServiceError::OutOfRange { offset, lowest: self.log_start(), next });

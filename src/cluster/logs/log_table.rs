@@ -202,15 +202,16 @@ struct NodeLog<'a> {
 impl ServedLog for NodeLog<'_> {
     fn offsets(&self) -> Range<Offset> {
         let extent = self.log.extent();
-        self.table.replica().log_start(&self.log.name, extent.lowest)..extent.next
+        self.table.replica().first_retained(&self.log.name, extent.first_local)
+            ..extent.append_offset
     }
 
-    fn first_readable(&self) -> Offset {
-        self.table.replica().first_readable(&self.log)
+    fn log_start(&self) -> Offset {
+        self.table.replica().log_start(&self.log)
     }
 
     fn first_local(&self) -> Offset {
-        self.log.extent().lowest
+        self.log.extent().first_local
     }
 
     fn stable_offset(&self) -> Offset {

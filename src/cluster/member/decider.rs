@@ -62,7 +62,7 @@ struct Tail {
 impl Tail {
     fn applied(replica: &Replica, id: LogId) -> Tail {
         let extent = replica.log(id).map(|log| log.extent()).unwrap_or_default();
-        Tail { extent, producers: ProducerTable::new(extent.next) }
+        Tail { extent, producers: ProducerTable::new(extent.append_offset) }
     }
 }
 
@@ -174,7 +174,8 @@ impl Decider {
                 ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
-            match append.decide(&tail.producers, &entry.numbers, tail.extent.next, rules, now_us)? {
+            let end = tail.extent.append_offset;
+            match append.decide(&tail.producers, &entry.numbers, end, rules, now_us)? {
                 Decision::Store(append) => break (append, entry.settings, tail.extent),
                 Decision::Duplicate(first) => {
                     return Ok(Outcome::Appended { first, is_duplicate: true });
@@ -184,7 +185,7 @@ impl Decider {
         };
         let own_limit = append.record_limit.or(settings.max_record_bytes);
         let limit = own_limit.unwrap_or(u64::MAX).min(self.max_record_bytes);
-        let next = extent.next;
+        let next = extent.append_offset;
         let origin = append.origin();
         match &append.records {
             Records::Plain(batch) => {
@@ -204,7 +205,7 @@ impl Decider {
             }
         }
         debug_assert_eq!(
-            extent.next.since(next),
+            extent.append_offset.since(next),
             append.records.count(),
             "the response would name other offsets than the records get"
         );
@@ -251,7 +252,7 @@ impl Decider {
     }
 
     fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
-        let Extent { lowest, next, .. } = self.tail(id).extent;
+        let Extent { first_local: lowest, append_offset: next, .. } = self.tail(id).extent;
         if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
     }
 }

@@ -136,13 +136,12 @@ impl Member {
     ) -> Result<bool, Status> {
         let replica = Arc::clone(self.consensus.replica());
         let Some(log) = replica.log(id) else { return Ok(false) };
-        let Extent { lowest, next, .. } = log.extent();
-        if next <= lowest.max(later.lowest) || next >= later.next {
+        let Extent { first_local, append_offset: end, .. } = log.extent();
+        if end <= first_local.max(later.first_local) || end >= later.append_offset {
             return Ok(false);
         }
-        let theirs = self.fetch(&mut source, id, next..next).await?.previous_tag;
-        let own =
-            blocking(move || replica.with_log(&log, |log| log.read_frames(next..next))).await?;
+        let theirs = self.fetch(&mut source, id, end..end).await?.previous_tag;
+        let own = blocking(move || replica.with_log(&log, |log| log.read_frames(end..end))).await?;
         Ok(own.previous_tag.zip(theirs).is_some_and(|(own, theirs)| own != theirs))
     }
 
@@ -187,7 +186,7 @@ impl Member {
                 Filled::Removed { copied, lowest } => {
                     is_stale = false;
                     counted = copied;
-                    extent.lowest = lowest.min(extent.next);
+                    extent.first_local = lowest.min(extent.append_offset);
                 }
             }
         }

@@ -89,7 +89,7 @@ impl Member {
             return None;
         }
         let log = self.consensus.replica().log(LogId(request.log));
-        let lowest = log.map_or(u64::MAX, |log| log.extent().lowest.0);
+        let lowest = log.map_or(u64::MAX, |log| log.extent().first_local.0);
         (lowest > request.start)
             .then(|| peers::Frames { lowest_offset: Some(lowest), ..peers::Frames::default() })
     }

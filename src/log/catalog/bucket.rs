@@ -160,8 +160,8 @@ impl Eviction {
         self.start < self.end
     }
 
-    /// The log start offset of a log whose files begin at `first_local`.
-    pub(crate) fn log_start(self, first_local: Offset) -> Offset {
+    /// The first offset on the disk or in the bucket, for a log whose files begin at `first_local`.
+    pub(crate) fn first_retained(self, first_local: Offset) -> Offset {
         if self.has_records() { self.start.min(first_local) } else { first_local }
     }
 
@@ -169,7 +169,7 @@ impl Eviction {
     /// is empty, this only brings `start` up to date.
     pub(crate) fn extended(self, removed: Range<Offset>, last_timestamp_us: u64) -> Eviction {
         Eviction {
-            start: self.log_start(removed.start),
+            start: self.first_retained(removed.start),
             end: removed.end.max(removed.start),
             last_timestamp_us: self.last_timestamp_us.max(last_timestamp_us),
             ..self

@@ -34,8 +34,8 @@ pub(crate) struct Checkpoint {
 /// The bounds of a log, which are the same in all its replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extent {
-    pub(crate) lowest: Offset,
-    pub(crate) next: Offset,
+    pub(crate) first_local: Offset,
+    pub(crate) append_offset: Offset,
     /// No later record has an earlier timestamp.
     pub(crate) last_timestamp_us: u64,
 }
@@ -51,9 +51,9 @@ pub(crate) struct StoredLog {
 }
 
 impl StoredLog {
-    pub(in crate::log) const fn empty_at(next: Offset) -> StoredLog {
-        let extent = Extent { lowest: next, next, last_timestamp_us: 0 };
-        StoredLog { extent, segment: next, position: 0 }
+    pub(in crate::log) const fn empty_at(end: Offset) -> StoredLog {
+        let extent = Extent { first_local: end, append_offset: end, last_timestamp_us: 0 };
+        StoredLog { extent, segment: end, position: 0 }
     }
 }
 
@@ -132,8 +132,8 @@ fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
 
 fn write_log(message: &mut MessageWriter, id: LogId, log: &StoredLog) {
     message.fixed_64(1, id.0);
-    message.number(2, log.extent.lowest.0);
-    message.number(3, log.extent.next.0);
+    message.number(2, log.extent.first_local.0);
+    message.number(3, log.extent.append_offset.0);
     message.number(4, log.extent.last_timestamp_us);
     message.number(5, log.segment.0);
     message.number(6, log.position);
@@ -141,12 +141,12 @@ fn write_log(message: &mut MessageWriter, id: LogId, log: &StoredLog) {
 
 fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, StoredLog), DecodeError> {
     let id = LogId(message.fixed_64(1)?);
-    let lowest = Offset(message.number(2)?);
-    let next = Offset(message.number(3)?);
-    let extent = Extent { lowest, next, last_timestamp_us: message.number(4)? };
+    let first_local = Offset(message.number(2)?);
+    let end = Offset(message.number(3)?);
+    let extent = Extent { first_local, append_offset: end, last_timestamp_us: message.number(4)? };
     let segment = Offset(message.number(5)?);
     let position = message.number(6)?;
-    let is_valid = lowest <= next && segment <= next && (segment == next) == (position == 0);
+    let is_valid = first_local <= end && segment <= end && (segment == end) == (position == 0);
     is_valid.then_some((id, StoredLog { extent, segment, position })).ok_or(MALFORMED)
 }
 

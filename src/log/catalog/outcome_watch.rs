@@ -132,12 +132,12 @@ impl EvictionWatch {
 }
 
 impl LogStart for EvictionWatch {
-    fn log_start(&self, first_local: Offset) -> Result<Offset, LogError> {
-        if first_local == Offset(0) {
-            Ok(first_local)
+    fn log_start(&self, first_readable: Offset) -> Result<Offset, LogError> {
+        if first_readable == Offset(0) {
+            Ok(first_readable)
         } else {
             let entry = self.0.entry()?.unwrap_or_default();
-            Ok(entry.eviction.log_start(first_local).max(entry.deleted_to).min(first_local))
+            Ok(entry.eviction.first_retained(first_readable).max(entry.deleted_to).min(first_readable))
         }
     }
 
@@ -146,10 +146,10 @@ impl LogStart for EvictionWatch {
         Ok(if eviction.has_records() { eviction.end } else { Offset(0) })
     }
 
-    fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError> {
-        let offset = self.log_start(first_local)?;
-        if offset < first_local && timestamp_us <= self.look()?.last_timestamp_us {
-            return Err(LogError::Evicted { offset, first_local });
+    fn check_time(&self, first_readable: Offset, timestamp_us: u64) -> Result<(), LogError> {
+        let offset = self.log_start(first_readable)?;
+        if offset < first_readable && timestamp_us <= self.look()?.last_timestamp_us {
+            return Err(LogError::Evicted { offset, first_local: first_readable });
         }
         Ok(())
     }

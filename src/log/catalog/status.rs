@@ -82,7 +82,7 @@ impl LogSummary {
         let end = segments.last().map_or(Offset(0), |last| last.next_offset);
         let first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
         LogSummary {
-            lowest: entry.without_deleted(entry.eviction.log_start(first_local)..end).start,
+            lowest: entry.without_deleted(entry.eviction.first_retained(first_local)..end).start,
             first_local: entry.without_deleted(first_local..end).start,
             next: end,
             append_offset: end,

@@ -95,7 +95,12 @@ impl Records {
             return Ok(Some(Records { has_no_segment: true, ..empty }));
         }
         let last_batch = last_batch(&view)?;
-        Ok(Some(Records { lowest: view.lowest(), next: view.next(), last_batch, ..empty }))
+        Ok(Some(Records {
+            lowest: view.first_local(),
+            next: view.append_offset(),
+            last_batch,
+            ..empty
+        }))
     }
 
     fn loss(
@@ -145,12 +150,12 @@ pub(in crate::log) fn view(dir: &LogDir) -> Result<View, LogError> {
 
 /// The entry of the last record, if that can be read.
 fn last_batch(view: &View) -> Result<Option<EntryId>, LogError> {
-    if view.next() <= view.lowest() {
+    if view.append_offset() <= view.first_local() {
         return Ok(None);
     }
     let id =
         |record: &RecordRef<'_>| EntryId { index: record.batch().raft_index, term: record.term };
-    match view.with_record(Offset(view.next().0 - 1), id) {
+    match view.with_record(Offset(view.append_offset().0 - 1), id) {
         Err(LogError::Corrupt(_) | LogError::Lost { .. } | LogError::Compacted { .. }) => Ok(None),
         id => id.map(Some),
     }

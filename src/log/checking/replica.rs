@@ -21,7 +21,7 @@ use crate::log::single::segments::segment::read_frame_at;
 impl StoredLog {
     /// Whether all records of a segment are trimmed, and a later one follows.
     pub(in crate::log) fn has_trimmed(&self, files: &SegmentFiles) -> bool {
-        let is_followed = files.next_base.is_some_and(|next| next <= self.extent.lowest);
+        let is_followed = files.next_base.is_some_and(|next| next <= self.extent.first_local);
         files.base < self.segment && is_followed
     }
 }
@@ -82,14 +82,14 @@ pub(in crate::log) fn check_log(
     let has_last = listed.iter().any(|files| files.base == log.segment && files.has_store);
     let first = segments.first().map_or(log.segment, |first| first.base_offset);
     let sealed_end = segments.last().map_or(log.segment, |last| last.next_offset);
-    if first > log.extent.lowest {
-        return Err(missing(log.extent.lowest, first));
+    if first > log.extent.first_local {
+        return Err(missing(log.extent.first_local, first));
     } else if sealed_end != log.segment {
         return Err(missing(sealed_end, log.segment));
     } else if !has_last || !reaches_its_end(dir, log)? {
-        return Err(missing(log.segment, log.extent.next));
+        return Err(missing(log.segment, log.extent.append_offset));
     }
-    segments.push(info(log.segment, log.extent.next, log.position));
+    segments.push(info(log.segment, log.extent.append_offset, log.position));
     Ok(segments)
 }
 
@@ -100,7 +100,9 @@ fn info(base_offset: Offset, next_offset: Offset, store_bytes: u64) -> SegmentIn
 
 /// Whether the log's last record is intact, and ends where the checkpoint says.
 fn reaches_its_end(dir: &LogDir, log: &StoredLog) -> Result<bool, LogError> {
-    let Some(last) = log.extent.next.since(log.segment).checked_sub(1) else { return Ok(true) };
+    let Some(last) = log.extent.append_offset.since(log.segment).checked_sub(1) else {
+        return Ok(true);
+    };
     let path = dir.store_path(log.segment);
     let store = dir.open_file(&path, Access::Read)?;
     let index = dir.open_file(&dir.index_path(log.segment), Access::Read).ok();
@@ -132,8 +134,8 @@ fn reads_to_the_end(
     };
     let mut cursor =
         FrameCursor::new(Arc::clone(store), log.segment, RecordPosition { offset, ..start });
-    while cursor.expected() < log.extent.next {
-        match cursor.advance_towards(log.extent.next, log.position) {
+    while cursor.expected() < log.extent.append_offset {
+        match cursor.advance_towards(log.extent.append_offset, log.position) {
             Ok(()) => {}
             Err(FrameError::Corrupt(_)) => return Ok(false),
             Err(FrameError::Io(error)) => return Err(error),

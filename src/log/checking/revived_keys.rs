@@ -49,7 +49,7 @@ pub(super) fn findings(
 }
 
 fn trimmed_to((root, id): &(LogDir, LogId)) -> Option<Offset> {
-    Some(Checkpoint::load(&RaftDir::of(root)).ok()?.logs.get(id)?.extent.lowest)
+    Some(Checkpoint::load(&RaftDir::of(root)).ok()?.logs.get(id)?.extent.first_local)
 }
 
 /// Reads the segment's head again. A writer may have compacted it after it was checked, and purged the markers then.

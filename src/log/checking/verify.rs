@@ -195,7 +195,7 @@ fn compare_with_checkpoint(
         let checkpoint = Checkpoint::load(&raft)?;
         let runs = wal.has_writer().unwrap_or(false);
         if let Some(log) = checkpoint.logs.get(&id).filter(|_| !runs) {
-            let offsets = log.extent.lowest..log.extent.next;
+            let offsets = log.extent.first_local..log.extent.append_offset;
             findings.retain(|found| !found.kind.is_damage() || offsets.contains(&found.offset));
             let staged = replacement::find(dir, &checkpoint)?;
             replica::check_log(root, staged.as_ref().unwrap_or(dir), log)?;

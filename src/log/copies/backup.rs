@@ -99,7 +99,7 @@ impl BackupDir {
         let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
         let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX);
         // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
-        if default.next_offset() == Offset(0) && logs.list()?.n_named() == 0 {
+        if default.append_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
         }
         Ok(BackupDir { default, logs, compresses: false, is_new })
@@ -123,7 +123,7 @@ impl BackupDir {
     }
 
     pub(crate) fn has_default_records(&self) -> bool {
-        self.default.first_stored() < self.default.next_offset()
+        self.default.first_local() < self.default.append_offset()
     }
 
     /// Finds a compacted log whose copy has ended too early, and therefore lacks the newest values of some keys.
@@ -211,7 +211,7 @@ impl BackupDir {
         };
         log.refusal().map_or(Ok(()), Err)?;
         let file = Outcomes::load(log.dir())?.unwrap_or_default();
-        let outcomes = file.with_numbers(&entry.numbers, log.next_offset());
+        let outcomes = file.with_numbers(&entry.numbers, log.append_offset());
         // The default log stays open, so it hasn't read the catalog.
         log.hide_before(entry.deleted_to);
         let mut receiver = Receiver::new(log);

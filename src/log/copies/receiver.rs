@@ -102,7 +102,7 @@ impl Receiver {
 
     /// The offset at which the next frames have to begin.
     pub(in crate::log) fn next(&self) -> Offset {
-        self.pack.as_ref().map_or_else(|| self.log.next_offset(), |pack| pack.head().end)
+        self.pack.as_ref().map_or_else(|| self.log.append_offset(), |pack| pack.head().end)
     }
 
     /// The size of the frames in the pack that is being written, or else in the active segment.
@@ -186,7 +186,7 @@ impl Receiver {
         }
         self.log.append_received(&batch, &mut self.buffer)?;
         if self.compresses && active(&self.log) > before {
-            self.log.commit(self.log.next_offset());
+            self.log.commit(self.log.append_offset());
             self.log.pack(&PackOptions {
                 compress: true,
                 layout: self.layout,

@@ -131,7 +131,7 @@ impl CatalogReader {
             return Ok(Offset(0));
         }
         let checkpoint = crate::log::catalog::Checkpoint::load(&raft)?;
-        Ok(checkpoint.logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.lowest))
+        Ok(checkpoint.logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.first_local))
     }
 
     /// The directories that look like logs, but aren't in the catalog. A crash while a log is created leaves one, and

@@ -100,9 +100,9 @@ impl Log {
         self.group_commit.writer()
     }
 
-    /// Raises the log start offset: hides the records below it from readers of committed records.
-    pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
-        self.committed.raise_log_start(log_start);
+    /// Hides the records below `offset` from readers of committed records.
+    pub(in crate::log) fn raise_trimmed_to(&self, offset: Offset) {
+        self.committed.raise_trimmed_to(offset);
     }
 
     /// The configuration that the log was opened with.
@@ -215,13 +215,21 @@ impl Log {
     /// The first offset that can be read from the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
+        self.first_readable()
+    }
+
+    pub(crate) fn first_readable(&self) -> Offset {
         self.view.first_readable()
     }
 
     /// The offset that the next append will get.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
-        self.view.next()
+        self.append_offset()
+    }
+
+    pub(crate) fn append_offset(&self) -> Offset {
+        self.view.append_offset()
     }
 
     /// The newest record's timestamp in Unix microseconds, even if that record has been removed
@@ -236,7 +244,7 @@ impl Log {
     /// [`SyncPolicy::Always`](crate::log::SyncPolicy::Always) it's the next offset.
     #[must_use]
     pub fn durable_offset(&self) -> Offset {
-        self.view.durable()
+        self.view.durable_offset()
     }
 
     /// Makes all records that were appended before the call durable (fsync), and returns the durable offset. Concurrent
@@ -245,23 +253,23 @@ impl Log {
     /// # Errors
     /// An I/O error. The log then rejects appends until it's opened again.
     pub fn sync(&self) -> Result<Offset, LogError> {
-        let target = self.view.next();
+        let target = self.view.append_offset();
         let _syncing = self.syncing.lock();
         // The tail may be truncated and rewritten meanwhile. A sync that began before that doesn't count.
-        while self.view.durable() < target.min(self.view.next()) {
+        while self.view.durable_offset() < target.min(self.view.append_offset()) {
             if let Some(rejection) = self.refusal() {
                 return Err(rejection);
             }
             self.group_commit.sync(self.config.observer.as_ref())?;
         }
-        Ok(self.view.durable())
+        Ok(self.view.durable_offset())
     }
 
     /// The end of the committed records, as defined by [`CommitPolicy`]: [`Log::truncate_after`] never removes those
     /// below it. [`Log::durable_offset`] says what survives a power failure. It is at most the stable offset.
     #[must_use]
     pub fn committed_offset(&self) -> Offset {
-        self.committed.stable()
+        self.committed.stable_offset()
     }
 
     /// The log as its users should see it, if a consensus layer decides what is committed.
@@ -278,9 +286,9 @@ impl Log {
             return;
         }
         let committing = self.committing.lock();
-        let up_to = up_to.min(self.view.next());
-        if up_to > self.committed.next() {
-            self.committed.set_next(up_to);
+        let up_to = up_to.min(self.view.append_offset());
+        if up_to > self.committed.append_offset() {
+            self.committed.set_append_offset(up_to);
         }
         drop(committing);
         self.tailing_readers.wake_all();
@@ -313,9 +321,9 @@ impl Log {
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = self.local_offset_at_time(timestamp_us)?;
-        let first_local = self.lowest_offset();
-        if found <= first_local {
-            EvictionWatch::new(&self.dir, None).check_time(first_local, timestamp_us)?;
+        let first_readable = self.first_readable();
+        if found <= first_readable {
+            EvictionWatch::new(&self.dir, None).check_time(first_readable, timestamp_us)?;
         }
         Ok(found)
     }
@@ -337,14 +345,14 @@ impl Log {
     /// before the failure stay removed.
     pub fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
         let mut lock = self.removing.lock();
-        if offset > self.view.next() {
+        if offset > self.view.append_offset() {
             return Err(self.view.out_of_range(offset));
         }
         self.forget_lost_start(offset)?;
         // A node that lags may have trimmed beyond a transaction that is still open in its own catalog.
-        let limit = self.view.stable().max(self.committed.lowest());
+        let limit = self.view.stable_offset().max(self.committed.first_local());
         self.remove_below(offset.min(limit), &mut lock)?;
-        Ok(self.lowest_offset())
+        Ok(self.first_readable())
     }
 
     /// Seals the active segment and starts the next one, so that [`Log::truncate_before`] can remove it. Does nothing
@@ -367,13 +375,13 @@ impl Log {
         let mut lock = self.removing.lock();
         // After a failed `truncate_before` the list still begins with the segment that was being
         // removed. It must not become the newest one, since its files may be gone.
-        self.remove_below(self.view.lowest(), &mut lock)?;
+        self.remove_below(self.view.first_local(), &mut lock)?;
         let mut writer = self.group_commit.writer();
         if let Some(rejection) = writer.rejection() {
             return Err(rejection);
         }
-        let lowest = self.view.lowest();
-        let next = self.view.next();
+        let lowest = self.view.first_local();
+        let next = self.view.append_offset();
         if offset < lowest || offset > next {
             return Err(self.view.out_of_range(offset));
         }
@@ -382,7 +390,8 @@ impl Log {
         }
         self.check_none_open()?;
         let committing = self.committing.lock();
-        let committed = self.committed.next().max(self.packed_end()).max(self.deleted_to());
+        let committed =
+            self.committed.append_offset().max(self.packed_end()).max(self.deleted_to());
         if offset < committed {
             return Err(LogError::Committed { offset, committed });
         }
@@ -407,7 +416,7 @@ impl Log {
     /// Blocks until the log holds `offset` below its stable offset, and returns `true`. Returns `false` if the timeout
     /// ends or the log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.tailing_readers.wait(timeout, || self.view.stable() > offset)
+        self.tailing_readers.wait(timeout, || self.view.stable_offset() > offset)
     }
 
     /// Syncs the log, truncates its files to their content and rejects all further appends. Reads still work.

@@ -55,7 +55,7 @@ impl LogSettings {
     /// The offset from which records are younger than `compact_min_lag`.
     pub(crate) fn first_within_lag(&self, log: &Log, now_us: u64) -> Result<Offset, LogError> {
         let Some(lag) = self.compact_min_lag.filter(|lag| !lag.is_zero()) else {
-            return Ok(log.next_offset());
+            return Ok(log.append_offset());
         };
         let lag_us = lag.as_micros().try_into().unwrap_or(u64::MAX);
         // A compacted log has no evicted records, so this needn't read the catalog as `Log::offset_at_time` would.

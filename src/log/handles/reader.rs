@@ -139,13 +139,13 @@ impl LogReader {
 
     /// The offsets that the log had before its oldest segment when it was last closed, even if they are deleted.
     pub(crate) fn lost_start(&self) -> Result<Option<Range<Offset>>, LogError> {
-        let oldest = self.view.lowest_in_segments();
+        let oldest = self.view.segments_start();
         Ok(Bounds::load(&self.dir)?.and_then(|bounds| bounds.missing_before(oldest)))
     }
 
     /// Saves the bounds of a log that was closed cleanly, and has none. Nobody may open it for writing meanwhile.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
-        let bounds = Bounds { first: self.view.lowest_in_segments(), end: self.view.next() };
+        let bounds = Bounds { first: self.view.segments_start(), end: self.view.append_offset() };
         let is_closed = !self.has_writer() && self.recovery().is_clean();
         if !is_closed || bounds.end == Offset(0) || Bounds::load(&self.dir)?.is_some() {
             return Ok(());
@@ -169,7 +169,7 @@ impl LogReader {
     /// `OutOfRange`, `Evicted`, or a failed read.
     pub fn scan(&self, from: Offset) -> Result<Scan, LogError> {
         let mut scan = Scan::stable(&self.view, from)?;
-        if from >= self.view.stable() {
+        if from >= self.view.stable_offset() {
             scan.remember_before()?;
         }
         Ok(scan)
@@ -201,15 +201,19 @@ impl LogReader {
         crate::log::handles::producers::transfer::export(&self.dir, &self.view)
     }
 
-    /// The first offset that is still kept, on the disk or in a server's bucket.
+    /// The first offset that clients can read, from the disk or from a server's bucket.
     pub(crate) fn log_start(&self) -> Result<Offset, LogError> {
-        let first_local = self.view.first_readable();
-        self.view.start.as_ref().map_or(Ok(first_local), |start| start.log_start(first_local))
+        let first_readable = self.view.first_readable();
+        self.view.start.as_ref().map_or(Ok(first_readable), |start| start.log_start(first_readable))
     }
 
     /// The first offset that can be read from the disk. It is the log start offset, unless a server has evicted records.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
+        self.first_readable()
+    }
+
+    pub(crate) fn first_readable(&self) -> Offset {
         self.view.first_readable()
     }
 
@@ -219,7 +223,11 @@ impl LogReader {
     /// transaction that the catalog doesn't know yet, this is the offset of that record.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
-        self.view.stable()
+        self.stable_offset()
+    }
+
+    pub(crate) fn stable_offset(&self) -> Offset {
+        self.view.stable_offset()
     }
 
     /// All segments, in order.
@@ -260,16 +268,16 @@ impl LogReader {
     /// `Evicted` if that may be the offset of an evicted record, or a failed read.
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = stable_offset_at_time(&self.view, timestamp_us)?;
-        let first_local = self.view.first_readable();
-        if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_local) {
-            start.check_time(first_local, timestamp_us)?;
+        let first_readable = self.view.first_readable();
+        if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_readable) {
+            start.check_time(first_readable, timestamp_us)?;
         }
         Ok(found)
     }
 
     /// Makes the records before `offset` durable, whatever the writer's policy is.
     pub(crate) fn sync_before(&self, offset: Offset) -> Result<(), LogError> {
-        if offset > self.view.next() {
+        if offset > self.view.append_offset() {
             return Err(self.view.out_of_range(offset));
         }
         // Older segments were synced when they were sealed.
@@ -290,11 +298,11 @@ impl LogReader {
         let deadline = Instant::now().checked_add(timeout);
         let mut pause = MIN_POLL;
         loop {
-            if self.view.stable() > offset {
+            if self.view.stable_offset() > offset {
                 return Ok(true);
             }
             self.refresh()?;
-            if self.view.stable() > offset {
+            if self.view.stable_offset() > offset {
                 return Ok(true);
             }
             let left = deadline.map_or(pause, |at| at.saturating_duration_since(Instant::now()));

@@ -217,7 +217,7 @@ impl MemberLog {
         let log_start = self.index().controls.log_start_at(index);
         // In this order, since the log start offset may be as high as the committed offset.
         self.log.commit(next_offset);
-        self.log.raise_log_start(log_start);
+        self.log.raise_trimmed_to(log_start);
         // Last, since a caller that sees a committed entry reads its records next.
         let mut entries = self.index();
         let is_newer = entries.committed.is_none_or(|committed| committed.index < index);

@@ -55,7 +55,7 @@ pub(super) struct Fetched {
 /// The offsets of a log that a response reports.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Bounds {
-    pub(super) lowest: Offset,
+    pub(super) log_start: Offset,
     pub(super) stable: Offset,
     /// The offset of the next append, which Kafka calls the high watermark.
     pub(super) end: Offset,
@@ -64,7 +64,7 @@ pub(super) struct Bounds {
 impl Bounds {
     pub(super) fn of(log: &LogHandle) -> Bounds {
         let (info, end) = log.info_and_end();
-        Bounds { lowest: info.lowest, stable: info.next, end }
+        Bounds { log_start: info.lowest, stable: info.next, end }
     }
 }
 

@@ -245,9 +245,9 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     fn offsets(&self) -> Range<Offset>;
 
     /// The log start offset, as clients see it: the first of those offsets that isn't deleted.
-    fn first_readable(&self) -> Offset;
+    fn log_start(&self) -> Offset;
 
-    /// The first offset on the disk. It is above the log start offset if records were evicted.
+    /// The first offset on the disk. Eviction raises it above the log start offset, and DeleteRecords leaves it below.
     fn first_local(&self) -> Offset;
 
     /// Where the oldest open transaction begins, or else the end.

@@ -107,8 +107,8 @@ impl LogHandle {
         })
     }
 
-    /// The first offset on this server's disk. Never waits.
-    pub(crate) fn first_local(&self) -> Offset {
+    /// The first offset that can be read from this server's disk. Never waits.
+    pub(crate) fn first_readable(&self) -> Offset {
         self.copy.as_ref().and_then(|copy| copy.first_local()).unwrap_or_else(|| self.info().lowest)
     }
 

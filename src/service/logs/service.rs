@@ -281,7 +281,7 @@ pub(super) fn summary(
             let problem = log.problem().map(|problem| problem.to_string());
             let summary =
                 LogSummary::of(entry, &log.segments(), problem).with_waiting_retention(catalog);
-            let lowest = log.first_readable();
+            let lowest = log.log_start();
             let summary = LogSummary {
                 lowest,
                 first_local: log.first_local().max(lowest),

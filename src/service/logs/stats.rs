@@ -33,7 +33,7 @@ pub(crate) fn export(
 }
 
 pub(in crate::service) fn figures(log: &dyn ServedLog, accepts_appends: bool) -> LogFigures {
-    let offsets = log.first_readable()..log.offsets().end;
+    let offsets = log.log_start()..log.offsets().end;
     let segments = log.segments();
     LogFigures {
         lowest_offset: offsets.start.0,

@@ -228,8 +228,8 @@ impl CommitLog for LocalLog {
 
     async fn wait_for(&self, offset: Offset) -> Result<(), ServiceError> {
         let mut state = self.slot.subscribe();
-        match state.wait_for(|now| now.stable > offset || now.end.is_some()).await {
-            Ok(now) if now.stable > offset => Ok(()),
+        match state.wait_for(|now| now.stable_offset > offset || now.end.is_some()).await {
+            Ok(now) if now.stable_offset > offset => Ok(()),
             Ok(now) => Err(now.end.clone().unwrap_or(LogError::Closed).into()),
             Err(_) => Err(ServiceError::Closed),
         }

@@ -99,10 +99,10 @@ impl Info {
         let dir = &context.dir;
         let log = LogReader::open(dir)?;
         log_dir::check(&log, dir)?;
-        let next = log.next_offset();
+        let stable = log.stable_offset();
         // A log can be shown without its catalog.
-        let start = start_in_cluster(context).unwrap_or_default().min(next);
-        let first_local = log.lowest_offset();
+        let start = start_in_cluster(context).unwrap_or_default().min(stable);
+        let first_readable = log.first_readable();
         let lowest = log.log_start()?.max(start);
         let ends = log.ends()?;
         let recovery = log.recovery();
@@ -117,14 +117,14 @@ impl Info {
             log: None,
             other_logs: 0,
             lowest_offset: lowest.0,
-            first_local_offset: (first_local > lowest).then_some(first_local.0),
-            next_offset: next.0,
+            first_local_offset: (first_readable > lowest).then_some(first_readable.0),
+            next_offset: stable.0,
             append_offset: log.append_offset().0,
             stop: log.stop(),
-            records: next.since(lowest),
+            records: stable.since(lowest),
             removed: packs.n_removed,
             is_compacted: packs.was_compacted(),
-            first_time: ends.first_timestamp_us.filter(|_| first_local == lowest).map(display_time),
+            first_time: ends.first_timestamp_us.filter(|_| first_readable == lowest).map(display_time),
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
@@ -213,7 +213,7 @@ impl Info {
 /// The log start offset in a node's checkpoint, which may lie inside a segment. It is 0 in any other directory.
 fn start_in_cluster(context: &Context) -> Result<Offset, LogError> {
     let (catalog, entry) = named_log::find(&context.root, &context.log)?;
-    Ok(entry.eviction.log_start(catalog.trimmed_to(&entry)?))
+    Ok(entry.eviction.first_retained(catalog.trimmed_to(&entry)?))
 }
 
 impl Serving {

@@ -102,7 +102,7 @@ fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<Content, LogEr
     let mut content = Content::default();
     for log in &copy.logs {
         let log = reader.read(log)?;
-        content.n_offsets += log.append_offset().since(log.lowest_offset());
+        content.n_offsets += log.append_offset().since(log.first_readable());
         content.newest_us = content.newest_us.max(log.ends()?.last_timestamp_us);
     }
     Ok(content)

@@ -38,7 +38,7 @@ impl DirectorySource {
             address: None,
             health: health(log),
             lowest: log.log_start().map_err(|error| Failure::from(&error))?.0,
-            next: log.next_offset().0,
+            next: log.stable_offset().0,
             committed: None,
             n_segments: segments.len() as u64,
             bytes: log.size_bytes(),

@@ -30,7 +30,7 @@ impl Decider {
         for edit in edits {
             logs.push(self.push_edit(edit)?);
         }
-        let status = |(cursor, log)| CursorStatus::of(cursor, self.tail(log).extent.next);
+        let status = |(cursor, log)| CursorStatus::of(cursor, self.tail(log).extent.append_offset);
         Ok(cursors.into_iter().zip(logs).map(status).collect())
     }
 

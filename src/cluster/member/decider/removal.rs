@@ -38,7 +38,8 @@ impl Decider {
         let before = before.min(extent.stable_offset(entry.numbers.stable_limit()));
         let held = kept_for_hold(name, segments, before, entry.hold(), self.limits.hold_bytes);
         let deletion = Deletion::plan(segments, before, entry.hold(), held);
-        if deletion.start > entry.eviction.log_start(extent.lowest).max(entry.deleted_to) {
+        if deletion.start > entry.eviction.first_retained(extent.first_local).max(entry.deleted_to)
+        {
             self.change(&Change::DeleteRecords(name.clone(), *id, deletion.start))?;
         }
         self.remove_segments(log, deletion.remove_before, segments)
@@ -53,7 +54,7 @@ impl Decider {
     ) -> Result<Outcome, LogError> {
         let (name, id) = log;
         let entry = self.catalog.find(name, Some(*id))?.clone();
-        let first_local = self.tail(*id).extent.lowest;
+        let first_local = self.tail(*id).extent.first_local;
         let end = end_of_segments(segments, before).max(first_local);
         debug_assert!(
             entry.numbers.stable_limit().is_none_or(|limit| end <= limit.max(first_local)),
@@ -62,7 +63,7 @@ impl Decider {
         let eviction = entry.eviction_after_truncation(before, first_local..end);
         self.remove_local(log, eviction, end)?;
         Ok(Outcome::Trimmed(
-            eviction.unwrap_or(entry.eviction).log_start(end).max(entry.deleted_to),
+            eviction.unwrap_or(entry.eviction).first_retained(end).max(entry.deleted_to),
         ))
     }
 
@@ -74,13 +75,16 @@ impl Decider {
     ) -> Result<Outcome, LogError> {
         let (name, id) = log;
         let entry = self.catalog.find(name, Some(*id))?.clone();
-        let Extent { lowest, last_timestamp_us, .. } = self.tail(*id).extent;
+        let Extent { first_local, last_timestamp_us, .. } = self.tail(*id).extent;
         let before = entry.numbers.stable_limit().map_or(before, |limit| limit.min(before));
-        let end = end_of_segments(segments, before).max(lowest);
-        debug_assert!(end <= before.max(lowest), "records that the bucket lacks would be evicted");
-        let eviction = entry.eviction.extended(lowest..end, last_timestamp_us);
+        let end = end_of_segments(segments, before).max(first_local);
+        debug_assert!(
+            end <= before.max(first_local),
+            "records that the bucket lacks would be evicted"
+        );
+        let eviction = entry.eviction.extended(first_local..end, last_timestamp_us);
         self.remove_local(log, Some(eviction), end)?;
-        Ok(Outcome::Trimmed(eviction.log_start(end)))
+        Ok(Outcome::Trimmed(eviction.first_retained(end)))
     }
 
     /// Adds the commands that store the log's start, if that changes, and then remove the local records before `end`.
@@ -94,8 +98,8 @@ impl Decider {
             self.change(&Change::SetEviction(name.clone(), *id, eviction))?;
         }
         let extent = &mut self.tail(*id).extent;
-        if end > extent.lowest {
-            extent.lowest = end;
+        if end > extent.first_local {
+            extent.first_local = end;
             self.round.commands.push((*id, Command::Trim(end)));
         }
         Ok(())

@@ -36,9 +36,10 @@ impl Decider {
     fn publish(&mut self, logs: &[RestoredLog]) -> Result<(), LogError> {
         let edits = self.catalog.edits_of(&RestoredLog::change_to_publish(logs))?;
         if !self.catalog.has_published(&RestoredLog::entries(logs)) {
-            logs.iter().try_for_each(|log| log.check_end(self.tail(log.entry.id).extent.next))?;
+            logs.iter()
+                .try_for_each(|log| log.check_end(self.tail(log.entry.id).extent.append_offset))?;
             for RestoredLog { entry, offsets, .. } in logs {
-                self.tail(entry.id).extent.lowest = offsets.start;
+                self.tail(entry.id).extent.first_local = offsets.start;
                 self.round.commands.push((entry.id, Command::Trim(offsets.start)));
             }
         }

@@ -23,7 +23,7 @@ impl Decider {
             TransactionChange::Join { logs, .. } => {
                 for (name, log, end) in logs {
                     self.catalog.find(name, Some(*log))?;
-                    *end = self.tail(*log).extent.next;
+                    *end = self.tail(*log).extent.append_offset;
                 }
             }
             _ => {}

@@ -180,7 +180,7 @@ impl SharedLog {
     /// Publishes the applied index, and wakes the readers of the logs that have `changed`, or else of all.
     fn publish(&self, changed: Option<&[LogId]>) {
         let next_index = self.replica.applied().map_or(0, |applied| applied.index + 1);
-        let next_offset = self.replica.default_log().extent().next;
+        let next_offset = self.replica.default_log().extent().append_offset;
         self.visible.send_replace(Visible { next_index, next_offset });
         // Sending fails if nobody waits any more.
         let mut watched = self.watched.lock();

@@ -244,7 +244,7 @@ impl Cluster {
         let offset = self.append(&["the end"]).await;
         for member in MEMBERS {
             until("all members have caught up", || {
-                (self.replica(member).default_log().extent().next > offset).then_some(())
+                (self.replica(member).default_log().extent().append_offset > offset).then_some(())
             })
             .await;
         }

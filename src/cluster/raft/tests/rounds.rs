@@ -21,7 +21,7 @@ pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
         Round { id: fastrand::u64(1..), after: replica.last_round(), commands: Vec::new() };
     let mut extent = replica.default_log().extent();
     let mut frames = Vec::new();
-    let next = extent.next;
+    let next = extent.append_offset;
     if batch.expected_offset.is_some_and(|expected| expected != next) {
         return (round.encode().into(), Outcome::Mismatch(next));
     }

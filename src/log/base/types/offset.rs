@@ -1,4 +1,20 @@
 //! Offset, relative offset and position: numbers that are easily mixed up, so each has a type.
+//!
+//! Each offset of a log has one name in private code. The first six are where it starts, the others where it ends.
+//!
+//! | name | meaning |
+//! | --- | --- |
+//! | `segments_start` | where the oldest segment begins, even if its records count as removed |
+//! | `trimmed_to` | how far a cluster has agreed to remove records, even inside a segment; at most `first_local` |
+//! | `first_local` | the first offset on the disk that isn't removed, even if DeleteRecords has deleted it |
+//! | `first_readable` | the first offset on the disk that is neither removed nor deleted |
+//! | `first_retained` | like `first_local`, but on the disk or in the bucket |
+//! | `log_start` | like `first_readable`, but on the disk or in the bucket: where the log starts for clients |
+//! | `stable_offset` | where readers stop: where the oldest open transaction begins, or else the append offset |
+//! | `durable_offset` | the end of the records that are synced |
+//! | `append_offset` | the offset that the next append gets |
+//!
+//! Released items keep the names `lowest` and `next`, whose meaning depends on the type.
 
 use std::fmt;
 use std::num::ParseIntError;

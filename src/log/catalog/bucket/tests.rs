@@ -154,9 +154,9 @@ fn only_the_newest_64_attempts_are_kept() {
 fn evicting_more_records_keeps_the_log_start_offset() {
     let first = Eviction::default().extended(Offset(5)..Offset(10), 200);
     let second = first.extended(Offset(10)..Offset(20), 100);
-    assert_eq!((second.log_start(Offset(20)), second.last_timestamp_us), (Offset(5), 200));
+    assert_eq!((second.first_retained(Offset(20)), second.last_timestamp_us), (Offset(5), 200));
     let truncated = Eviction { start: Offset(20), ..second };
-    assert_eq!(truncated.log_start(Offset(30)), Offset(30));
+    assert_eq!(truncated.first_retained(Offset(30)), Offset(30));
 }
 
 #[test]

@@ -72,12 +72,12 @@ impl LogCopy {
     }
 
     pub(crate) fn offsets(&self) -> Range<Offset> {
-        self.log().first_stored()..self.receiver.next()
+        self.log().first_local()..self.receiver.next()
     }
 
     /// See [`Frames::previous_tag`].
     pub(crate) fn tag_before(&self, offset: Offset) -> Result<Option<u64>, LogError> {
-        if offset == self.receiver.next() && offset > self.log().next_offset() {
+        if offset == self.receiver.next() && offset > self.log().append_offset() {
             return Ok(self.last_tag);
         }
         tag_before(self.log().view(), offset)
@@ -159,8 +159,8 @@ impl LogCopy {
         self.receiver.end_pack()?;
         let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
         let timestamp_us = Some(self.log().last_timestamp_us().unwrap_or(0));
-        while self.log().next_offset() < end {
-            let first = self.log().next_offset();
+        while self.log().append_offset() < end {
+            let first = self.log().append_offset();
             let mut frames = Frames::default();
             for offset in (first.0..end.0).take(TOMBSTONES_PER_WRITE as usize).map(Offset) {
                 let stamp = Stamp { offset, timestamp_us, ..Stamp::default() };
@@ -174,7 +174,7 @@ impl LogCopy {
     /// Removes the segments that lie wholly below `offset`.
     pub(crate) fn prune(&mut self, offset: Offset) -> Result<(), LogError> {
         self.receiver.end_pack()?;
-        self.log().trim(offset.min(self.log().next_offset())).map(drop)
+        self.log().trim(offset.min(self.log().append_offset())).map(drop)
     }
 
     /// Whether the copy has grown so much that compacting it again is worth the work.

@@ -84,7 +84,7 @@ impl SourceOutcomes {
             source.next_number = numbers.next();
             if numbers.stable_limit().is_some() {
                 source.max_end =
-                    checkpoint.logs.get(&log.id).map_or(Offset(0), |it| it.extent.next);
+                    checkpoint.logs.get(&log.id).map_or(Offset(0), |it| it.extent.append_offset);
             }
         }
         Ok(source)

@@ -96,7 +96,7 @@ impl PackReader {
         mut on_frames: impl FnMut(Frames) -> Result<(), LogError>,
     ) -> Result<(), LogError> {
         let log = CommittedLog::detached(self.view(offsets));
-        let mut from = log.lowest_offset();
+        let mut from = log.first_readable();
         while from < log.append_offset() {
             let frames =
                 log.frames(from..log.append_offset()).map_err(|error| self.locate(error))?;

@@ -138,8 +138,8 @@ impl Chunk {
     /// sent again doubles nothing. Only the server's limit on records applies, since a topic's may have been lowered.
     pub(crate) fn follow(&self, log: Extent, max_record_bytes: u64) -> Result<Extent, LogError> {
         let ChunkHead { start, end, .. } = self.head;
-        if start != log.next {
-            return Err(LogError::OffsetMismatch { expected: start, next: log.next });
+        if start != log.append_offset {
+            return Err(LogError::OffsetMismatch { expected: start, next: log.append_offset });
         }
         if self.first_timestamp_us.is_some_and(|first_us| first_us < log.last_timestamp_us) {
             let reason = format!("the chunk at offset {start} is older than the record before it");
@@ -153,7 +153,7 @@ impl Chunk {
             });
         }
         Ok(Extent {
-            next: end,
+            append_offset: end,
             last_timestamp_us: log.last_timestamp_us.max(self.last_timestamp_us),
             ..log
         })
@@ -180,8 +180,11 @@ impl Log {
         max_record_bytes: u64,
     ) -> Result<(), LogError> {
         let last_timestamp_us = self.last_timestamp_us().unwrap_or(0);
-        let extent =
-            Extent { lowest: self.first_stored(), next: self.next_offset(), last_timestamp_us };
+        let extent = Extent {
+            first_local: self.first_local(),
+            append_offset: self.append_offset(),
+            last_timestamp_us,
+        };
         chunk.follow(extent, max_record_bytes)?;
         if chunk.is_plain() {
             let batch = ReceivedBatch::copied(&chunk.frames, None, FrameSource::Own)?;

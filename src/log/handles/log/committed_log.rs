@@ -1,5 +1,6 @@
 //! The committed records of a log, for its users.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use super::tailing_readers::TailingReaders;
 use crate::log::base::format::record::Record;
 use crate::log::base::types::{LogError, Offset};
 use crate::log::single::reading::ends::Ends;
+use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::pack_status::PackStatus;
 use crate::log::single::reading::record_iter::RecordIter;
 use crate::log::single::reading::scan::Scan;
@@ -27,18 +29,12 @@ pub struct CommittedLog {
 
 impl CommittedLog {
     /// The first frames of a range.
-    pub(crate) fn frames(
-        &self,
-        range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
-        crate::log::single::reading::frames::Frames::read(&self.view, range)
+    pub(crate) fn frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
+        Frames::read(&self.view, range)
     }
 
     /// Like [`CommittedLog::frames`] for a client, which gets no deleted records.
-    pub(crate) fn readable_frames(
-        &self,
-        range: std::ops::Range<Offset>,
-    ) -> Result<crate::log::single::reading::frames::Frames, LogError> {
+    pub(crate) fn readable_frames(&self, range: Range<Offset>) -> Result<Frames, LogError> {
         self.view.check_start(range.start)?;
         self.frames(range)
     }
@@ -53,7 +49,7 @@ impl CommittedLog {
     }
 
     /// About the size of the frames in a range, before compression.
-    pub(crate) fn frame_bytes(&self, range: std::ops::Range<Offset>) -> Result<u64, LogError> {
+    pub(crate) fn frame_bytes(&self, range: Range<Offset>) -> Result<u64, LogError> {
         let mut n_bytes = 0;
         for segment in
             self.view.segments().iter().filter(|it| it.base < range.end && range.start < it.next())
@@ -99,24 +95,31 @@ impl CommittedLog {
     /// The log start offset: the first offset that is still kept.
     #[must_use]
     pub fn lowest_offset(&self) -> Offset {
+        self.first_readable()
+    }
+
+    pub(crate) fn first_readable(&self) -> Offset {
         self.view.first_readable()
     }
 
-    /// The first offset in the log's files, even if its record is deleted.
-    pub(crate) fn first_stored(&self) -> Offset {
-        self.view.lowest()
+    pub(crate) fn first_local(&self) -> Offset {
+        self.view.first_local()
     }
 
     /// The end of the committed records that can be read: the [stable offset](crate::log::Log::stable_offset).
     #[must_use]
     pub fn next_offset(&self) -> Offset {
-        self.view.stable()
+        self.stable_offset()
+    }
+
+    pub(crate) fn stable_offset(&self) -> Offset {
+        self.view.stable_offset()
     }
 
     /// The offset after the last committed record, even if an open transaction keeps readers from getting there.
     #[must_use]
     pub fn append_offset(&self) -> Offset {
-        self.view.next()
+        self.view.append_offset()
     }
 
     /// All segments, in order. The last ones may hold records that aren't committed.
@@ -156,6 +159,6 @@ impl CommittedLog {
     /// Blocks until the record at `offset` is committed and below the stable offset, and returns `true`. Returns
     /// `false` if the timeout ends or the log is closed first.
     pub fn wait_for(&self, offset: Offset, timeout: Duration) -> bool {
-        self.tailing_readers.wait(timeout, || self.view.stable() > offset)
+        self.tailing_readers.wait(timeout, || self.view.stable_offset() > offset)
     }
 }

@@ -14,9 +14,8 @@ use crate::log::single::reading::frames::Frames;
 use crate::log::single::segments::pack::writer::PackLayout;
 
 impl Log {
-    /// The first offset in the log's files, even if its record is deleted.
-    pub(crate) fn first_stored(&self) -> Offset {
-        self.view.lowest()
+    pub(crate) fn first_local(&self) -> Offset {
+        self.view.first_local()
     }
 
     /// The offset below which records are deleted.
@@ -42,7 +41,7 @@ impl Log {
     /// a log is a copy that has missed the deleted records, or has lost its end.
     pub(in crate::log) fn skip_deleted(&self) -> Result<(), LogError> {
         let next = self.deleted_to();
-        if next <= self.next_offset() || self.refusal().is_some() {
+        if next <= self.append_offset() || self.refusal().is_some() {
             return Ok(());
         }
         let mut gap = self.begin_pack(false, ONLY_GAPS, PackLayout::default())?;

@@ -51,7 +51,7 @@ impl Log {
     /// Saves the bounds of a log that has just been closed. A damaged log keeps its old file.
     pub(super) fn save_bounds(&self) {
         let mut kept = self.bounds.lock();
-        let first = kept.lost_start.as_ref().map_or(self.first_stored(), |lost| lost.start);
+        let first = kept.lost_start.as_ref().map_or(self.first_local(), |lost| lost.start);
         let end = self.durable_offset();
         let is_due = std::mem::take(&mut kept.is_kept);
         if !is_due || end == Offset(0) || !self.recovery.damage.is_empty() {

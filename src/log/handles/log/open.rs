@@ -87,7 +87,7 @@ impl Log {
         &self,
         catalog: Option<&Arc<SharedCatalog>>,
     ) -> Result<(), LogError> {
-        if self.next_offset() > Offset(0) && self.view.offsets().is_empty() {
+        if self.append_offset() > Offset(0) && self.view.offsets().is_empty() {
             let eviction = EvictionWatch::new(&self.dir, catalog).look()?;
             self.writer().raise_timestamp(eviction.last_timestamp_us);
         }
@@ -129,9 +129,11 @@ impl Log {
             Writer::new(dir.clone(), config.clone(), Arc::clone(&view), active, resume, role)?;
         if let Some(damaged) = damaged(&dir, &recovery) {
             // Recovery has synced nothing. Sealed segments were synced when they were sealed.
-            view.set_durable(view.segments().last().map_or(view.lowest(), |newest| newest.base));
+            view.set_durable_offset(
+                view.segments().last().map_or(view.first_local(), |newest| newest.base),
+            );
             // A reader has to reach the missing records, to learn of them.
-            view.set_next(lost_end.unwrap_or(view.next()));
+            view.set_append_offset(lost_end.unwrap_or(view.append_offset()));
             writer.latch(damaged);
             lock.share(&dir)?;
         } else if ends_in_part_of_batch {
@@ -146,7 +148,7 @@ impl Log {
         Ok(Log {
             committed: match config.commit {
                 CommitPolicy::OnAppend => Arc::clone(&view),
-                CommitPolicy::Explicit => Arc::new(view.committed(view.lowest())),
+                CommitPolicy::Explicit => Arc::new(view.committed(view.first_local())),
             },
             committing: Mutex::default(),
             syncing: Mutex::default(),

@@ -35,7 +35,7 @@ impl Log {
     /// [next offset](Log::next_offset). Readers get only the records below it.
     #[must_use]
     pub fn stable_offset(&self) -> Offset {
-        self.view.stable()
+        self.view.stable_offset()
     }
 
     /// What has become of the log's transactions. After [damage](Log::outcomes_damage), all are undecided.
@@ -87,7 +87,7 @@ impl Log {
     /// Holds the stable offset at the log's end, in the order of its appends.
     pub(crate) fn hold_stable_offset(&self) -> StableHold {
         let _writer = self.writer();
-        self.hold_stable_offset_at(self.view.next())
+        self.hold_stable_offset_at(self.view.append_offset())
     }
 
     /// Takes a hold again at the `end` of an earlier one, as for a log that was reopened meanwhile.
@@ -155,7 +155,7 @@ impl Log {
         let kept_from = kept_from.into_iter().chain(self.lost_start().map(|lost| lost.start)).min();
         // The writer checks a number under this lock, so no record of these aborts can land beyond the end.
         let writer = self.writer();
-        let lowest = self.view.lowest();
+        let lowest = self.view.first_local();
         let offsets = kept_from.map_or(lowest, |kept| kept.min(lowest))..writer.highest_end();
         drop(writer);
         // A copy of the log learns of deleted records from its own version of the catalog.

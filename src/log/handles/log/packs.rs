@@ -52,7 +52,7 @@ impl Log {
         if options.compact {
             let _packing = self.packing.lock();
             self.permanent_rejection().map_or(Ok(()), Err)?;
-            options.keep_from = options.keep_from.min(self.next_offset());
+            options.keep_from = options.keep_from.min(self.append_offset());
             LogProducers::without_server().save_before_compaction(self)?;
         }
         self.run_pass(&options, &mut progress)
@@ -67,7 +67,7 @@ impl Log {
         let _packing = self.packing.lock();
         self.permanent_rejection().map_or(Ok(()), Err)?;
         let options = PackOptions {
-            before: options.before.min(self.committed.next()),
+            before: options.before.min(self.committed.append_offset()),
             merge_bytes: options.merge_bytes.min(self.config.segment_bytes),
             ..options.clone()
         };
@@ -79,7 +79,7 @@ impl Log {
     /// How much of the log is packed. Reads no file.
     #[must_use]
     pub fn pack_status(&self) -> PackStatus {
-        PackStatus::starting_at(&self.view, self.committed.lowest())
+        PackStatus::starting_at(&self.view, self.committed.first_local())
     }
 
     /// The newest timestamp of the pack at `base`, whose record may be gone. `None` for a plain segment.
@@ -99,7 +99,7 @@ impl Log {
         let is_listed = |input: &Arc<Segment>| {
             segments.holding(input.base).is_some_and(|listed| Arc::ptr_eq(listed, input))
         };
-        if pack.head.base < self.view.lowest_in_segments() || !inputs.iter().all(is_listed) {
+        if pack.head.base < self.view.segments_start() || !inputs.iter().all(is_listed) {
             return Ok(false);
         }
         replacement::check(inputs, &pack.head).map_err(|failure| new.rejected(failure))?;
@@ -151,7 +151,7 @@ impl Log {
         self.seal()?;
         let head = PackHead {
             is_compressed: compress,
-            base: self.next_offset(),
+            base: self.append_offset(),
             written_us: unix_micros(),
             compacted_to,
             ..PackHead::default()
@@ -182,7 +182,7 @@ impl Log {
             return Ok(false);
         }
         // The first segment may be the gap before the log's start, which has to stay removable.
-        self.merge_once(self.view.lowest().next()..before, layout)
+        self.merge_once(self.view.first_local().next()..before, layout)
     }
 
     /// Makes one pack of small sealed segments within a range. Returns `false` if no merge is due.
@@ -241,7 +241,7 @@ impl Log {
         let writer = self.writer();
         let mut segments = self.view.segments().with_pack(rest);
         segments.remove_first(1);
-        self.view.set_lowest(pack.head.base);
+        self.view.set_segments_start(pack.head.base);
         self.view.set_segments(segments);
         drop(writer);
         let remove = || self.dir.remove_segment(SegmentFiles::whole(base));
@@ -257,9 +257,9 @@ impl Log {
         let mut lock = self.removing.lock();
         let mut writer = self.writer();
         writer.rejection().map_or(Ok(()), Err)?;
-        if !writer.is_active_empty() || self.next_offset() != pack.head.base {
+        if !writer.is_active_empty() || self.append_offset() != pack.head.base {
             let expected = pack.head.base;
-            return Err(LogError::OffsetMismatch { expected, next: self.next_offset() });
+            return Err(LogError::OffsetMismatch { expected, next: self.append_offset() });
         }
         self.commit_pack(&new, &mut lock)?;
         let finished = self.dir.sync().and_then(|()| new.rename_index());

@@ -24,14 +24,14 @@ impl Log {
     pub(crate) fn trim(&self, offset: Offset) -> Result<Offset, LogError> {
         // This comes first, since a full disk has no space for the next segment.
         self.truncate_before(offset)?;
-        if self.first_stored() == offset || offset.min(self.stable_offset()) < self.next_offset() {
-            return Ok(self.first_stored());
+        if self.first_local() == offset || offset.min(self.stable_offset()) < self.append_offset() {
+            return Ok(self.first_local());
         }
         match self.seal() {
             Err(error) if error.is_full_disk() => {}
             sealed => _ = sealed.and_then(|()| self.truncate_before(offset))?,
         }
-        Ok(self.first_stored())
+        Ok(self.first_local())
     }
 
     /// Removes the segments that lie wholly below `offset`, but never the active one.
@@ -78,7 +78,7 @@ impl Log {
                 return Ok(Removal::Complete);
             };
             let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
-            lock.pass_on(&self.dir, self.view.lowest_stored(), remove)?;
+            lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
             *n_removed += 1;
         }
         Ok(Removal::Partial)
@@ -99,7 +99,7 @@ impl Log {
         if oldest.next() > offset {
             return Ok(None);
         }
-        self.view.set_lowest(second.base);
+        self.view.set_segments_start(second.base);
         Ok(Some(oldest.base))
     }
 }

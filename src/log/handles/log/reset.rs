@@ -15,13 +15,13 @@ impl Log {
         let committing = self.committing.lock();
         // Until the segments are gone, users see an empty log that begins there: the records before it were removed,
         // and none is still to come.
-        self.committed.raise_log_start(offset);
+        self.committed.raise_trimmed_to(offset);
         self.committed.truncate(offset);
-        self.view.truncate(self.view.lowest());
+        self.view.truncate(self.view.first_local());
         // From here on nobody can commit a record, since the log shows none.
         drop(committing);
         writer.reset_to(offset)?;
-        self.committed.set_next(offset);
+        self.committed.set_append_offset(offset);
         drop(writer);
         lock.cover(&self.dir)
     }

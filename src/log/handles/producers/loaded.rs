@@ -59,7 +59,7 @@ impl Drop for Charge {
 impl LoadedTable {
     /// The table for the end of a log. It scans nothing, so it is complete only if the saved table ends there.
     pub(super) fn load(log: &Log, dedup_bytes: u64) -> LoadedTable {
-        let end = log.next_offset();
+        let end = log.append_offset();
         let mut loaded = LoadedTable {
             table: ProducerTable::new(end),
             end,
@@ -115,7 +115,7 @@ impl LoadedTable {
             });
             batches.for_each(|batch| self.table.note_stored(batch));
         }
-        self.advance(log.next_offset(), received.size.content_bytes);
+        self.advance(log.append_offset(), received.size.content_bytes);
     }
 
     /// Whether the log has ever had a producer, as far as this table knows.

@@ -99,7 +99,7 @@ impl LogProducers {
     pub(crate) fn with_table<T>(&self, log: &Log, work: impl FnOnce(&mut LoadedTable) -> T) -> T {
         let mut cell = self.cell.lock();
         // After a failed write or close, recovery may have found another end.
-        cell.take_if(|loaded| loaded.end != log.next_offset());
+        cell.take_if(|loaded| loaded.end != log.append_offset());
         let load = || LoadedTable::load(log, self.budget.dedup_bytes);
         let loaded = cell.get_or_insert_with(load);
         loaded.last_use = self.budget.count_use();
@@ -180,7 +180,7 @@ impl LogProducers {
         let Some(loaded) = cell.as_mut().filter(|loaded| {
             loaded.has_producers()
                 && loaded.is_changed()
-                && loaded.end == log.next_offset()
+                && loaded.end == log.append_offset()
                 && is_due(loaded)
         }) else {
             return false;

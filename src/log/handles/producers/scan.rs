@@ -25,7 +25,7 @@ pub(super) fn read_saved(
     dedup_bytes: u64,
 ) -> Result<Option<(SavedTable, u64)>, LogError> {
     let Some(saved) = SavedTable::read(log.dir())? else { return Ok(None) };
-    let lowest = log.first_stored();
+    let lowest = log.first_local();
     let reason = if saved.end > end {
         "it is ahead of the log"
     } else if saved.end < lowest {
@@ -47,11 +47,11 @@ pub(super) fn read_saved(
 /// Reads the producers of the records before `end`.
 pub(super) fn read_older(log: &Log, end: Offset, dedup_bytes: u64) -> Result<Older, LogError> {
     loop {
-        let lowest = log.first_stored();
+        let lowest = log.first_local();
         let compacted_to = log.view().segments().compacted_to();
         match read_once(log, end, dedup_bytes) {
             // Retention or compaction has removed some of the frames meanwhile.
-            Err(_) if log.first_stored() > lowest => {}
+            Err(_) if log.first_local() > lowest => {}
             _ if log.view().segments().compacted_to() > compacted_to => {}
             older => return older,
         }
@@ -132,7 +132,7 @@ fn frame_bytes(log: &Log, range: Range<Offset>) -> Result<u64, LogError> {
 /// The lowest offset from which the frames up to `end` take at most `n_bytes`.
 fn offset_before(log: &Log, end: Offset, mut n_bytes: u64) -> Result<Offset, LogError> {
     let segments = log.view().segments();
-    let lowest = log.first_stored();
+    let lowest = log.first_local();
     let older = segments.iter().filter(|segment| (lowest..end).contains(&segment.base));
     let mut start = end;
     for segment in Vec::from_iter(older).into_iter().rev() {

@@ -12,9 +12,9 @@ use crate::log::single::reading::view::View;
 
 /// Whether a table was saved for this log, and reaches the records that compaction has left untouched.
 fn fits(saved: &SavedTable, view: &View) -> Result<bool, LogError> {
-    let start = view.lowest().max(view.segments().compacted_to());
-    Ok((start..=view.next()).contains(&saved.end)
-        && (saved.end == view.lowest() || tag_before(view, saved.end)? == saved.tag))
+    let start = view.first_local().max(view.segments().compacted_to());
+    Ok((start..=view.append_offset()).contains(&saved.end)
+        && (saved.end == view.first_local() || tag_before(view, saved.end)? == saved.tag))
 }
 
 /// The bytes of a log's saved table. They are empty if it has none, or one that doesn't fit it. Changes no file.
@@ -22,7 +22,7 @@ pub(in crate::log) fn export(dir: &LogDir, view: &View) -> Result<Vec<u8>, LogEr
     let bytes = SavedTable::read_bytes(dir)?.unwrap_or_default();
     match SavedTable::decode(&bytes) {
         // A reader in another process may not have seen the newest records yet.
-        Some(saved) if saved.end > view.next() || fits(&saved, view)? => Ok(bytes),
+        Some(saved) if saved.end > view.append_offset() || fits(&saved, view)? => Ok(bytes),
         _ => Ok(Vec::new()),
     }
 }
@@ -37,7 +37,7 @@ pub(in crate::log) fn is_needed(copy: &Log) -> Result<bool, LogError> {
 /// the copy is ignored.
 pub(in crate::log) fn import(copy: &Log, bytes: &[u8]) -> Result<(), LogError> {
     let Some(mut saved) = SavedTable::decode(bytes) else { return Ok(()) };
-    let end = copy.next_offset();
+    let end = copy.append_offset();
     // The source has no tag if it has removed the last record since that was copied.
     if saved.end > end || saved.end == end && saved.tag.is_none() {
         saved.batches.retain(|it| it.first_offset.plus(it.content.n_records.into()) <= end);

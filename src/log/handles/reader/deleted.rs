@@ -29,7 +29,7 @@ impl LogReader {
     /// `None` if the log hides no offsets. `entry` is its entry in the catalog.
     pub(crate) fn deleted_records(&self, entry: &LogEntry) -> Option<DeletedRecords> {
         let outcomes = self.outcomes();
-        let offsets = self.view.lowest().max(outcomes.complete_from())..self.lowest_offset();
+        let offsets = self.view.first_local().max(outcomes.complete_from())..self.first_readable();
         if offsets.is_empty() {
             return None;
         }

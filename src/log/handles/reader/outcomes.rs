@@ -29,13 +29,13 @@ impl LogReader {
     /// The offset after the last record, even if an open transaction keeps readers from getting there.
     #[must_use]
     pub fn append_offset(&self) -> Offset {
-        self.view.next()
+        self.view.append_offset()
     }
 
     /// Where and why reading stops before the [append offset](LogReader::append_offset), if it does.
     pub(crate) fn stop(&self) -> Option<ReadStop> {
-        let stable = self.view.stable();
-        (stable < self.view.next()).then(|| self.view.visibility().explain(stable))?
+        let stable = self.view.stable_offset();
+        (stable < self.view.append_offset()).then(|| self.view.visibility().explain(stable))?
     }
 
     /// What had become of the log's transactions at the last refresh.

@@ -26,7 +26,8 @@ impl LogReader {
     /// An I/O error. The next call retries.
     pub fn refresh(&self) -> Result<bool, LogError> {
         let mut last = self.last.lock();
-        let offsets = || (self.view.first_readable(), self.view.next(), self.view.stable());
+        let offsets =
+            || (self.view.first_readable(), self.view.append_offset(), self.view.stable_offset());
         let before = offsets();
         self.refresh_segments(&mut last)?;
         self.refresh_outcomes(last.state.has_outcomes)?;
@@ -34,7 +35,7 @@ impl LogReader {
     }
 
     fn refresh_segments(&self, last: &mut LastRefresh) -> Result<(), LogError> {
-        let next_before = self.view.next();
+        let next_before = self.view.append_offset();
         let mut state = self.directory_state()?;
         if state == last.state && !last.has_failed && !self.has_seen_truncation() {
             // The lengths needn't change while a process writes the log, since it preallocates space. Nor do they when
@@ -58,14 +59,14 @@ impl LogReader {
     /// Whether a read has found since the last refresh that the oldest segments were removed.
     fn has_seen_truncation(&self) -> bool {
         let segments = self.view.segments();
-        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.lowest_in_segments())
+        segments.first().is_some_and(|oldest| oldest.first_visible < self.view.segments_start())
     }
 
     /// Decides whether a log that has become shorter stays so. A writer that is just opening the
     /// same files may not have reached the last records yet; they become visible again then.
     fn settle_end(&self, next_before: Offset, is_same_store: bool) {
         let is_sure = !self.has_writer() || !is_same_store;
-        if is_sure || self.view.next() < next_before {
+        if is_sure || self.view.append_offset() < next_before {
             self.view.set_end_sure(is_sure);
         }
     }
@@ -114,17 +115,17 @@ impl LogReader {
         let extent = live_extent(&files.store, Some(index), last.base, last.extent());
         let Some(extent) = extent.map_err(|error| last.io(error))? else { return Ok(false) };
         if extent == last.extent() {
-            self.view.set_next(self.committed(last.next())?);
+            self.view.set_append_offset(self.committed(last.next())?);
             return Ok(true);
         }
         if tail_at(last, last.extent().end)? != *tail {
-            self.view.truncate(self.view.next());
+            self.view.truncate(self.view.append_offset());
             return Ok(false);
         }
         // Read before anything is published, so that a failure leaves all of this to the next refresh.
         *tail = tail_at(last, extent.end)?;
         last.publish(extent);
-        self.view.set_next(self.committed(last.next())?);
+        self.view.set_append_offset(self.committed(last.next())?);
         Ok(true)
     }
 
@@ -143,7 +144,8 @@ impl LogReader {
             return Ok(next);
         }
         // The file may be older than the last removal of records, which were committed.
-        let committed = saved.unwrap_or_else(|| self.view.next()).max(self.view.lowest());
+        let committed =
+            saved.unwrap_or_else(|| self.view.append_offset()).max(self.view.first_local());
         Ok(next.min(committed))
     }
 
@@ -192,16 +194,16 @@ impl LogReader {
         let recovery = plan.recovery.clone();
         let lost_end = plan.lost_end;
         let view = plan.into_view(&self.dir, || Lookup::Read);
-        self.view.set_lowest(view.lowest());
+        self.view.set_segments_start(view.first_local());
         // A scan has to reach the missing records, to report them.
-        let next = self.committed(lost_end.unwrap_or(view.next()))?;
-        if next < self.view.next() {
+        let next = self.committed(lost_end.unwrap_or(view.append_offset()))?;
+        if next < self.view.append_offset() {
             // `settle_end` decides later whether it stays so.
             self.view.set_end_sure(false);
             self.view.truncate(next);
         }
         self.view.set_segments((*view.segments()).clone());
-        self.view.set_next(next);
+        self.view.set_append_offset(next);
         self.view.start_after_evicted()?;
         Ok(recovery)
     }

@@ -48,7 +48,8 @@ impl Extent {
     /// The stable offset of a log whose oldest open transaction begins at `limit`. A node that catches up may have
     /// trimmed beyond that.
     pub(crate) fn stable_offset(self, limit: Option<Offset>) -> Offset {
-        limit.map_or(self.next, |limit| limit.min(self.next).max(self.lowest))
+        limit
+            .map_or(self.append_offset, |limit| limit.min(self.append_offset).max(self.first_local))
     }
 }
 
@@ -119,9 +120,9 @@ impl AppliedLog {
     pub(super) fn trim(&self, lowest: Offset) {
         let files = self.files();
         let mut extent = self.extent.lock();
-        extent.lowest = lowest.clamp(extent.lowest, extent.next);
+        extent.first_local = lowest.clamp(extent.first_local, extent.append_offset);
         if let Files::Open(log) = &*files {
-            log.raise_log_start(extent.lowest);
+            log.raise_trimmed_to(extent.first_local);
         }
     }
 
@@ -140,7 +141,7 @@ impl AppliedLog {
     /// The segments that have records which aren't trimmed, and the active one.
     pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
         let mut segments = self.files().segments();
-        let lowest = self.extent().lowest;
+        let lowest = self.extent().first_local;
         let sealed = &segments[..segments.len().saturating_sub(1)];
         segments.drain(..sealed.partition_point(|segment| segment.next_offset <= lowest));
         segments
@@ -158,7 +159,7 @@ impl AppliedLog {
         let extent = self.extent();
         let last = self.files().segments().pop();
         let (segment, position) =
-            last.map_or((extent.next, 0), |last| (last.base_offset, last.store_bytes));
+            last.map_or((extent.append_offset, 0), |last| (last.base_offset, last.store_bytes));
         StoredLog { extent, segment, position }
     }
 

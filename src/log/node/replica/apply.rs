@@ -79,7 +79,7 @@ impl Replica {
         let mut state = self.state();
         state.catalog_before_round = None;
         if state.applied.is_none_or(|last| last.term != id.term)
-            && state.logs.values().all(|log| log.extent().next == Offset(0))
+            && state.logs.values().all(|log| log.extent().append_offset == Offset(0))
         {
             state.empty_in_term = Some(id.term);
         }
@@ -216,8 +216,8 @@ impl Replica {
                 let received = ReceivedBatch::of_round(frames, Some(entry), source)?;
                 open.append_received(&received, buffer)?;
                 debug_assert_eq!(
-                    log.extent().next.plus(received.size.n_records),
-                    open.next_offset(),
+                    log.extent().append_offset.plus(received.size.n_records),
+                    open.append_offset(),
                     "this node would have other records than the round has given to its peers"
                 );
                 producers.note_received(open, &received);
@@ -225,11 +225,11 @@ impl Replica {
             });
             appended.map_err(|error| self.fail_if_broken(open, error))?;
             let before = log.extent();
-            let next = open.next_offset();
+            let append_offset = open.append_offset();
             let last_timestamp_us = open.last_timestamp_us().unwrap_or(0);
-            open.commit(next);
-            log.set_extent(Extent { next, last_timestamp_us, ..before });
-            self.state().n_appended += next.since(before.next);
+            open.commit(append_offset);
+            log.set_extent(Extent { append_offset, last_timestamp_us, ..before });
+            self.state().n_appended += append_offset.since(before.append_offset);
             Ok(())
         })
     }
@@ -242,7 +242,7 @@ impl Replica {
         self.with_log(log, |open| {
             open.append_chunk(chunk, layout, u64::MAX)
                 .map_err(|error| self.fail_if_broken(open, error))?;
-            open.commit(extent.next);
+            open.commit(extent.append_offset);
             log.set_extent(extent);
             self.state().n_appended += n_records;
             Ok(())

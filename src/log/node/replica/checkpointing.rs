@@ -35,7 +35,7 @@ struct Captured {
 impl StoredLog {
     /// Whether the active segment has trimmed records. It has to be sealed before it can be removed.
     fn needs_sealing(&self) -> bool {
-        self.segment < self.extent.lowest
+        self.segment < self.extent.first_local
     }
 }
 
@@ -108,7 +108,7 @@ impl Replica {
         }
         self.check_working()?;
         debug_assert!(
-            logs.iter().all(|(log, stored)| log.is_durable_to(stored.extent.next)),
+            logs.iter().all(|(log, stored)| log.is_durable_to(stored.extent.append_offset)),
             "a power cut would take records that the checkpoint counts on"
         );
         self.save(checkpoint)?;
@@ -175,12 +175,12 @@ impl Replica {
     fn remove_trimmed(&self, log: &Arc<AppliedLog>, stored: &StoredLog) -> Result<(), LogError> {
         // Keep the checkpoint's last segment even if it has been sealed since, because a restart cuts the log back into
         // it.
-        let before = stored.extent.lowest.min(stored.segment);
+        let before = stored.extent.first_local.min(stored.segment);
         if log.second_base().is_none_or(|second| second > before) {
             return Ok(());
         }
         let is_covered =
-            self.durable().logs.get(&log.id).is_some_and(|it| before <= it.extent.lowest);
+            self.durable().logs.get(&log.id).is_some_and(|it| before <= it.extent.first_local);
         if let Err(failure) = check_removal(is_covered, "the node's checkpoint still has them") {
             failure.report();
             tracing::error!(log = log.name.as_str(), "{failure}");

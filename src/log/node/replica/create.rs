@@ -88,7 +88,10 @@ impl Replica {
             return Err(LogError::HasRecords { dir });
         }
         let checkpoint = Checkpoint {
-            n_appended: logs.values().map(|log| log.extent.next.0).fold(0, u64::saturating_add),
+            n_appended: logs
+                .values()
+                .map(|it| it.extent.append_offset.0)
+                .fold(0, u64::saturating_add),
             catalog: Arc::new(catalog.for_cluster()),
             logs,
             ..Checkpoint::of_boundary(boundary)
@@ -112,7 +115,7 @@ fn lock_standalone(root: &LogDir) -> Result<WriterLock, LogError> {
 /// returns its end.
 fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     log.refusal().map_or(Ok(()), Err)?;
-    let mut scan = log.scan_raw(log.first_stored())?;
+    let mut scan = log.scan_raw(log.first_local())?;
     while let Some(record) = scan.next_record() {
         let bytes = record?.frame_bytes;
         if bytes > MAX_FRAME_BYTES {
@@ -124,25 +127,25 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     Bounds::remove(log.dir())?;
     // Sync all files, because the log may have been written by a program that never syncs, such as the Go original.
     log.sync_all_files()?;
-    stored_end(log, log.first_stored(), log.next_offset())
+    stored_end(log, log.first_local(), log.append_offset())
 }
 
-/// Describes the log for a checkpoint, as if it ended at `next`: its offsets, and the segment and the byte position at
-/// which the records before `next` end.
-pub(super) fn stored_end(log: &Log, lowest: Offset, next: Offset) -> Result<StoredLog, LogError> {
+/// Describes the log for a checkpoint, as if it ended at `end`: its offsets, and the segment and the byte position at
+/// which the records before `end` end.
+pub(super) fn stored_end(log: &Log, start: Offset, end: Offset) -> Result<StoredLog, LogError> {
     let view = log.view();
     let segments = log.view().segments();
-    let last = segments.iter().take_while(|segment| segment.base <= next).last();
-    let last = last.ok_or_else(|| view.out_of_range(next))?;
-    let last_timestamp_us = match next.0.checked_sub(1).map(Offset) {
-        _ if next == log.next_offset() => view.last_timestamp_us(),
-        Some(newest) if newest >= view.lowest() => {
+    let last = segments.iter().take_while(|segment| segment.base <= end).last();
+    let last = last.ok_or_else(|| view.out_of_range(end))?;
+    let last_timestamp_us = match end.0.checked_sub(1).map(Offset) {
+        _ if end == log.append_offset() => view.last_timestamp_us(),
+        Some(newest) if newest >= view.first_local() => {
             view.with_record(newest, |record| record.timestamp_us.unwrap_or(0))?
         }
         _ => 0,
     };
-    let extent = Extent { lowest, next, last_timestamp_us };
-    Ok(StoredLog { extent, segment: last.base, position: last.position_of(next)? })
+    let extent = Extent { first_local: start, append_offset: end, last_timestamp_us };
+    Ok(StoredLog { extent, segment: last.base, position: last.position_of(end)? })
 }
 
 /// Creates and opens a WAL that begins after the checkpoint. Removes any WAL that an interrupted attempt has left.

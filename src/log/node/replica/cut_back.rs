@@ -17,7 +17,7 @@ pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
         dir.remove_segment(*later)?;
     }
     // Truncate the index before the store, so that a crash never leaves an index entry that points to a missing record.
-    let index_len = log.extent.next.since(log.segment) * ENTRY_BYTES;
+    let index_len = log.extent.append_offset.since(log.segment) * ENTRY_BYTES;
     let was_open = shorten(dir, &dir.index_path(log.segment), index_len)?;
     let store = dir.store_path(log.segment);
     if !shorten(dir, &store, log.position)? && was_open {

@@ -7,10 +7,10 @@ use crate::log::single::transactions::Outcomes;
 
 impl Replica {
     /// The first offset that clients can read, from the disk or from the bucket.
-    pub(crate) fn first_readable(&self, log: &AppliedLog) -> Offset {
+    pub(crate) fn log_start(&self, log: &AppliedLog) -> Offset {
         let extent = log.extent();
         let deleted_to = self.state().catalog.deleted_to(&log.name);
-        self.log_start(&log.name, extent.lowest).max(deleted_to.min(extent.next))
+        self.first_retained(&log.name, extent.first_local).max(deleted_to.min(extent.append_offset))
     }
 
     /// Hides the records that the entry which is being applied has deleted in the catalog.

@@ -32,10 +32,11 @@ impl Extent {
     /// Whether this can't be an earlier state of the same log.
     fn contradicts(self, later: Extent) -> bool {
         // An empty log and a snapshot of protocol 1 have no reliable timestamp.
-        let has_time = |extent: Extent| extent.lowest < extent.next && extent.last_timestamp_us > 0;
+        let has_time = |it: Extent| it.first_local < it.append_offset && it.last_timestamp_us > 0;
         let times_differ =
             has_time(self) && has_time(later) && self.last_timestamp_us != later.last_timestamp_us;
-        self.next > later.next || self.next == later.next && times_differ
+        self.append_offset > later.append_offset
+            || self.append_offset == later.append_offset && times_differ
     }
 }
 

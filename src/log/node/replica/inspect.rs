@@ -159,8 +159,8 @@ fn summary(dir: &LogDir) -> Result<Summary, LogError> {
     let checkpoint = check(dir)?.0;
     let wal = MemberLog::summary_of(&dir.wal())?;
     let extent = checkpoint.logs[&LogId::default()].extent;
-    let lowest_offset = extent.lowest.max(checkpoint.catalog.deleted_to(&LogName::default()));
-    let summary = Summary { lowest_offset, next_offset: extent.next, ..wal.clone() };
+    let lowest_offset = extent.first_local.max(checkpoint.catalog.deleted_to(&LogName::default()));
+    let summary = Summary { lowest_offset, next_offset: extent.append_offset, ..wal.clone() };
     if wal.last.is_none_or(|last| last.index < checkpoint.next_index()) {
         return Ok(Summary { last: checkpoint.last, ..summary });
     }
@@ -176,7 +176,7 @@ fn after_replay(
 ) -> Result<Summary, LogError> {
     let view = Arc::new(losses::view(&dir.wal())?);
     let after = checkpoint.last.map(|last| last.index);
-    let start = MemberLog::end_of(&view, view.lowest(), after)?;
+    let start = MemberLog::end_of(&view, view.first_local(), after)?;
     let mut scan = Scan::new(&view, start)?;
     let mut last_round = checkpoint.last_round;
     while scan.position() < wal.next_offset

@@ -48,20 +48,22 @@ impl Replica {
         log.check_exists()?;
         self.check_working()?;
         let extent = log.extent();
-        let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.next))?;
+        let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.append_offset))?;
         // The log follows the catalog before the check for damage, since only the catalog reveals a missing `outcomes`.
         log.follow(Some(&opened), &self.numbers(&log.name));
-        let next = opened.next_offset();
+        let next = opened.append_offset();
         if let Some(refusal) = opened.refusal() {
             return Err(self.damaged(refusal.to_string()));
-        } else if next != extent.next || opened.view().lowest_stored() > extent.lowest {
+        } else if next != extent.append_offset
+            || opened.view().segments_start() > extent.first_local
+        {
             let dir = log.dir.path.display();
             return Err(self.damaged(format!(
                 "the segments in {dir} were changed by something else while the node was running"
             )));
         }
         opened.commit(next);
-        opened.raise_log_start(extent.lowest);
+        opened.raise_trimmed_to(extent.first_local);
         opened.hide_before(self.catalog().deleted_to(&log.name));
         Ok(Arc::new(opened))
     }

@@ -25,12 +25,12 @@ impl Replica {
         self.state().catalog.get(name).map(|log| log.numbers.clone()).unwrap_or_default()
     }
 
-    /// The log start offset of a log whose local records begin at `first_local`.
-    pub(crate) fn log_start(&self, name: &LogName, first_local: Offset) -> Offset {
+    /// The first offset on the disk or in the bucket, for a log whose local records begin at `first_local`.
+    pub(crate) fn first_retained(&self, name: &LogName, first_local: Offset) -> Offset {
         if first_local == Offset(0) {
             return first_local;
         }
-        self.state().catalog.eviction(name).log_start(first_local)
+        self.state().catalog.eviction(name).first_retained(first_local)
     }
 
     /// Reads a log's outcomes for a copy of the log. `open` has its files.
@@ -82,7 +82,8 @@ impl Replica {
         outcomes: Option<&Outcomes>,
     ) -> Result<Extent, LogError> {
         let numbers = entry.numbers.without_aborts();
-        let of_deleted = Outcomes { complete_from: extent.next, numbers, ..Outcomes::default() };
+        let of_deleted =
+            Outcomes { complete_from: extent.append_offset, numbers, ..Outcomes::default() };
         let outcomes = outcomes.unwrap_or(&of_deleted);
         let bytes = outcomes.encode()?;
         let dir = self.staged_outcomes();
@@ -90,7 +91,10 @@ impl Replica {
         self.folder.create(&dir)?;
         let path = dir.path.join(entry.id.to_string());
         dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0))?;
-        Ok(Extent { lowest: outcomes.complete_from().clamp(extent.lowest, extent.next), ..extent })
+        Ok(Extent {
+            first_local: outcomes.complete_from().clamp(extent.first_local, extent.append_offset),
+            ..extent
+        })
     }
 
     /// Replaces the file in a closed log's directory with the staged one, durably, if the snapshot's log has aborts.
@@ -115,11 +119,14 @@ impl Replica {
             drop(files);
             log.trim(outcomes.complete_from());
             // The trim has to be durable before the file stops hiding those records.
-            if outcomes.complete_from() > log.extent().next {
+            if outcomes.complete_from() > log.extent().append_offset {
                 self.checkpoint()?;
             }
             let extent = log.extent();
-            let extent = Extent { lowest: self.log_start(&log.name, extent.lowest), ..extent };
+            let extent = Extent {
+                first_local: self.first_retained(&log.name, extent.first_local),
+                ..extent
+            };
             rewound(&outcomes, &self.numbers(&log.name), extent).save(&log.dir)?;
         }
         Ok(())
@@ -135,7 +142,7 @@ fn rewound(outcomes: &Outcomes, numbers: &Numbers, extent: Extent) -> Outcomes {
     let mut saved = Vec::new();
     for range in outcomes.saved.iter() {
         let last = range.last.min(numbers.next() - 1);
-        let end = range.end.min(extent.next);
+        let end = range.end.min(extent.append_offset);
         let open = numbers.open().map(|(number, _)| number);
         let mut first = range.first;
         for stop in open.filter(|number| (range.first..=last).contains(number)).chain([last + 1]) {
@@ -145,11 +152,11 @@ fn rewound(outcomes: &Outcomes, numbers: &Numbers, extent: Extent) -> Outcomes {
     }
     let rewound = Outcomes {
         saved: saved.into(),
-        complete_from: outcomes.complete_from.min(extent.next),
+        complete_from: outcomes.complete_from.min(extent.append_offset),
         complete_from_number: outcomes.complete_from_number.min(numbers.next()),
         numbers: numbers.clone(),
         is_backup: false,
-        deleted_to: outcomes.deleted_to.min(extent.next),
+        deleted_to: outcomes.deleted_to.min(extent.append_offset),
     };
-    rewound.folded(extent.lowest..extent.next)
+    rewound.folded(extent.first_local..extent.append_offset)
 }

@@ -86,7 +86,7 @@ impl Replica {
             let saved_end = self.with_log(log, |open| Ok(log.producers.saved_end(open)))?;
             Ok::<_, LogError>(self.pass_limit(log).min(saved_end))
         };
-        let is_behind = covered()? < wanted || self.trimmed_to(log) < log.extent().lowest;
+        let is_behind = covered()? < wanted || self.trimmed_to(log) < log.extent().first_local;
         // Take no checkpoint while a peer copies the log. The copy may block the pass for a long time, and each attempt
         // would take another checkpoint in vain.
         if is_behind && !log.is_being_copied(now_us) && std::mem::take(may_checkpoint) {
@@ -121,7 +121,7 @@ impl Replica {
 
     /// The records below this offset stay truncated after a restart.
     fn trimmed_to(&self, log: &AppliedLog) -> Offset {
-        self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.lowest)
+        self.durable().logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.first_local)
     }
 
     /// The base offset of the log's last segment in the checkpoint. A pass has to stay below it, because a restart

@@ -48,7 +48,7 @@ impl Replica {
         // Each pack of a restore outdates its log's table, so a staged log would be scanned again and again.
         let catalog = self.catalog();
         logs.retain(|log| !catalog.is_restoring(&log.name));
-        logs.retain(|log| log.producers.needs_scan(&log.dir, log.extent().next));
+        logs.retain(|log| log.producers.needs_scan(&log.dir, log.extent().append_offset));
         logs
     }
 
@@ -60,7 +60,8 @@ impl Replica {
         scanned.inspect_err(|_| log.producers.note_failed_scan())?;
         let _checkpointing = self.checkpointing.lock();
         self.check_working()?;
-        let durable_end = self.durable().logs.get(&log.id).map_or(Offset(0), |it| it.extent.next);
+        let durable_end =
+            self.durable().logs.get(&log.id).map_or(Offset(0), |it| it.extent.append_offset);
         let copy = log.producers.copy_if_changed().filter(|copy| copy.end() <= durable_end);
         self.save_producers(Vec::from_iter(copy.map(|copy| (Arc::clone(log), copy))));
         Ok(())

@@ -60,7 +60,7 @@ impl Replica {
         let compresses = catalog.is_compressed(entry, self.compresses());
         let layout = catalog.pack_layout(entry);
         let segment = self.with_log(log, |it| Ok(it.view().segments().holding(offset).cloned()))?;
-        let start = log.extent().lowest;
+        let start = log.extent().first_local;
         let segment = segment.filter(|it| start < it.next()).ok_or(RepairError::Changed)?;
         let dir = self.repair_dir();
         self.folder.create(&dir)?;
@@ -75,7 +75,7 @@ impl Replica {
         of_peer: Option<Frames>,
     ) -> Result<(), RepairError> {
         // The peers may have dropped records that were truncated since the repair began.
-        if repair.missing().start < log.extent().lowest {
+        if repair.missing().start < log.extent().first_local {
             return Err(RepairError::Changed);
         }
         self.with_log(log, |open| Ok(repair.add(open.view(), of_peer)))?

@@ -291,19 +291,19 @@ impl Extent {
         now_us: u64,
     ) {
         let Origin { mut producer, transaction, keeps_times } = origin;
-        let end = self.next.plus(records.len() as u64);
+        let end = self.append_offset.plus(records.len() as u64);
         for record in records {
             self.last_timestamp_us =
                 record.timestamp_us.unwrap_or(now_us).max(self.last_timestamp_us);
             let stamp = Stamp {
-                offset: self.next,
+                offset: self.append_offset,
                 timestamp_us: Some(self.last_timestamp_us),
                 // These frames are nested in a record of the WAL. If a power cut destroys the start of that record,
                 // recovery may find this frame and take it for a later record of the WAL. The highest `unsynced` says
                 // that nothing before the frame is known to be synced, so recovery treats the loss as a torn tail
                 // rather than as damage to durable data.
                 unsynced: u32::MAX,
-                batch: BatchFields { has_more: self.next.next() < end, raft_index: 0 },
+                batch: BatchFields { has_more: self.append_offset.next() < end, raft_index: 0 },
                 producer: producer.take(),
                 transaction,
                 created_ms: if keeps_times {
@@ -314,7 +314,7 @@ impl Extent {
                 ..Stamp::default()
             };
             frame::encode(frames, &record.stored_at(self.last_timestamp_us), &stamp);
-            self.next = self.next.next();
+            self.append_offset = self.append_offset.next();
         }
     }
 
@@ -325,14 +325,14 @@ impl Extent {
         records: &CompressedRecords,
         origin: Origin,
     ) {
-        let batch =
-            records.at(self.next, self.last_timestamp_us, origin.producer, origin.transaction);
+        let start = self.append_offset;
+        let batch = records.at(start, self.last_timestamp_us, origin.producer, origin.transaction);
         // See `append` for `unsynced`.
         let stamped = StoredBatch { unsynced: u32::MAX, ..batch };
         let frame = stamped.encode(records.bytes(), records.sections());
         frames.reserve(frame.iter().map(|part| part.len()).sum());
         frame.iter().for_each(|part| frames.extend_from_slice(part));
-        self.next = batch.end();
+        self.append_offset = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
     }
 }

@@ -59,7 +59,7 @@ impl Replica {
     /// Looks for the newest damaged segment of the WAL, since purging that one removes all older ones, too.
     fn scrub_wal(&self, on_read: &mut dyn FnMut(u64) -> ControlFlow<()>) -> Result<(), LogError> {
         // Raft may truncate the records after this offset while they are read.
-        let committed = self.wal.records().next_offset();
+        let committed = self.wal.records().stable_offset();
         let wal = self.wal.log();
         for segment in wal.segments().iter().rev() {
             let verdict = check_store(wal.dir(), segment, CheckDepth::Checksums, on_read)?;

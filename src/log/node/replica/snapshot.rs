@@ -47,7 +47,7 @@ impl LogCopy {
 
     /// Whether the log has to be copied again with [`Replica::copy_afresh`], instead of appending these frames.
     pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
-        let continues_own = self.receiver.log.lowest_offset() > self.offsets.start;
+        let continues_own = self.receiver.log.first_readable() > self.offsets.start;
         continues_own && frames.purged_to > Offset(0) || self.receiver.is_stale_for(frames)
     }
 
@@ -106,7 +106,9 @@ impl Replica {
         }
         let logs = self.state().logs.clone();
         for (id, log) in logs {
-            log.trim(snapshot.logs.get(&id).map_or(Offset(u64::MAX), |kept| kept.extent.lowest));
+            log.trim(
+                snapshot.logs.get(&id).map_or(Offset(u64::MAX), |kept| kept.extent.first_local),
+            );
         }
         drop(applier);
         let LogDir { fs, path } = self.incoming();
@@ -124,13 +126,13 @@ impl Replica {
     /// Whether this node needs a copy for a log of a snapshot: it lacks the log, or its own log ends at a different
     /// offset. The copy may have no records, and only provide an empty segment at the right offset.
     pub(crate) fn needs_copy(&self, id: LogId, extent: Extent) -> bool {
-        self.log(id).is_none_or(|log| log.extent().next != extent.next)
+        self.log(id).is_none_or(|log| log.extent().append_offset != extent.append_offset)
     }
 
     /// The records of a log in a snapshot that this node lacks.
     pub(crate) fn lacks(&self, id: LogId, extent: Extent) -> Range<Offset> {
-        let next = self.log(id).map_or(extent.lowest, |log| log.extent().next);
-        next.clamp(extent.lowest, extent.next)..extent.next
+        let next = self.log(id).map_or(extent.first_local, |log| log.extent().append_offset);
+        next.clamp(extent.first_local, extent.append_offset)..extent.append_offset
     }
 
     /// Begins to copy what a log lacks of its `extent` in a snapshot, or continues an earlier copy. `catalog` is that
@@ -144,11 +146,11 @@ impl Replica {
         let missing = self.lacks(entry.id, extent);
         let copy = self.open_copy(catalog, entry, extent, missing.start)?;
         let log = &copy.receiver.log;
-        let start = if copy.lacks_markers() { extent.lowest } else { missing.start };
-        let continues = (log.lowest_offset()..=log.next_offset()).contains(&start);
+        let start = if copy.lacks_markers() { extent.first_local } else { missing.start };
+        let continues = (log.first_readable()..=log.append_offset()).contains(&start);
         // An earlier copy may reach beyond this snapshot, because a new leader's snapshot can be older than the
         // previous leader's. Plain segments are then truncated. Packs can't be, so a copy with packs starts again.
-        let is_too_long = log.next_offset() > missing.end;
+        let is_too_long = log.append_offset() > missing.end;
         if !continues || log.refusal().is_some() || is_too_long && log.pack_status().n_packs > 0 {
             drop(copy);
             self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
@@ -170,7 +172,7 @@ impl Replica {
         extent: Extent,
     ) -> Result<LogCopy, LogError> {
         self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
-        self.open_copy(catalog, entry, extent, extent.lowest)
+        self.open_copy(catalog, entry, extent, extent.first_local)
     }
 
     fn copy_dir(&self, id: LogId) -> LogDir {
@@ -197,7 +199,7 @@ impl Replica {
         let mut receiver = Receiver::new(Arc::new(log));
         receiver.compresses = compresses;
         receiver.layout = catalog.pack_layout(entry);
-        let offsets = extent.lowest..extent.next;
+        let offsets = extent.first_local..extent.append_offset;
         let stable = extent.stable_offset(entry.numbers.stable_limit());
         Ok(LogCopy { receiver, offsets, stable })
     }
@@ -264,8 +266,8 @@ impl Replica {
         let own = self.log(entry.id).map(|log| log.extent());
         // A snapshot from a peer with protocol 1 has no timestamp, and may start below this node's lowest offset. So
         // keep the node's own values where they are higher.
-        let Extent { lowest, last_timestamp_us, .. } = own.unwrap_or_default();
-        extent.lowest = extent.lowest.max(lowest);
+        let Extent { first_local, last_timestamp_us, .. } = own.unwrap_or_default();
+        extent.first_local = extent.first_local.max(first_local);
         extent.last_timestamp_us = extent.last_timestamp_us.max(last_timestamp_us);
         let mut dir = match own {
             Some(_) => self.folder.log_dir(&entry.name, entry.id),
@@ -279,7 +281,7 @@ impl Replica {
                     entry.name
                 )));
             }
-            match own.filter(|own| own.next > copy.receiver.log.lowest_offset()) {
+            match own.filter(|own| own.append_offset > copy.receiver.log.first_readable()) {
                 Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
                     copy.close()?;
                     dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
@@ -296,7 +298,7 @@ impl Replica {
         self.install_outcomes(entry, &dir)?;
         // Closing the log has cut off the preallocated space, so the store's length is the position after its last
         // record.
-        let segment = dir.list()?.segments.last().map_or(extent.next, |last| last.base);
+        let segment = dir.list()?.segments.last().map_or(extent.append_offset, |last| last.base);
         let path = dir.store_path(segment);
         let (_, position) =
             dir.fs.identify(&path).map_err(|error| LogError::io("stat", &path, error))?;

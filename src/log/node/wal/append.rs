@@ -90,7 +90,7 @@ impl MemberLog {
     ) -> Result<(), LogError> {
         self.log.sync()?;
         self.log.writer().discard_rejected()?;
-        let next_offset = self.log.next_offset();
+        let next_offset = self.log.append_offset();
         let entry = |(id, control)| ControlEntry { id, next_offset, control };
         let controls: Vec<ControlEntry> = controls.into_iter().map(entry).collect();
         files.journal.add_entries(&controls)?;
@@ -117,7 +117,7 @@ impl MemberLog {
         let written = writer.write_staged();
         drop(writer);
         // Before a write failed, an earlier one may have filled a segment.
-        let next_offset = self.log.next_offset();
+        let next_offset = self.log.append_offset();
         let mut index = self.index();
         for &(id, Appended { first_offset, last_offset, .. }) in &batches.appended {
             if last_offset < next_offset {

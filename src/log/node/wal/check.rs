@@ -18,8 +18,8 @@ impl MemberLog {
     /// Checks the whole log, except batches that were durable long before the crash.
     pub(super) fn check_entries(&self, controls: &ControlLog) -> Result<(), LogError> {
         let start = controls.snapshot().next_offset;
-        let end = self.log.next_offset();
-        if self.log.lowest_offset() > start || end < start {
+        let end = self.log.append_offset();
+        if self.log.first_readable() > start || end < start {
             let index = controls.snapshot().last.map_or(0, |last| last.index + 1);
             return Err(LogError::EntryMissing { index, offset: start });
         }
@@ -65,7 +65,7 @@ impl MemberLog {
             return Ok(Some(last));
         }
         let is_there =
-            |offset: &u64| (snapshot.next_offset.0..self.log.next_offset().0).contains(offset);
+            |offset: &u64| (snapshot.next_offset.0..self.log.append_offset().0).contains(offset);
         match offset.filter(is_there) {
             Some(offset) => self.entry_of(Offset(offset)).map(Some),
             None => Ok(None),

@@ -23,9 +23,9 @@ impl MemberLog {
         let seat = seat(&raft, &controls)?;
         let snapshot = controls.snapshot();
         let view = view(dir)?;
-        let start = snapshot.next_offset.max(view.lowest());
+        let start = snapshot.next_offset.max(view.first_local());
         let next_offset = match controls.pending() {
-            None => view.next().max(start),
+            None => view.append_offset().max(start),
             Some(Pending::Truncate { after }) => MemberLog::end_of(&view, start, after)?,
             Some(Pending::Wipe) => snapshot.next_offset,
         };
@@ -36,7 +36,8 @@ impl MemberLog {
         let last_control = controls.entries().last_key_value().map(|(_, entry)| entry.id);
         let last = [snapshot.last, last_control, last_batch].into_iter().flatten();
         let last = last.max_by_key(|id| id.index);
-        let lowest_offset = controls.log_start_at(u64::MAX).max(view.lowest()).min(next_offset);
+        let lowest_offset =
+            controls.log_start_at(u64::MAX).max(view.first_local()).min(next_offset);
         Ok(Summary { seat, last, lowest_offset, next_offset })
     }
 
@@ -47,7 +48,7 @@ impl MemberLog {
         after: Option<u64>,
     ) -> Result<Offset, LogError> {
         let mut from = start;
-        let mut to = view.next().max(start);
+        let mut to = view.append_offset().max(start);
         while from < to {
             let middle = Offset(from.0.midpoint(to.0));
             match Some(view.with_record(middle, entry_id)?.index) <= after {

@@ -26,8 +26,8 @@ impl MemberLog {
     /// A failed read.
     pub fn lag_from(&self, offset: Offset) -> Result<Lag, LogError> {
         let view = self.log.view();
-        let from = offset.max(view.lowest());
-        let next = view.next();
+        let from = offset.max(view.first_local());
+        let next = view.append_offset();
         let oldest_us = self.time_of(from)?;
         let mut lag = Lag { n_records: next.0.saturating_sub(from.0), store_bytes: 0, oldest_us };
         for segment in view.segments().iter().filter(|segment| segment.next() > from) {

@@ -193,7 +193,7 @@ impl MemberLog {
 
     /// The offset after the last record that survives a pending truncation.
     fn end_of_entries(&self, controls: &ControlLog) -> Result<Offset, LogError> {
-        let next_offset = self.log.next_offset();
+        let next_offset = self.log.append_offset();
         match controls.pending() {
             Some(Pending::Truncate { after }) => {
                 self.first_record_of(after.map_or(0, |after| after + 1), next_offset)
@@ -205,7 +205,7 @@ impl MemberLog {
 
     /// The entry of the last record before `end`, if it lies after the snapshot.
     fn last_batch(&self, end: Offset) -> Result<Option<EntryId>, LogError> {
-        if end <= self.boundary().next_offset.max(self.log.lowest_offset()) {
+        if end <= self.boundary().next_offset.max(self.log.first_readable()) {
             return Ok(None);
         }
         self.entry_of(Offset(end.0 - 1)).map(Some)
@@ -216,7 +216,7 @@ impl MemberLog {
         let snapshot = self.boundary();
         let saved = CommittedFile::load(&RaftDir::of(self.log.dir()))?.unwrap_or_default();
         self.log.commit(snapshot.next_offset.max(saved.next_offset));
-        self.log.raise_log_start(snapshot.floor);
+        self.log.raise_trimmed_to(snapshot.floor);
         match saved.next_index.checked_sub(1).map_or(Ok(()), |index| self.commit(index)) {
             // The last committed entry is unknown, but users see its records.
             Err(LogError::Corrupt(_)) => Ok(()),

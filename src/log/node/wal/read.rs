@@ -145,7 +145,7 @@ impl MemberLog {
     /// The first record below `end` that belongs to entry `index` or a later one; `end` if there is none. `Corrupt` if
     /// a damaged record may be the one.
     pub(super) fn first_record_of(&self, index: u64, end: Offset) -> Result<Offset, LogError> {
-        let mut from = self.boundary().next_offset.max(self.log.view().lowest());
+        let mut from = self.boundary().next_offset.max(self.log.view().first_local());
         let mut to = end;
         let mut damage = None;
         while from < to {
@@ -195,7 +195,7 @@ impl MemberLog {
             let durable = self.log.durable_offset();
             // A control entry is written only when all records before it are durable. While the log is emptied, it ends
             // before its snapshot, which is durable.
-            if durable >= next_offset.min(self.log.next_offset()) {
+            if durable >= next_offset.min(self.log.append_offset()) {
                 return Ok(last);
             }
             // The record at this offset isn't durable, so its whole batch doesn't count.

@@ -84,7 +84,7 @@ impl MemberLog {
         // With this lock, no snapshot can empty the log and let it begin again below `start`.
         let mut purged_bytes = self.purged_bytes.lock();
         // The snapshot lies beyond the log's end if a full disk has interrupted its installation.
-        let start = self.boundary().next_offset.min(self.log.next_offset());
+        let start = self.boundary().next_offset.min(self.log.append_offset());
         let purgeable_bytes = || -> u64 {
             let segments = self.log.view().segments();
             let successors = segments.iter().skip(1).take_while(|next| next.base <= start);
@@ -115,7 +115,7 @@ impl MemberLog {
     /// Removes all records, and lets the log begin after the snapshot.
     fn wipe(&self, snapshot: &Boundary) -> Result<(), LogError> {
         self.log.reset_to(snapshot.next_offset)?;
-        self.log.raise_log_start(snapshot.floor);
+        self.log.raise_trimmed_to(snapshot.floor);
         // Only now, since a caller that sees a committed entry reads its records next.
         self.index().committed = snapshot.last;
         Ok(())

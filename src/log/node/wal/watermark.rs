@@ -45,7 +45,7 @@ impl MemberLog {
     /// A failed write.
     pub fn save_committed(&self) -> Result<(), LogError> {
         let next_index = self.committed().map_or(0, |committed| committed.index + 1);
-        let next_offset = self.records.next_offset();
+        let next_offset = self.records.stable_offset();
         // Committed records are never truncated, so this copy never has to be lowered.
         let copy = self.durable_file().watermark().up_to(next_offset);
         self.committed_file.store(CommittedEnd { next_offset, next_index }, copy)

@@ -113,7 +113,7 @@ impl<'a> PackPass<'a> {
     pub(in crate::log) fn run(mut self, swap: &Swap<'_>) -> Result<Packed, LogError> {
         let mut first_damage = None;
         loop {
-            let lowest = self.view.lowest();
+            let lowest = self.view.first_local();
             let freed_bytes = self.freed_bytes();
             match self.rewrite_all(swap) {
                 Ok(()) => return first_damage.map_or(Ok(self.packed), Err),
@@ -125,7 +125,7 @@ impl<'a> PackPass<'a> {
                     if error.is_full_disk() && self.freed_bytes() > freed_bytes => {}
                 // Retention has removed some inputs while the pass ran. Start again with the remaining segments.
                 Err(Interruption::Failed(LogError::OutOfRange { .. }))
-                    if self.view.lowest() > lowest => {}
+                    if self.view.first_local() > lowest => {}
                 Err(Interruption::Failed(LogError::Corrupt(damage)))
                     if self.options.compact && Some(damage.segment) > self.damaged =>
                 {
@@ -180,7 +180,7 @@ impl<'a> PackPass<'a> {
         let segments = self.view.segments();
         let active = segments.last().map_or(Offset(0), |active| active.base);
         let end = active.min(self.options.before);
-        let lowest = self.view.lowest().max(self.damaged.map_or(Offset(0), Offset::next));
+        let lowest = self.view.first_local().max(self.damaged.map_or(Offset(0), Offset::next));
         let mut inputs = Vec::new();
         for segment in segments.iter().filter(|it| lowest <= it.base && it.base < it.next()) {
             if segment.next() > end {
@@ -246,7 +246,8 @@ impl<'a> PackPass<'a> {
     /// undecided, which a backup may have below its stable offset. Returns `None` if there are no inputs.
     fn map_keys(&mut self, inputs: &[Input]) -> Result<Option<Filter>, Interruption> {
         let Some(last) = inputs.last() else { return Ok(None) };
-        let mut limit = last.segment.next().min(self.options.keep_from).min(self.view.stable());
+        let mut limit =
+            last.segment.next().min(self.options.keep_from).min(self.view.stable_offset());
         // The outcomes are loaded after the stable offset, so they have decided all that lies below it.
         let outcomes = self.view.outcomes();
         let clean_to = self.view.segments().clean_to().min(limit);

@@ -49,7 +49,7 @@ impl Checksums {
 
 impl Ends {
     pub(in crate::log) fn of(view: &Arc<View>) -> Result<Ends, LogError> {
-        let readable = || view.first_readable()..view.next();
+        let readable = || view.first_readable()..view.append_offset();
         loop {
             let offsets = readable();
             match Ends::between(view, &offsets) {

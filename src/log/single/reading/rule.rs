@@ -21,26 +21,24 @@ pub(super) enum Ruling {
 }
 
 impl View {
-    /// The first offset on the disk that isn't deleted.
     pub(in crate::log) fn first_readable(&self) -> Offset {
-        self.visibility().deleted_to().min(self.next()).max(self.lowest())
+        self.visibility().deleted_to().min(self.append_offset()).max(self.first_local())
     }
 
     /// Fails unless a reader may begin at this offset.
     pub(in crate::log) fn check_start(&self, offset: Offset) -> Result<(), LogError> {
         let lowest = self.first_readable();
-        let next = self.next();
+        let next = self.append_offset();
         if (lowest..=next).contains(&offset) {
             return Ok(());
         }
         Err(self.unless_evicted(LogError::OutOfRange { offset, lowest, next }))
     }
 
-    /// The stable offset: the end of the records that readers may get.
-    pub(in crate::log) fn stable(&self) -> Offset {
-        let next = self.next();
+    pub(in crate::log) fn stable_offset(&self) -> Offset {
+        let end = self.append_offset();
         let limit = self.visibility().limit();
-        if limit < next { limit.max(self.first_readable()).min(next) } else { next }
+        if limit < end { limit.max(self.first_readable()).min(end) } else { end }
     }
 
     pub(in crate::log) fn outcomes(&self) -> Arc<Outcomes> {
@@ -87,7 +85,7 @@ impl View {
     /// Reads one record by the rule. One from the stable offset on counts as not yet written.
     pub(in crate::log) fn read_stable(&self, offset: Offset) -> Result<Record, LogError> {
         loop {
-            let stable = self.stable();
+            let stable = self.stable_offset();
             if offset >= stable {
                 return Err(LogError::OutOfRange {
                     offset,
@@ -100,7 +98,8 @@ impl View {
                 Ok(Ok(Some(record))) => return Ok(record),
                 Ok(Ok(None)) => {}
                 Err(LogError::OutOfRange { lowest, .. }) => {
-                    return Err(LogError::OutOfRange { offset, lowest, next: self.stable() });
+                    let next = self.stable_offset();
+                    return Err(LogError::OutOfRange { offset, lowest, next });
                 }
                 Ok(Err(error)) | Err(error) => return Err(error),
             }

@@ -65,7 +65,7 @@ struct ScanPosition {
 impl Scan {
     /// A raw scan, which ignores transactions. Starts at `from`, which may be at most the next offset.
     pub(in crate::log) fn new(view: &Arc<View>, from: Offset) -> Result<Self, LogError> {
-        if from > view.next() || from < view.lowest() {
+        if from > view.append_offset() || from < view.first_local() {
             return Err(view.out_of_range(from));
         }
         let n_truncations = view.n_truncations();
@@ -369,7 +369,7 @@ mod tests {
                 while !is_over.load(Ordering::Relaxed) {
                     view.set_end_sure(false);
                     view.truncate(Offset(5));
-                    view.set_next(Offset(10));
+                    view.set_append_offset(Offset(10));
                     view.set_end_sure(true);
                 }
             });

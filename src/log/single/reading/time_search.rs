@@ -13,7 +13,7 @@ use crate::log::{base::format::record::RecordRef, single::transactions::Fate};
 /// compared; the unreadable one then counts as new enough if that one is.
 fn offset_at_time(view: &Arc<View>, timestamp_us: u64) -> Result<Offset, LogError> {
     let Offset(mut low) = view.first_readable();
-    let Offset(mut high) = view.next();
+    let Offset(mut high) = view.append_offset();
     while low < high {
         let middle = low + (high - low) / 2;
         match comparable_time(view, Offset(middle), Offset(high), timestamp_us) {
@@ -34,7 +34,7 @@ pub(in crate::log) fn stable_offset_at_time(
     view: &Arc<View>,
     timestamp_us: u64,
 ) -> Result<Offset, LogError> {
-    Ok(offset_at_time(view, timestamp_us)?.min(view.stable()))
+    Ok(offset_at_time(view, timestamp_us)?.min(view.stable_offset()))
 }
 
 impl Scan {

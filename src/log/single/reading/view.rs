@@ -6,10 +6,10 @@
 //!
 //! The methods in this file ignore transactions and deletions. Those in `rule.rs` keep the rule for reading.
 //!
-//! Invariant: `next` is raised only after the list holds the segments of the new records, and `lowest` is raised before
-//! a segment leaves the list. So a reader that loads `next` first and the list second finds every offset in between, or
-//! learns that it was truncated. A tail truncation lowers `next` and raises `n_truncations`: a reader that finds
-//! something odd checks `n_truncations` before it reports an error.
+//! Invariant: `append_offset` is raised only after the list holds the segments of the new records, and `segments_start`
+//! before a segment leaves the list. So a reader that loads `append_offset` first and the list second finds every
+//! offset in between, or learns that it was truncated. A tail truncation lowers `append_offset` and raises
+//! `n_truncations`: a reader that finds something odd checks `n_truncations` before it reports an error.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -56,13 +56,13 @@ impl SegmentInfo {
 
 /// Finds the log start offset of a log whose oldest records may be only in a server's bucket.
 pub(in crate::log) trait LogStart: Debug + Send + Sync {
-    fn log_start(&self, first_local: Offset) -> Result<Offset, LogError>;
+    fn log_start(&self, first_readable: Offset) -> Result<Offset, LogError>;
 
     /// The offset after the evicted records; 0 if there are none, or if the catalog can't be read.
     fn evicted_end(&self) -> Result<Offset, LogError>;
 
     /// Fails with `Evicted` if an evicted record may have this time or a later one.
-    fn check_time(&self, first_local: Offset, timestamp_us: u64) -> Result<(), LogError>;
+    fn check_time(&self, first_readable: Offset, timestamp_us: u64) -> Result<(), LogError>;
 
     /// Replaces `OutOfRange` if the record was evicted. A reader must not take it for removed, and skip it.
     fn explain(&self, error: LogError) -> LogError {
@@ -80,20 +80,18 @@ pub(in crate::log) trait LogStart: Debug + Send + Sync {
 pub(in crate::log) struct View {
     dir: PathBuf,
     shared: Arc<Shared>,
-    next: AtomicU64,
-    /// The log start offset: no record below it is visible, even if it exists. Only set in a cluster node's log,
-    /// and for a `LogReader` of a log with evicted records.
-    log_start: AtomicU64,
+    append_offset: AtomicU64,
+    /// No record below this offset is visible, even if it exists. Only set in a cluster node's log, and for a
+    /// `LogReader` of a log with evicted records.
+    trimmed_to: AtomicU64,
     /// The newest timestamp that was appended; 0 if there is none. Only a writer sets it.
     last_timestamp_us: AtomicU64,
-    /// Records below this offset are durable.
-    durable: AtomicU64,
+    durable_offset: AtomicU64,
     /// Whether files are opened again at each refresh, as a `LogReader` does. They may then belong to another log.
     pub(in crate::log) is_reopened: bool,
     /// Set for a `LogReader`. A server reads evicted records instead of reporting them.
     pub(in crate::log) start: Option<Box<dyn LogStart>>,
-    /// Whether `next` is certain to be the end of the log. A scan that has read further has then
-    /// read another log.
+    /// Whether the log certainly ends at `append_offset`. A scan that has read further has then read another log.
     is_end_sure: AtomicBool,
 }
 
@@ -101,8 +99,7 @@ pub(in crate::log) struct View {
 #[derive(Debug)]
 struct Shared {
     segments: ArcSwap<SegmentList>,
-    /// The first offset that exists.
-    lowest: AtomicU64,
+    segments_start: AtomicU64,
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
     visibility: Visibility,
@@ -112,35 +109,35 @@ impl View {
     pub(in crate::log) fn new(
         dir: &Path,
         segments: Vec<Arc<Segment>>,
-        lowest: Offset,
-        next: Offset,
+        segments_start: Offset,
+        append_offset: Offset,
     ) -> Self {
         let shared = Arc::new(Shared {
             segments: ArcSwap::from_pointee(segments.into()),
-            lowest: AtomicU64::new(lowest.0),
+            segments_start: AtomicU64::new(segments_start.0),
             n_truncations: AtomicU64::new(0),
             visibility: Visibility::new(),
         });
-        View::of(dir, shared, next)
+        View::of(dir, shared, append_offset)
     }
 
-    fn of(dir: &Path, shared: Arc<Shared>, next: Offset) -> Self {
+    fn of(dir: &Path, shared: Arc<Shared>, append_offset: Offset) -> Self {
         View {
             dir: dir.to_path_buf(),
             shared,
-            next: AtomicU64::new(next.0),
-            log_start: AtomicU64::new(0),
+            append_offset: AtomicU64::new(append_offset.0),
+            trimmed_to: AtomicU64::new(0),
             last_timestamp_us: AtomicU64::new(0),
-            durable: AtomicU64::new(next.0),
+            durable_offset: AtomicU64::new(append_offset.0),
             is_reopened: false,
             start: None,
             is_end_sure: AtomicBool::new(false),
         }
     }
 
-    /// A view of the same log that ends at `next`, where the committed records do.
-    pub(in crate::log) fn committed(&self, next: Offset) -> View {
-        View::of(&self.dir, Arc::clone(&self.shared), next)
+    /// A view of the same log that ends at `end`, where the committed records do.
+    pub(in crate::log) fn committed(&self, end: Offset) -> View {
+        View::of(&self.dir, Arc::clone(&self.shared), end)
     }
 
     pub(super) fn dir(&self) -> &Path {
@@ -151,23 +148,16 @@ impl View {
         &self.shared.visibility
     }
 
-    /// The log start offset. Records whose aborts the file `outcomes` has dropped count as removed, even if a crash
-    /// has left their segment, or a reader still has it open.
-    pub(in crate::log) fn lowest(&self) -> Offset {
-        let stored = self.lowest_stored();
+    /// The first local offset. Records count as removed once the log is trimmed past them or the file `outcomes` has
+    /// dropped their aborts, even if a crash has left their segment, or a reader still has it open.
+    pub(in crate::log) fn first_local(&self) -> Offset {
+        let kept = Offset(self.trimmed_to.load(Ordering::Acquire)).max(self.segments_start());
         let complete_from = self.shared.visibility.complete_from();
-        if complete_from > stored { complete_from.min(self.next()).max(stored) } else { stored }
+        if complete_from > kept { complete_from.min(self.append_offset()).max(kept) } else { kept }
     }
 
-    /// The log start offset, whatever the file `outcomes` says.
-    pub(in crate::log) fn lowest_stored(&self) -> Offset {
-        let log_start = self.log_start.load(Ordering::Acquire);
-        self.lowest_in_segments().max(Offset(log_start))
-    }
-
-    /// The offset at which the segments begin, which may be below the log start offset.
-    pub(in crate::log) fn lowest_in_segments(&self) -> Offset {
-        Offset(self.shared.lowest.load(Ordering::Acquire))
+    pub(in crate::log) fn segments_start(&self) -> Offset {
+        Offset(self.shared.segments_start.load(Ordering::Acquire))
     }
 
     /// Fails if a `LogReader` has found a gap in a pack, and the record at `offset` is evicted.
@@ -176,33 +166,33 @@ impl View {
     /// offset. A reader must not skip them like the gaps that compaction leaves.
     pub(super) fn check_gap(&self, offset: Offset) -> Result<(), LogError> {
         let Some(end) = self.evicted_end_after(offset)? else { return Ok(()) };
-        self.raise_log_start(end);
+        self.raise_trimmed_to(end);
         Err(self.out_of_range(offset))
     }
 
-    /// Lets a `LogReader` begin after the evicted records, if a pack may have dropped some. This can lower the log
-    /// start offset, since the directory may hold another log by now.
+    /// Lets a `LogReader` begin after the evicted records, if a pack may have dropped some. This can lower the first
+    /// local offset, since the directory may hold another log by now.
     pub(in crate::log) fn start_after_evicted(&self) -> Result<(), LogError> {
         let segments = self.segments();
         let with_gaps = segments.iter().find(|it| it.pack.as_ref().is_some_and(|it| it.has_gaps()));
         let end = with_gaps.map_or(Ok(None), |pack| self.evicted_end_after(pack.base))?;
-        self.log_start.store(end.unwrap_or_default().0, Ordering::Release);
+        self.trimmed_to.store(end.unwrap_or_default().0, Ordering::Release);
         Ok(())
     }
 
     /// For a `LogReader`: the end of the evicted records, if `offset` is below it.
     fn evicted_end_after(&self, offset: Offset) -> Result<Option<Offset>, LogError> {
         let Some(start) = &self.start else { return Ok(None) };
-        Ok(Some(start.evicted_end()?.min(self.next())).filter(|end| offset < *end))
+        Ok(Some(start.evicted_end()?.min(self.append_offset())).filter(|end| offset < *end))
     }
 
-    /// Hides the records below `log_start`, which the cluster has agreed to remove.
-    pub(in crate::log) fn raise_log_start(&self, log_start: Offset) {
-        self.log_start.fetch_max(log_start.0, Ordering::AcqRel);
+    /// Hides the records below `offset`, which the cluster has agreed to remove.
+    pub(in crate::log) fn raise_trimmed_to(&self, offset: Offset) {
+        self.trimmed_to.fetch_max(offset.0, Ordering::AcqRel);
     }
 
-    pub(in crate::log) fn next(&self) -> Offset {
-        Offset(self.next.load(Ordering::Acquire))
+    pub(in crate::log) fn append_offset(&self) -> Offset {
+        Offset(self.append_offset.load(Ordering::Acquire))
     }
 
     pub(in crate::log) fn segments(&self) -> Arc<SegmentList> {
@@ -214,12 +204,12 @@ impl View {
         self.shared.segments.swap(Arc::new(segments))
     }
 
-    pub(in crate::log) fn set_lowest(&self, lowest: Offset) {
-        self.shared.lowest.store(lowest.0, Ordering::Release);
+    pub(in crate::log) fn set_segments_start(&self, offset: Offset) {
+        self.shared.segments_start.store(offset.0, Ordering::Release);
     }
 
-    pub(in crate::log) fn set_next(&self, next: Offset) {
-        self.next.store(next.0, Ordering::Release);
+    pub(in crate::log) fn set_append_offset(&self, offset: Offset) {
+        self.append_offset.store(offset.0, Ordering::Release);
     }
 
     pub(in crate::log) fn last_timestamp_us(&self) -> u64 {
@@ -230,22 +220,22 @@ impl View {
         self.last_timestamp_us.store(timestamp_us, Ordering::Release);
     }
 
-    pub(in crate::log) fn durable(&self) -> Offset {
+    pub(in crate::log) fn durable_offset(&self) -> Offset {
         // The durable offset is raised before the records become visible.
-        Offset(self.durable.load(Ordering::Acquire)).min(self.next())
+        Offset(self.durable_offset.load(Ordering::Acquire)).min(self.append_offset())
     }
 
-    pub(in crate::log) fn set_durable(&self, durable: Offset) {
-        self.durable.store(durable.0, Ordering::Release);
+    pub(in crate::log) fn set_durable_offset(&self, offset: Offset) {
+        self.durable_offset.store(offset.0, Ordering::Release);
     }
 
     pub(in crate::log) fn n_truncations(&self) -> u64 {
         self.shared.n_truncations.load(Ordering::Acquire)
     }
 
-    /// Lowers the next offset, and invalidates what readers have buffered.
-    pub(in crate::log) fn truncate(&self, next: Offset) {
-        self.set_next(next);
+    /// Lowers the append offset, and invalidates what readers have buffered.
+    pub(in crate::log) fn truncate(&self, end: Offset) {
+        self.set_append_offset(end);
         self.shared.n_truncations.fetch_add(1, Ordering::AcqRel);
     }
 
@@ -255,7 +245,8 @@ impl View {
     /// was no such moment if the end is certain before and after it is loaded, and no truncation was counted.
     pub(in crate::log) fn surely_ends_before(&self, offset: Offset, n_truncations: u64) -> bool {
         let is_sure = || self.is_end_sure.load(Ordering::Acquire);
-        is_sure() && self.next() < offset && is_sure() && self.n_truncations() == n_truncations
+        let ends_before = is_sure() && self.append_offset() < offset && is_sure();
+        ends_before && self.n_truncations() == n_truncations
     }
 
     pub(in crate::log) fn set_end_sure(&self, is_sure: bool) {
@@ -264,11 +255,11 @@ impl View {
 
     /// The error of a scan that has returned the record at `offset`, and now finds another log.
     pub(in crate::log) fn replaced(&self, offset: Offset) -> LogError {
-        LogError::Replaced { dir: self.dir.clone(), offset, next: self.next() }
+        LogError::Replaced { dir: self.dir.clone(), offset, next: self.append_offset() }
     }
 
     pub(in crate::log) fn offsets(&self) -> Range<Offset> {
-        self.lowest()..self.next()
+        self.first_local()..self.append_offset()
     }
 
     pub(in crate::log) fn read(&self, offset: Offset) -> Result<Record, LogError> {
@@ -304,8 +295,7 @@ impl View {
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
-        let next = self.next();
-        if offset >= next || offset < self.lowest() {
+        if offset >= self.append_offset() || offset < self.first_local() {
             return Err(self.out_of_range(offset));
         }
         let segments = self.shared.segments.load();
@@ -357,8 +347,8 @@ impl View {
     pub(in crate::log) fn out_of_range(&self, offset: Offset) -> LogError {
         self.unless_evicted(LogError::OutOfRange {
             offset,
-            lowest: self.lowest(),
-            next: self.next(),
+            lowest: self.first_local(),
+            next: self.append_offset(),
         })
     }
 
@@ -375,14 +365,14 @@ impl View {
         if !error.is_not_found() {
             return error;
         }
-        // This process raises the lowest offset before it removes a segment. Another process can't.
+        // This process raises `segments_start` before it removes a segment. Another process can't.
         if self.is_reopened && self.offsets().contains(&offset) {
             self.apply_truncation();
         }
         if self.offsets().contains(&offset) { error } else { self.out_of_range(offset) }
     }
 
-    /// Raises the lowest offset if another process has removed the oldest segments.
+    /// Raises `segments_start` if another process has removed the oldest segments.
     fn apply_truncation(&self) {
         let segments = self.shared.segments.load();
         let Some(first) = segments.first().filter(|first| first.is_removed()) else { return };
@@ -397,8 +387,8 @@ impl View {
         if !first.is_removed() {
             return;
         }
-        let lowest = oldest.map_or(self.next(), |segment| segment.first_visible);
-        self.shared.lowest.fetch_max(lowest.0, Ordering::AcqRel);
+        let start = oldest.map_or(self.append_offset(), |segment| segment.first_visible);
+        self.shared.segments_start.fetch_max(start.0, Ordering::AcqRel);
     }
 
     /// The error for an offset that no segment holds: damage, unless the log was truncated
@@ -408,9 +398,9 @@ impl View {
             return self.out_of_range(offset);
         }
         let (before, behind) = segments.around(|segment| segment.first_visible <= offset);
-        let next = behind.map_or(self.next(), |behind| behind.first_visible);
+        let next = behind.map_or(self.append_offset(), |behind| behind.first_visible);
         LogError::Corrupt(Corruption {
-            segment: before.map_or(self.lowest(), |segment| segment.base),
+            segment: before.map_or(self.first_local(), |segment| segment.base),
             offset,
             position: Position(before.map_or(0, |segment| segment.extent().end)),
             reason: CorruptReason::Missing { next },

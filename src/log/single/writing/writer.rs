@@ -182,7 +182,7 @@ impl Writer {
 
     /// The end that the log may have when it is opened again. After a failed write, that is beyond the visible one.
     pub(in crate::log) fn highest_end(&self) -> Offset {
-        self.next.max(self.view.next())
+        self.next.max(self.view.append_offset())
     }
 
     /// Rejects all further appends because of `failure`. Returns the failure that counts: the first one, unless that

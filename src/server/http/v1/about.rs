@@ -136,7 +136,7 @@ pub(super) async fn about(context: Context, request: Request) -> Result<Response
         waiting_retention: waiting_retention.map(Into::into),
         permissions: context.caller.permissions(context.name()),
         lowest_offset: info.lowest.0,
-        first_local_offset: Some(log.first_local().0).filter(|first| *first > info.lowest.0),
+        first_local_offset: Some(log.first_readable().0).filter(|first| *first > info.lowest.0),
         next_offset: info.next.0,
         append_offset: end.0,
         committed_offset: info.committed.0,

@@ -254,7 +254,7 @@ async fn check_keys(
         }
         let Ok(log) = app.logs.get(&entry.name, Some(entry.id)).await else { continue };
         // An append never waits for the bucket.
-        let local = log.first_local()..log.info().next;
+        let local = log.first_readable()..log.info().next;
         let Some(offsets) = check.offsets_to_read(local) else { continue };
         let max_records = offsets.end.since(offsets.start) as usize;
         let limits = ScanLimits {

@@ -241,9 +241,9 @@ fn write_response(
 /// Writes the fields of a partition that follow its error code.
 fn write_partition(out: &mut Writer, found: Option<Found>, is_read_committed: bool) -> &mut Writer {
     let (bounds, fetched) = found.unzip();
-    let offsets = bounds.map(|it| [it.end, it.stable, it.lowest].map(|it| it.0.cast_signed()));
-    let [end, stable, lowest] = offsets.unwrap_or([-1; 3]);
-    out.i64(end).i64(stable).since(5, |out| out.i64(lowest));
+    let offsets = bounds.map(|it| [it.end, it.stable, it.log_start].map(|it| it.0.cast_signed()));
+    let [end, stable, log_start] = offsets.unwrap_or([-1; 3]);
+    out.i64(end).i64(stable).since(5, |out| out.i64(log_start));
     let has_aborted_list = is_read_committed && fetched.is_some();
     let out = if has_aborted_list { out.count(0) } else { out.null_array() };
     out.since(11, |preferred_replica| preferred_replica.i32(-1));

@@ -83,7 +83,7 @@ async fn find(
         // Streams and Connect restore their state up to here, and so wait for a predecessor's open transaction.
         LATEST => Ok((-1, log.append_offset().0.cast_signed())),
         EARLIEST => Ok((-1, log.info().lowest.0.cast_signed())),
-        EARLIEST_LOCAL => Ok((-1, log.first_local().0.cast_signed())),
+        EARLIEST_LOCAL => Ok((-1, log.first_readable().0.cast_signed())),
         LATEST_TIERED => {
             Ok(call.set.last_packed(log.id).map_or(NOT_FOUND, |last| (-1, last.0.cast_signed())))
         }
@@ -160,7 +160,7 @@ async fn newest(log: &LogHandle, budget: &ResponseBudget) -> Result<Found, Servi
         }
     }
     let later = |best: Found, found: Found| if found.0 > best.0 { found } else { best };
-    fold(log, log.first_local()..log.info().next, budget, |best, it| {
+    fold(log, log.first_readable()..log.info().next, budget, |best, it| {
         ControlFlow::Continue(later(best, it))
     })
     .await

@@ -62,7 +62,8 @@ impl Evicted {
         if !eviction.has_records() {
             return None;
         }
-        let offsets = eviction.log_start(first_local).max(catalog.deleted_to(name))..first_local;
+        let offsets =
+            eviction.first_retained(first_local).max(catalog.deleted_to(name))..first_local;
         (!offsets.is_empty()).then(|| Evicted {
             offsets,
             last_timestamp_us: eviction.last_timestamp_us,

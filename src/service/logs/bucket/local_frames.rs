@@ -94,7 +94,7 @@ pub(super) fn survey(
     let log = table.log(entry)?;
     let Copied { start: copied_from, packed_to, end: copied, last_tag: tag } = copied;
     let survey = with_records(&*log, |records| {
-        let first_local = records.first_stored();
+        let first_local = records.first_local();
         let is_other =
             |found: Frames| found.previous_tag.zip(tag).is_some_and(|(found, tag)| found != tag);
         if copied > records.append_offset()

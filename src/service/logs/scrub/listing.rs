@@ -29,7 +29,7 @@ impl Listing {
             log => log?,
         };
         let mut segments = log.segments();
-        let mut start = log.first_local().max(log.first_readable());
+        let mut start = log.first_local().max(log.log_start());
         if let Some(lost) = log.lost_start() {
             // The lost segments are listed as one, whose check finds that its store is missing.
             let Range { start: base_offset, end: next_offset } = lost;

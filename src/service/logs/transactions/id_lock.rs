@@ -178,8 +178,8 @@ fn check_aborts_of(table: &dyn LogTable, entry: &LogEntry) -> Result<(), LogErro
     table.log(entry)?.with_files(&mut |log| {
         let outcomes = log.outcomes();
         // Aborts whose records have been removed don't count, since the next save drops them.
-        let start = entry.eviction.log_start(log.first_stored());
-        if outcomes.is_full() && outcomes.folded(start..log.next_offset()).is_full() {
+        let start = entry.eviction.first_retained(log.first_local());
+        if outcomes.is_full() && outcomes.folded(start..log.append_offset()).is_full() {
             return Err(TransactionError::TooManyAborts { log: entry.name.to_string() }.into());
         }
         Ok(())

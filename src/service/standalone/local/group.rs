@@ -141,7 +141,7 @@ fn decide_and_write(
 ) -> Written {
     let mut plans = Vec::with_capacity(jobs.len());
     let mut staged = Vec::with_capacity(jobs.len());
-    let mut next = log.next_offset();
+    let mut next = log.append_offset();
     let mut n_bytes = 0;
     let results = log.append_with(buffer, |group| {
         let outcomes = log.outcomes();

@@ -90,10 +90,8 @@ pub(in crate::service) struct Slot {
 /// The state of a log when it was last published.
 #[derive(Debug)]
 pub(super) struct LogState {
-    /// The end of the log.
-    next: Offset,
-    /// The offset up to which readers may read.
-    pub(super) stable: Offset,
+    append_offset: Offset,
+    pub(super) stable_offset: Offset,
     limits: StableLimits,
     /// The records below this offset are deleted.
     deleted_to: Offset,
@@ -135,10 +133,10 @@ impl Slot {
         owner: Option<Arc<dyn SlotOwner>>,
         producer_budget: &Arc<ProducerBudget>,
     ) -> Slot {
-        let next = segments.last().map_or(Offset(0), |segment| segment.next_offset);
+        let end = segments.last().map_or(Offset(0), |segment| segment.next_offset);
         let state = LogState {
-            next,
-            stable: next,
+            append_offset: end,
+            stable_offset: end,
             limits: StableLimits::default(),
             deleted_to: Offset(0),
             lost_start: None,
@@ -237,7 +235,7 @@ impl Slot {
             );
         }
         self.state.send_modify(|now| {
-            now.next = log.next_offset();
+            now.append_offset = log.append_offset();
             now.deleted_to = now.deleted_to.max(log.deleted_to());
             now.refusal = refusal;
             now.files = Files::Open(Arc::clone(&log));
@@ -261,7 +259,7 @@ impl Slot {
     /// Publishes the state of the open log. Waits for the write or sync in flight.
     pub(in crate::service) fn publish(&self, log: &Log) {
         let _publishing = self.publishing.lock();
-        let next = log.next_offset();
+        let next = log.append_offset();
         let refusal = log.refusal().map(ServiceError::from);
         let was_well = matches!(&*self.state.borrow(), LogState { refusal: None, end: None, .. });
         if let Some(refusal) = refusal.as_ref().filter(|_| was_well) {
@@ -270,8 +268,8 @@ impl Slot {
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
         }
         self.state.send_modify(|now| {
-            now.next = next;
-            now.stable = log.stable_offset();
+            now.append_offset = next;
+            now.stable_offset = log.stable_offset();
             now.refusal = refusal;
         });
     }
@@ -354,22 +352,22 @@ impl Slot {
     /// The state of the log, apart from its disk.
     pub(in crate::service) fn info(&self) -> LogInfo {
         let now = self.state.borrow();
-        let (lowest, next, committed) = match &now.files {
+        let (first_local, next, committed) = match &now.files {
             Files::Open(log) => {
                 let committed = log.committed_offset().min(log.durable_offset());
-                let lowest = log.first_stored();
+                let first_local = log.first_local();
                 let stable = log.stable_offset();
-                (lowest, stable, committed.min(stable))
+                (first_local, stable, committed.min(stable))
             }
             Files::Closed(segments) => {
-                let lowest = segments.first().map_or(now.next, |first| first.base_offset);
-                (lowest, now.stable, now.stable)
+                let start = segments.first().map_or(now.append_offset, |first| first.base_offset);
+                (start, now.stable_offset, now.stable_offset)
             }
         };
         let refusal = now.end.clone().map(ServiceError::from).or_else(|| now.refusal.clone());
         let durability = now.durability;
         let max_record_bytes = now.max_record_bytes;
-        let lowest = self.log_start(lowest).max(now.deleted_to.min(next));
+        let lowest = self.first_retained(first_local).max(now.deleted_to.min(next));
         LogInfo { lowest, next, committed, durability, max_record_bytes, refusal, disk: None }
     }
 
@@ -377,15 +375,17 @@ impl Slot {
     fn first_local(&self) -> Offset {
         let now = self.state.borrow();
         match &now.files {
-            Files::Open(log) => log.first_stored(),
-            Files::Closed(segments) => segments.first().map_or(now.next, |first| first.base_offset),
+            Files::Open(log) => log.first_local(),
+            Files::Closed(segments) => {
+                segments.first().map_or(now.append_offset, |it| it.base_offset)
+            }
         }
     }
 
     /// The end of the log, which may be beyond its stable offset.
     pub(in crate::service) fn append_offset(&self) -> Offset {
         let now = self.state.borrow();
-        now.files.log().map_or(now.next, Log::next_offset)
+        now.files.log().map_or(now.append_offset, Log::append_offset)
     }
 
     pub(in crate::service) fn segments(&self) -> Vec<SegmentInfo> {
@@ -395,10 +395,10 @@ impl Slot {
 
 impl ServedLog for Arc<Slot> {
     fn offsets(&self) -> Range<Offset> {
-        self.log_start(Slot::first_local(self))..self.append_offset()
+        self.first_retained(Slot::first_local(self))..self.append_offset()
     }
 
-    fn first_readable(&self) -> Offset {
+    fn log_start(&self) -> Offset {
         self.info().lowest
     }
 

@@ -99,7 +99,7 @@ impl Direct {
             let slot = self.slot(name, *id).await?;
             let next = slot.append_offset();
             if update.offset > next {
-                let lowest = slot.first_readable();
+                let lowest = slot.log_start();
                 return Err(ServiceError::OutOfRange { offset: update.offset, lowest, next });
             }
             self.sync_before(name, *id, update.offset).await?;

@@ -107,7 +107,7 @@ fn check_partitioner(
             break;
         }
         let reader = backup.read(|dir| dir.read(&log.entry))?;
-        let offsets = check.offsets_to_read(reader.lowest_offset()..reader.next_offset());
+        let offsets = check.offsets_to_read(reader.first_readable()..reader.stable_offset());
         let Some(offsets) = offsets else { continue };
         // The restore itself reports records that can't be read.
         for record in reader.records(offsets.start).into_iter().flatten().map_while(Result::ok) {

@@ -92,7 +92,7 @@ fn a_reader_of_the_directory_reports_evicted_records_that_a_pack_has_dropped() {
     let open_reader = || LogReader::open_on(Arc::new(disk.clone()), node::dir()).unwrap();
     let [opened_before, of_one_record] = [open_reader(), open_reader()];
 
-    let before = replica.prepare_pass(&log, log.extent().next, &mut true, 0).unwrap();
+    let before = replica.prepare_pass(&log, log.extent().append_offset, &mut true, 0).unwrap();
     let options = PackOptions { compress: true, before, ..PackOptions::default() };
     let control = &mut |_| ControlFlow::Continue(());
     replica.with_log(&log, |open| replica.pack((&log, open), &options, 0, control)).unwrap();

@@ -26,7 +26,7 @@ pub(super) fn seen_in(replica: &Replica) -> Model {
     let catalog = replica.catalog();
     let logs = catalog.logs().map(|entry| {
         let log = replica.log(entry.id).expect("a listed log");
-        let Extent { lowest, next, .. } = log.extent();
+        let Extent { first_local: lowest, append_offset: next, .. } = log.extent();
         let read = |offset| replica.with_log(&log, |log| log.committed().read(Offset(offset)));
         let value = |offset| String::from_utf8(read(offset).unwrap().value.to_vec()).unwrap();
         let values = (lowest.0..next.0).map(value).collect();
@@ -122,7 +122,7 @@ pub(super) fn append_by(
     n_records: u64,
 ) -> (LogId, Command<'static>) {
     let values = Vec::from_iter((next..next + n_records).map(|offset| value_at(log, offset)));
-    let mut extent = Extent { next: Offset(next), ..Extent::default() };
+    let mut extent = Extent { append_offset: Offset(next), ..Extent::default() };
     let mut frames = Vec::new();
     let records = values.iter().map(|value| NewRecord::new(value.as_bytes()));
     extent.append(&mut frames, records, Origin { producer, ..Origin::default() }, next + 1);

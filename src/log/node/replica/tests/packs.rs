@@ -58,7 +58,8 @@ impl Updates {
                 false => NewRecord { key, ..NewRecord::new(&[7; 200]) },
             }
         });
-        let mut extent = Extent { next: Offset(self.records.len() as u64), ..Extent::default() };
+        let mut extent =
+            Extent { append_offset: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
         extent.append(&mut frames, records, Origin::default(), self.history.rounds.len() as u64);
         self.history.push(vec![(LOG, Command::Append(frames.into()))]);
@@ -89,7 +90,7 @@ impl Updates {
     #[track_caller]
     pub(super) fn check(&self, replica: &Replica) {
         let Some(log) = replica.log(LOG) else { return };
-        let next = log.extent().next.0;
+        let next = log.extent().append_offset.0;
         let mut expected = Table::new();
         (0..next).for_each(|at| update(&mut expected, at, self.records[at as usize]));
         let mut found = Table::new();
@@ -168,7 +169,7 @@ impl<'a> Copying<'a> {
         let mut copy: LogCopy = self.follower.copy(&self.snapshot.catalog, entry, extent)?;
         for _ in 0..n_responses {
             let missing = copy.missing();
-            let end = missing.end.min(missing.start.plus(5)).min(source.extent().next);
+            let end = missing.end.min(missing.start.plus(5)).min(source.extent().append_offset);
             if end <= missing.start {
                 break;
             }
@@ -336,7 +337,8 @@ fn a_pass_drops_the_records_that_the_cluster_has_truncated() {
         let log = replica.log(LOG).unwrap();
         let pass = || {
             replica.seal(&log).unwrap();
-            let before = replica.prepare_pass(&log, log.extent().next, &mut true, 0).unwrap();
+            let before =
+                replica.prepare_pass(&log, log.extent().append_offset, &mut true, 0).unwrap();
             let options = PackOptions { compact, compress: true, before, ..PackOptions::default() };
             let control = &mut |_| ControlFlow::Continue(());
             replica.with_log(&log, |open| replica.pack((&log, open), &options, 0, control)).unwrap()
@@ -353,7 +355,7 @@ fn a_pass_drops_the_records_that_the_cluster_has_truncated() {
         let restarted = disk.after(End::PowerCut, &mut Random::new(8));
         let report = verify_on(Arc::new(restarted.clone()), node::dir(), &|_| {}).unwrap();
         assert_ne!(report.verdict(), Verdict::Damaged, "{report:?}");
-        assert_eq!(node::open(&restarted).unwrap().log(LOG).unwrap().extent().lowest, lowest);
+        assert_eq!(node::open(&restarted).unwrap().log(LOG).unwrap().extent().first_local, lowest);
     }
 }
 
@@ -364,7 +366,7 @@ fn a_pass_takes_a_checkpoint_only_if_the_last_one_does_not_cover_it() {
     let log = replica.log(LOG).unwrap();
     replica.checkpoint().unwrap();
     replica.seal(&log).unwrap();
-    let sealed = log.extent().next;
+    let sealed = log.extent().append_offset;
     assert!(replica.prepare_pass(&log, sealed, &mut false, 0).unwrap() < sealed);
     let mut may_checkpoint = true;
     assert_eq!(replica.prepare_pass(&log, sealed, &mut may_checkpoint, 0).unwrap(), sealed);

@@ -51,7 +51,7 @@ fn open(disk: &MemoryDisk, dedup_bytes: u64) -> Replica {
 /// This node's decision about a retry, as a new leader. `None` if it can't rule out a duplicate.
 fn retry(replica: &Replica, number: u64) -> Option<Decision> {
     let log = replica.log(LOG).unwrap();
-    let next = log.extent().next;
+    let next = log.extent().append_offset;
     let mut table = ProducerTable::new(next);
     replica.rebuild_producers(&log, &mut table).unwrap();
     let claim = Claim { not_before: Some(Offset(number)), ..Claim::of(key(number)) };
@@ -111,7 +111,8 @@ fn no_crash_lets_a_saved_table_double_or_swallow_a_retry() {
                 assert_eq!(decision, Some(Decision::Append), "NOT STORED: {number}");
             }
         }
-        let saved_end = replica.durable().logs.get(&LOG).map_or(0, |log| log.extent.next.0);
+        let saved_end =
+            replica.durable().logs.get(&LOG).map_or(0, |log| log.extent.append_offset.0);
         n_loaded += u64::from(saved_end >= 4 && retry(&replica, 0) == duplicate(0));
     });
     assert!(n_loaded > 0, "no saved table was ever loaded");

@@ -55,7 +55,8 @@ impl Script {
     /// Appends a record of half a segment. All have the same key.
     fn append(&mut self, number: u64) -> usize {
         let record = NewRecord { key: Some(b"k"), ..NewRecord::new(&[7; 450]) };
-        let mut extent = Extent { next: Offset(self.records.len() as u64), ..Extent::default() };
+        let mut extent =
+            Extent { append_offset: Offset(self.records.len() as u64), ..Extent::default() };
         let mut frames = Vec::new();
         extent.append(
             &mut frames,
@@ -321,7 +322,7 @@ fn install_with_crashes(n_own: usize, peer_saves_at: &[usize]) {
     script.follow(&peer, script.len()).unwrap();
     // The test's copy doesn't skip trimmed records, as a member's does.
     let mut trimmed = snapshot.clone();
-    trimmed.logs.get_mut(&LOG).unwrap().extent.lowest = Offset(script.lowest);
+    trimmed.logs.get_mut(&LOG).unwrap().extent.first_local = Offset(script.lowest);
     let work = |disk: &MemoryDisk, n_calls| {
         let node = script.node(disk, n_own);
         disk.end_after(n_calls);

@@ -25,7 +25,7 @@ impl Scan {
     pub(in crate::log::single::reading) fn pin_segment(
         &mut self,
     ) -> Result<Option<Pinned>, LogError> {
-        let next = self.view.next();
+        let next = self.view.append_offset();
         if self.at >= next || !self.open_segment(next)? {
             return Ok(None);
         }
@@ -65,7 +65,7 @@ impl Scan {
             if !self.gate.is_raw && self.at < self.view.first_readable() {
                 self.view.check_start(self.at)?;
             }
-            if self.at < self.view.lowest() {
+            if self.at < self.view.first_local() {
                 return Err(self.view.out_of_range(self.at));
             }
             let continues = self.current.as_mut().is_some_and(|it| it.continues_at(self.at, next));
@@ -89,7 +89,7 @@ impl Scan {
         };
         let files = match segment.files() {
             // A tail truncation removed the segment after the list was loaded.
-            Err(_) if self.at >= self.view.next() => return Ok(false),
+            Err(_) if self.at >= self.view.append_offset() => return Ok(false),
             files => files.map_err(|error| self.view.unless_removed(self.at, error))?,
         };
         if files.pack.as_ref().is_some_and(|pack| pack.head.end <= self.at) {

@@ -32,7 +32,7 @@ impl Scan {
 
     /// The end of the records that this scan may return by now.
     pub(super) fn visible_end(&self) -> Offset {
-        if self.gate.is_raw { self.view.next() } else { self.view.stable() }
+        if self.gate.is_raw { self.view.append_offset() } else { self.view.stable_offset() }
     }
 
     /// Decides about the next record, and steps over it if it is aborted.

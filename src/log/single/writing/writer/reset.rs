@@ -30,8 +30,8 @@ impl Writer {
         self.next = offset;
         self.append_to(segment)?;
         self.set_synced(offset);
-        self.view.set_lowest(offset);
-        self.view.set_next(offset);
+        self.view.set_segments_start(offset);
+        self.view.set_append_offset(offset);
         Ok(())
     }
 }

@@ -38,7 +38,7 @@ impl Writer {
         self.append_to(segment)?;
         self.raise_timestamp(pack.head.last_timestamp_us);
         self.set_synced(end);
-        self.view.set_next(end);
+        self.view.set_append_offset(end);
         Ok(())
     }
 

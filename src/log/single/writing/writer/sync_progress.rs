@@ -44,7 +44,7 @@ impl Writer {
 
     pub(super) fn set_synced(&mut self, synced: Offset) {
         self.synced = synced;
-        self.view.set_durable(synced);
+        self.view.set_durable_offset(synced);
     }
 
     /// Starts an early sync if one is due. Only for a log that doesn't sync its appends.

@@ -89,7 +89,7 @@ impl Writer {
     /// The timestamp of the record before `offset`, 0 if that has none or was removed; and whether its batch continues.
     fn record_before(&mut self, offset: Offset) -> Result<(u64, bool), LogError> {
         let mut before = offset;
-        while before > self.view.lowest() {
+        while before > self.view.first_local() {
             if let Some(timestamp_us) = self.pack_before(before) {
                 return Ok((timestamp_us, false));
             }

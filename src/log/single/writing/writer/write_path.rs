@@ -122,7 +122,7 @@ impl Writer {
         let n_records = self.buffer.entries().len() as u64;
         let n_batches = self.buffer.n_batches();
         debug_assert_eq!(
-            self.view.next().plus(n_records),
+            self.view.append_offset().plus(n_records),
             self.next,
             "offsets would be skipped or used twice"
         );
@@ -141,6 +141,6 @@ impl Writer {
         let n_records = self.next.since(self.active.base);
         self.active.publish(SegmentExtent { n_records, end: self.position });
         self.view.set_last_timestamp_us(self.last_timestamp_us);
-        self.view.set_next(self.next);
+        self.view.set_append_offset(self.next);
     }
 }

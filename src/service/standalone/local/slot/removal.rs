@@ -21,7 +21,7 @@ impl Slot {
             }
             _ => offset,
         };
-        if before < offset && before <= self.log_start(self.first_local()) {
+        if before < offset && before <= self.first_retained(self.first_local()) {
             return Ok(lowest);
         }
         self.remove_segments(before)?;
@@ -31,12 +31,15 @@ impl Slot {
     /// Removes the evicted records and the whole segments below an offset. The caller holds `removing`.
     pub(super) fn remove_segments(self: &Arc<Self>, before: Offset) -> Result<(), LogError> {
         self.changing(|log| {
-            if let Some(entry) = self.entry().filter(|_| before <= log.next_offset()) {
-                let end =
-                    if before == log.next_offset() { before } else { end_of_segments(log, before) };
+            if let Some(entry) = self.entry().filter(|_| before <= log.append_offset()) {
+                let end = if before == log.append_offset() {
+                    before
+                } else {
+                    end_of_segments(log, before)
+                };
                 self.store(
                     &entry,
-                    entry.eviction_after_truncation(before, log.first_stored()..end),
+                    entry.eviction_after_truncation(before, log.first_local()..end),
                 )?;
             }
             self.producers.save_before_trim(log, before);
@@ -76,7 +79,7 @@ impl Slot {
             let end = end_of_segments(log, before.min(log.stable_offset()));
             let eviction = entry
                 .eviction
-                .extended(log.first_stored()..end, log.last_timestamp_us().unwrap_or(0));
+                .extended(log.first_local()..end, log.last_timestamp_us().unwrap_or(0));
             self.store(&entry, Some(eviction))?;
             self.producers.save_before_trim(log, end);
             log.truncate_before(end).map(drop)
@@ -93,13 +96,13 @@ impl Slot {
         owner.commit(Change::SetEviction(entry.name.clone(), entry.id, eviction))
     }
 
-    /// The log start offset, if the log's files begin at `first_local`. Never blocks.
-    pub(super) fn log_start(&self, first_local: Offset) -> Offset {
+    /// The first offset on the disk or in the bucket, if the log's files begin at `first_local`. Never blocks.
+    pub(super) fn first_retained(&self, first_local: Offset) -> Offset {
         let Some(owner) = self.owner.as_ref().filter(|_| first_local > Offset(0)) else {
             return first_local;
         };
         match owner.cached_catalog() {
-            Some(catalog) => catalog.eviction(&self.name).log_start(first_local),
+            Some(catalog) => catalog.eviction(&self.name).first_retained(first_local),
             // A read from the start has to report the damaged catalog, and not skip the evicted records.
             None if owner.bucket().is_some() => Offset(0),
             None => first_local,
@@ -133,5 +136,5 @@ impl Slot {
 /// The end of the last sealed segment that lies wholly below an offset, or else the log's first local offset.
 fn end_of_segments(log: &Log, before: Offset) -> Offset {
     let bases = log.segments().into_iter().map(|segment| segment.base_offset);
-    bases.take_while(|base| *base <= before).last().unwrap_or_default().max(log.first_stored())
+    bases.take_while(|base| *base <= before).last().unwrap_or_default().max(log.first_local())
 }

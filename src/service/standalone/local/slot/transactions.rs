@@ -36,14 +36,14 @@ impl LogState {
         let Some(log) = self.files.log() else {
             self.limits.hold = None;
             let limits = self.limits.open_from.into_iter().chain(joining_at);
-            self.stable = limits.fold(self.next, Offset::min);
+            self.stable_offset = limits.fold(self.append_offset, Offset::min);
             return;
         };
         if let Some(numbers) = numbers.filter(|numbers| !numbers.is_unused()) {
             log.follow_catalog(numbers);
         }
         self.limits.hold = joining_at.map(|end| log.hold_stable_offset_at(end));
-        self.stable = log.stable_offset();
+        self.stable_offset = log.stable_offset();
     }
 }
 

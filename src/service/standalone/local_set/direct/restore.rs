@@ -70,11 +70,11 @@ fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
 /// Makes a staged log durable, and removes the gap before its start.
 fn finish(files: &Log, log: &RestoredLog) -> Result<(), LogError> {
     files.resume()?;
-    log.check_end(files.next_offset())?;
+    log.check_end(files.append_offset())?;
     files.sync()?;
     let start = log.offsets.start;
     files.truncate_before(start)?;
-    if files.first_stored() != start {
+    if files.first_local() != start {
         let reason =
             format!("the first chunk of {} doesn't end at its start, {start}", log.entry.name);
         return Err(CatalogError::bad_restore(reason).into());
