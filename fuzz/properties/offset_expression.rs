@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::log::{LogError, Offset};
+use crate::log::Offset;
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{Extent, resolve};
+use crate::text::read_range::{ReadBounds, resolve};
 use crate::text::time::{display_time, format_rfc3339, parse_duration};
 use crate::text::time_point::TimePoint;
 use crate::text::values;
@@ -73,27 +73,13 @@ fn written_duration(duration: Duration) -> Option<String> {
         .then(|| format!("{}s{}ns", duration.as_secs(), duration.subsec_nanos()))
 }
 
-/// A log from offset 10 up to 20, with a record a second.
-struct TenRecords;
-
-impl Extent for TenRecords {
-    fn lowest(&self) -> Offset {
-        Offset(10)
-    }
-
-    fn next(&self) -> Offset {
-        Offset(20)
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        Ok(Offset((timestamp_us / 1_000_000).clamp(10, 20)))
-    }
-}
-
+/// The log has the offsets from 10 up to 20, with a record a second.
 fn leads_into_the_log(spec: OffsetSpec) {
-    for follow in [false, true] {
-        if let Ok(range) = resolve(spec, &TenRecords, follow, 30_000_000) {
-            assert!((10..=20).contains(&range.from.0), "{spec:?} starts outside of the log");
-        }
+    let at_time = |timestamp_us: u64| Offset((timestamp_us / 1_000_000).clamp(10, 20));
+    let offsets_at = Vec::from_iter(spec.times(30_000_000).into_iter().map(at_time));
+    let end = Offset(20);
+    let log = ReadBounds { start: Offset(10), stable_offset: end, append_offset: end, offsets_at: &offsets_at };
+    if let Ok(range) = resolve(spec, &log) {
+        assert!((10..=20).contains(&range.from.0), "{spec:?} starts outside of the log");
     }
 }

@@ -2,46 +2,16 @@
 
 use super::offset_spec::OffsetSpec;
 use super::time_point::TimePoint;
-use crate::log::{LogError, LogReader, Offset};
+use crate::log::{LogError, Offset};
 
-/// The offsets and times of a log, by which a range is resolved.
-pub(crate) trait Extent {
-    fn lowest(&self) -> Offset;
-    /// The stable offset, up to which records can be read.
-    fn next(&self) -> Offset;
-    /// The offset of the next append. It is beyond the stable offset while an open transaction holds back records.
-    fn end(&self) -> Offset {
-        self.next()
-    }
-    /// The log start offset. The records from there up to `lowest` are only in a server's bucket.
-    fn start(&self) -> Result<Offset, LogError> {
-        Ok(self.lowest())
-    }
-
-    /// Finds the first offset at or after this time.
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError>;
-}
-
-impl Extent for LogReader {
-    fn lowest(&self) -> Offset {
-        self.first_readable()
-    }
-
-    fn next(&self) -> Offset {
-        self.stable_offset()
-    }
-
-    fn end(&self) -> Offset {
-        self.append_offset()
-    }
-
-    fn start(&self) -> Result<Offset, LogError> {
-        self.log_start()
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        self.offset_at_time(timestamp_us)
-    }
+/// The offsets of a log by which a range is resolved.
+pub(crate) struct ReadBounds<'a> {
+    /// The first offset that this reader can get.
+    pub(crate) start: Offset,
+    pub(crate) stable_offset: Offset,
+    pub(crate) append_offset: Offset,
+    /// The first offset at or after each of the [times](OffsetSpec::times) of the range.
+    pub(crate) offsets_at: &'a [Offset],
 }
 
 /// A range of offsets. `to` isn't part of it; without it, the range ends with the log.
@@ -51,53 +21,73 @@ pub(crate) struct ReadRange {
     pub(crate) to: Option<Offset>,
 }
 
-/// Resolves `spec` for a log. An offset in numbers has to be in the log, or be that of the next append if `follow`
-/// is set. All other forms fit any log, and follow its stable offset. `now_us` is the time to which relative times
-/// refer.
-pub(crate) fn resolve(
-    spec: OffsetSpec,
-    log: &impl Extent,
-    follow: bool,
-    now_us: u64,
-) -> Result<ReadRange, LogError> {
-    let lowest = log.lowest();
-    let next = log.next();
-    let end = log.end();
-    let within = |offset: u64| {
-        let offset = Offset(offset);
-        let may_start = offset < end || (follow && offset == end);
-        if offset >= lowest && may_start {
-            Ok(offset)
-        } else if offset < lowest && log.start()? <= offset {
-            Err(LogError::Evicted { offset, first_local: lowest })
-        } else {
-            Err(LogError::OutOfRange { offset, lowest, next })
-        }
+/// Resolves `spec` for a log. An offset in numbers has to be in the log, or be its append offset: a reader that has all
+/// records asks for that. All other forms fit any log, and follow its stable offset.
+pub(crate) fn resolve(spec: OffsetSpec, log: &ReadBounds<'_>) -> Result<ReadRange, LogError> {
+    let ReadBounds { start, stable_offset, append_offset, offsets_at } = *log;
+    let within = |offset: u64| match Offset(offset) {
+        offset if (start..=append_offset).contains(&offset) => Ok(offset),
+        offset => Err(LogError::OutOfRange { offset, lowest: start, next: stable_offset }),
     };
     let range = |from, to| ReadRange { from, to };
     Ok(match spec {
-        OffsetSpec::Start => range(lowest, None),
-        OffsetSpec::End => range(next, None),
+        OffsetSpec::Start => range(start, None),
+        OffsetSpec::End => range(stable_offset, None),
         OffsetSpec::From(offset) => range(within(offset)?, None),
         OffsetSpec::Newest(n_records) => {
-            range(Offset(next.0.saturating_sub(n_records)).max(lowest), None)
+            range(Offset(stable_offset.0.saturating_sub(n_records)).max(start), None)
         }
-        OffsetSpec::Range { from, to } => range(from.map_or(Ok(lowest), within)?, to.map(Offset)),
+        OffsetSpec::Range { from, to } => range(from.map_or(Ok(start), within)?, to.map(Offset)),
         OffsetSpec::Times { from, to } => {
-            let at = |time: TimePoint| log.at_time(time.to_micros(now_us));
-            range(from.map_or(Ok(lowest), at)?, to.map(at).transpose()?)
+            let mut found = offsets_at.iter().copied();
+            let mut at = |_: TimePoint| found.next().unwrap_or(stable_offset);
+            range(from.map_or(start, &mut at), to.map(at))
         }
     })
+}
+
+/// Resolves `spec` for a directory's log from `start` on. Relative times count from `now_us`.
+#[cfg(feature = "directory")]
+pub(crate) fn resolve_in_directory(
+    spec: OffsetSpec,
+    log: &crate::log::LogReader,
+    start: Offset,
+    now_us: u64,
+) -> Result<ReadRange, LogError> {
+    let found = spec.times(now_us).into_iter().map(|time| log.offset_at_time(time));
+    let offsets_at = found.collect::<Result<Vec<_>, _>>()?;
+    let bounds = ReadBounds {
+        start,
+        stable_offset: log.stable_offset(),
+        append_offset: log.append_offset(),
+        offsets_at: &offsets_at,
+    };
+    match resolve(spec, &bounds) {
+        Err(LogError::OutOfRange { offset, .. })
+            if offset < start && log.log_start()? <= offset =>
+        {
+            Err(LogError::Evicted { offset, first_local: start })
+        }
+        resolved => resolved,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::testing::TenRecords;
 
-    fn found(text: &str, follow: bool) -> Option<(u64, Option<u64>)> {
+    /// The range in a log with the offsets 10 to 19. The time of a record is its offset in microseconds.
+    fn found(text: &str) -> Option<(u64, Option<u64>)> {
         let spec = OffsetSpec::parse(text).expect(text);
-        match resolve(spec, &TenRecords { us_apart: 1 }, follow, u64::MAX) {
+        let times = spec.times(u64::MAX);
+        let offsets_at = Vec::from_iter(times.into_iter().map(|time| Offset(time.clamp(10, 20))));
+        let log = ReadBounds {
+            start: Offset(10),
+            stable_offset: Offset(20),
+            append_offset: Offset(20),
+            offsets_at: &offsets_at,
+        };
+        match resolve(spec, &log) {
             Ok(range) => Some((range.from.0, range.to.map(|to| to.0))),
             Err(LogError::OutOfRange { lowest: Offset(10), next: Offset(20), .. }) => None,
             Err(error) => panic!("{text}: {error}"),
@@ -123,19 +113,16 @@ mod tests {
             ("@-1h", (20, None)),
             ("@1970-01-01T00:00:00Z:1970-01-01T00:00:00.000013Z", (10, Some(13))),
         ] {
-            assert_eq!(found(text, false), Some(expected), "{text}");
-            assert_eq!(found(text, true), Some(expected), "{text} followed");
+            assert_eq!(found(text), Some(expected), "{text}");
         }
     }
 
     #[test]
     fn an_offset_that_is_not_there_is_refused() {
-        for text in ["9", "20", "21", "9:15", "20:25", "20:"] {
-            assert_eq!(found(text, false), None, "{text}");
+        for text in ["9", "21", "9:15", "21:25", "21:"] {
+            assert_eq!(found(text), None, "{text}");
         }
-        assert_eq!(found("20", true), Some((20, None)));
-        assert_eq!(found("20:25", true), Some((20, Some(25))));
-        assert_eq!(found("21", true), None);
-        assert_eq!(found("9", true), None);
+        assert_eq!(found("20"), Some((20, None)));
+        assert_eq!(found("20:25"), Some((20, Some(25))));
     }
 }

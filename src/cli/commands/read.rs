@@ -46,7 +46,7 @@ use crate::cli::target::Target;
 use crate::log::{CatalogReader, LogEntry, LogReader, RecordRef};
 use crate::text::format::RecordFormat;
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::resolve;
+use crate::text::read_range::resolve_in_directory;
 use crate::text::time::now_us;
 
 /// Prints the requested records.
@@ -185,9 +185,9 @@ fn print(
         let dir = context.dir.display();
         context.note(&format!("{dir} is empty: waiting for a log to be started in it"));
     }
-    // The next offset is a valid start, too: a script that has read everything asks for it, and gets no record yet.
     let now_us = now_us();
-    let range = resolve(args.offset, &log, true, now_us).map_err(|error| advise(&error))?;
+    let range = resolve_in_directory(args.offset, &log, log.first_readable(), now_us)
+        .map_err(|error| advise(&error))?;
     let mut scan = log.scan(range.from)?;
     let mut printer = printer(&args, format, context, out, (range, log.stable_offset()));
     printer.start_time_us = start_time(args.offset, now_us);

@@ -10,8 +10,9 @@ use super::stop::{CHECK_INTERVAL, Stop};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::client::{Client, ClientConfig, ClientError, FullStatus, RetryConfig};
-use crate::log::{LogEntry, LogError, LogName, Offset};
-use crate::text::read_range::Extent;
+use crate::log::{LogEntry, LogError, LogName};
+use crate::text::offset_spec::OffsetSpec;
+use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 
 /// A client and the runtime that its calls run on.
 pub(crate) struct BlockingClient {
@@ -93,31 +94,18 @@ impl BlockingClient {
     }
 }
 
-/// The bounds of a server's log, and its offsets at the times in `--offset`.
-pub(crate) struct ServerBounds {
-    pub(crate) times: Vec<u64>,
-    pub(crate) status: FullStatus,
-}
-
-impl Extent for ServerBounds {
-    fn lowest(&self) -> Offset {
-        self.status.log.lowest
-    }
-
-    fn next(&self) -> Offset {
-        self.status.log.next
-    }
-
-    fn end(&self) -> Offset {
-        self.status.append_offset
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let mut offsets = self.times.iter().zip(&self.status.log.offsets_at);
-        let found = offsets.find(|(time, _)| **time == timestamp_us);
-        // The server was asked about every time, so one of them fits.
-        Ok(found.map_or(self.status.log.next, |(_, offset)| *offset))
-    }
+/// Resolves `spec` for a server's log. The request for the `status` has to have named the times of `spec`.
+pub(crate) fn resolve_on_server(
+    spec: OffsetSpec,
+    status: &FullStatus,
+) -> Result<ReadRange, LogError> {
+    let bounds = ReadBounds {
+        start: status.log.lowest,
+        stable_offset: status.log.next,
+        append_offset: status.append_offset,
+        offsets_at: &status.log.offsets_at,
+    };
+    resolve(spec, &bounds)
 }
 
 /// A runtime with one worker thread, which keeps the connection alive while the program waits for input.

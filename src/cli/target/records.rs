@@ -7,12 +7,12 @@ use super::Target;
 use super::logs::entry_of;
 use crate::cli::reporting::failure::Failure;
 #[cfg(feature = "program")]
-use crate::cli::{reporting::exit::Exit, system::blocking_client::ServerBounds};
+use crate::cli::{reporting::exit::Exit, system::blocking_client::resolve_on_server};
 #[cfg(feature = "program")]
 use crate::client::FullStatus;
-use crate::log::{Frames, LogEntry, LogError, LogReader, LogSummary, Offset, ReadStop};
+use crate::log::{Frames, LogEntry, LogError, LogSummary, Offset, ReadStop};
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{Extent, ReadRange, resolve};
+use crate::text::read_range::{ReadRange, resolve_in_directory};
 use crate::text::time::now_us;
 
 /// How long a writer may take to recover the last records after a crash. Readers don't see them meanwhile.
@@ -32,30 +32,6 @@ pub(crate) struct Bounds {
     pub(crate) first_lost: Option<Offset>,
 }
 
-/// A directory's log from its log start offset on. A cursor may point at an evicted record, and mustn't skip it.
-struct WithEvicted<'a> {
-    start: Offset,
-    reader: &'a LogReader,
-}
-
-impl Extent for WithEvicted<'_> {
-    fn lowest(&self) -> Offset {
-        self.start
-    }
-
-    fn next(&self) -> Offset {
-        self.reader.stable_offset()
-    }
-
-    fn end(&self) -> Offset {
-        self.reader.append_offset()
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        self.reader.offset_at_time(timestamp_us)
-    }
-}
-
 impl Target {
     /// The offsets that `spec` stands for now.
     pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
@@ -71,14 +47,15 @@ impl Target {
     ) -> Result<ReadRange, Failure> {
         Ok(match self {
             Target::Directory(dir) => {
-                let reader = &*dir.refreshed(log)?;
-                resolve(spec, &WithEvicted { start: reader.log_start()?, reader }, true, now_us)?
+                // A cursor may point at an evicted record, and mustn't skip it.
+                let reader = dir.refreshed(log)?;
+                resolve_in_directory(spec, &reader, reader.log_start()?, now_us)?
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let times = spec.times(now_us);
                 let status = server.call(server.of(log).status(&times))?;
-                resolve(spec, &ServerBounds { times, status }, true, now_us)?
+                resolve_on_server(spec, &status)?
             }
         })
     }

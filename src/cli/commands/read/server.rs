@@ -18,13 +18,12 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::{may_note_stop, note_stop};
 use crate::cli::reporting::output::is_reader_gone;
-use crate::cli::system::blocking_client::{BlockingClient, ServerBounds};
+use crate::cli::system::blocking_client::{BlockingClient, resolve_on_server};
 use crate::cli::system::signals::stop_flag;
 use crate::client::{Client, FullStatus, Records, RecordsOptions};
 use crate::log::Offset;
 use crate::service::{Chunk, Missing};
 use crate::text::format::RecordFormat;
-use crate::text::read_range::resolve;
 use crate::text::time::now_us;
 
 /// After how long without records a tailing reader first asks whether a transaction is open, and how often after that.
@@ -42,12 +41,11 @@ pub(super) fn print(
     let now_us = now_us();
     let times = args.offset.times(now_us);
     let (server, status) = connect(address, args, &format, context, &times)?;
-    let bounds = ServerBounds { times, status };
-    let next = bounds.status.log.next;
-    let range = resolve(args.offset, &bounds, true, now_us).map_err(|error| advise(&error))?;
-    let mut printer = printer(args, format, context, out, (range, next));
+    let stable_offset = status.log.next;
+    let range = resolve_on_server(args.offset, &status).map_err(|error| advise(&error))?;
+    let mut printer = printer(args, format, context, out, (range, stable_offset));
     printer.start_time_us = start_time(args.offset, now_us);
-    let mut records = printer.records(&server, options(args, &printer, next));
+    let mut records = printer.records(&server, options(args, &printer, stable_offset));
     let printed = if args.follow {
         let stopping = stop_flag()?;
         server.block_on(follow(&server.client, &mut records, &mut printer, &stopping))
@@ -57,7 +55,7 @@ pub(super) fn print(
     printer.progress.finish_and_clear();
     printed?;
     if args.ends_at_stable_offset() {
-        printer.note_stop(bounds.status.stop());
+        printer.note_stop(status.stop());
     }
     Ok(if printer.skipped { Exit::Damaged } else { Exit::Done })
 }
@@ -116,8 +114,8 @@ fn in_any_order(addresses: &str) -> String {
 
 /// The request for records. Without `--follow` it names the current end, which then stays the same if the connection
 /// breaks.
-fn options<W>(args: &ReadArgs, printer: &Printer<'_, W>, next: Offset) -> RecordsOptions {
-    let end_now = (!args.follow).then_some(next);
+fn options<W>(args: &ReadArgs, printer: &Printer<'_, W>, stable_offset: Offset) -> RecordsOptions {
+    let end_now = (!args.follow).then_some(stable_offset);
     let n_wanted = if args.filters_decoded() { None } else { printer.remaining };
     RecordsOptions {
         end: printer.range.to.into_iter().chain(end_now).min(),

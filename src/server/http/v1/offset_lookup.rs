@@ -1,22 +1,20 @@
 //! Finds the range of offsets that the parameter `offset` describes.
 
-use crate::log::LogError;
 use crate::service::{LogHandle, LogInfo, Offset, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
-use crate::text::read_range::{Extent, ReadRange, resolve};
+use crate::text::read_range::{ReadBounds, ReadRange, resolve};
 use crate::text::time::now_us;
 
 /// Resolves a description of a range. It may start at any offset up to that of the next append, for readers that wait
 /// for records or have read all pages.
 pub(super) async fn find(log: &LogHandle, spec: OffsetSpec) -> Result<ReadRange, ServiceError> {
-    let now_us = now_us();
-    let mut times = Vec::new();
-    for time in spec.times(now_us) {
-        times.push((time, log.offset_at_time(time).await?));
+    let mut found = Vec::new();
+    for time in spec.times(now_us()) {
+        found.push(log.offset_at_time(time).await?);
     }
-    let LogInfo { lowest, next, .. } = log.latest_info().await?;
-    let snapshot = LogSnapshot { lowest, next, end: log.append_offset(), times };
-    Ok(resolve(spec, &snapshot, true, now_us)?)
+    let LogInfo { lowest: start, next: stable_offset, .. } = log.latest_info().await?;
+    let append_offset = log.append_offset();
+    Ok(resolve(spec, &ReadBounds { start, stable_offset, append_offset, offsets_at: &found })?)
 }
 
 /// Resolves the rest of a range for a reader that already has all records before `at`, and the rest of its `limit`.
@@ -41,32 +39,4 @@ pub(super) async fn resume(
         find(log, OffsetSpec::From(at.0)).await?;
     }
     Ok((ReadRange { from: at, to: range.to }, limit))
-}
-
-/// The extent of the log at one moment, and the offsets of the times in the query.
-struct LogSnapshot {
-    lowest: Offset,
-    next: Offset,
-    end: Offset,
-    times: Vec<(u64, Offset)>,
-}
-
-impl Extent for LogSnapshot {
-    fn lowest(&self) -> Offset {
-        self.lowest
-    }
-
-    fn next(&self) -> Offset {
-        self.next
-    }
-
-    fn end(&self) -> Offset {
-        self.end
-    }
-
-    fn at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
-        let found = self.times.iter().find(|(time, _)| *time == timestamp_us);
-        // All times of the query are in the list.
-        Ok(found.map_or(self.next, |(_, offset)| *offset))
-    }
 }
