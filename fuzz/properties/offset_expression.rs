@@ -78,7 +78,12 @@ fn leads_into_the_log(spec: OffsetSpec) {
     let at_time = |timestamp_us: u64| Offset((timestamp_us / 1_000_000).clamp(10, 20));
     let offsets_at = Vec::from_iter(spec.times(30_000_000).into_iter().map(at_time));
     let end = Offset(20);
-    let log = ReadBounds { start: Offset(10), stable_offset: end, append_offset: end, offsets_at: &offsets_at };
+    let log = ReadBounds {
+        start: Offset(10),
+        stable_offset: end,
+        append_offset: end,
+        offsets_at: &offsets_at,
+    };
     if let Ok(range) = resolve(spec, &log) {
         assert!((10..=20).contains(&range.from.0), "{spec:?} starts outside of the log");
     }

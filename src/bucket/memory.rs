@@ -17,15 +17,15 @@ use crate::locks::Mutex;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Fault {
-    /// It succeeds after this time.
+    /// The request succeeds after this time.
     Delay(Duration),
-    /// It fails after this time, and has no effect.
+    /// The request fails after this time, and has no effect.
     Fail(Duration),
-    /// It takes effect, but the caller gets an error.
+    /// The request takes effect, but the caller gets an error.
     LoseResponse,
-    /// It fails at once, and takes effect after this time.
+    /// The request fails at once, and takes effect after this time.
     Late(Duration),
-    /// It takes effect whatever its condition is.
+    /// The request takes effect whatever its condition is.
     IgnoreCondition,
 }
 

@@ -27,7 +27,7 @@ use super::url::BucketUrl;
 const MAX_RESERVED_BYTES: u64 = 128 << 20;
 
 /// The crate retries lost connections and statuses such as 409, 429 and 503. The time includes that of a slow upload.
-/// It has to end before the request's signature does, after 15 minutes.
+/// Retries have to end before the request's signature expires, after 15 minutes.
 const RETRY_TIME: Duration = Duration::from_secs(14 * 60);
 const MAX_RETRIES: usize = 5;
 

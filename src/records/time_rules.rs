@@ -51,7 +51,7 @@ impl NewRecord {
     pub(crate) fn kept_time(&self, rules: TimeRules, now_us: u64) -> Option<u64> {
         let is_too_far =
             rules.max_ahead.is_some() && self.check_time(MAX_STORED_AHEAD, now_us).is_err();
-        self.timestamp_us.filter(|_| !rules.is_append_time && !is_too_far)
+        if rules.is_append_time || is_too_far { None } else { self.timestamp_us }
     }
 
     /// Whether [`NewRecord::follow`] would neither change nor reject the record.

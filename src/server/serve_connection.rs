@@ -7,13 +7,12 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use http_body_util::BodyExt;
-use hyper::body::{Body, Incoming};
+use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper::{Request, Response};
@@ -115,7 +114,9 @@ async fn http<S: AsyncRead + AsyncWrite + TcpTransport + Send + Unpin + 'static>
         };
         responding.map(move |mut response| {
             slots.close_if_needed(version, &mut response);
-            Ok::<_, Infallible>(hold_until_sent(open, response).map(|body| progress.track(body)))
+            Ok::<_, Infallible>(
+                response.map(|body| progress.track(GuardedBody { body, _guard: open })),
+            )
         })
     });
     let stream = with_write_timeout(stream, config.write_stall_timeout);
@@ -144,17 +145,30 @@ fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<Time
     Box::pin(stream)
 }
 
-/// Keeps `held` until the response's body is dropped.
-fn hold_until_sent<T: Send + 'static, B: Body<Data = Bytes>>(
-    held: T,
-    response: Response<B>,
-) -> Response<impl Body<Data = Bytes, Error = B::Error>> {
-    response.map(|body| {
-        body.map_err(move |error| {
-            let _ = &held;
-            error
-        })
-    })
+/// The body of a response, with the guard that counts its request as open until the body is dropped.
+struct GuardedBody<B, G> {
+    body: B,
+    _guard: G,
+}
+
+impl<B: Body + Unpin, G: Unpin> Body for GuardedBody<B, G> {
+    type Data = B::Data;
+    type Error = B::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
 }
 
 /// Does the TLS handshake, and reads the client's certificate if there is one. `None` if the connection has to be
@@ -232,7 +246,9 @@ async fn grpc<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
                 checked.then(respond).boxed().right_future()
             }
         };
-        responding.map(move |response| Ok::<_, Infallible>(hold_until_sent(open, response)))
+        responding.map(move |response: Response<_>| {
+            Ok::<_, Infallible>(response.map(|body| GuardedBody { body, _guard: open }))
+        })
     });
     let stream = SharedWrite::new(with_write_timeout(stream, config.write_stall_timeout));
     let deadline = PrefaceDeadline::new(config.header_read_timeout);

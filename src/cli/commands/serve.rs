@@ -30,7 +30,7 @@ mod service_manager;
 mod serving;
 mod unused_flags;
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -50,7 +50,7 @@ use self::service_manager::Notifier;
 use self::serving::Serving;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::streams;
 use crate::cli::system::{file_limit, log_dir, unfinished_copy};
@@ -395,10 +395,6 @@ fn expiry(tls: Arc<ServerTls>) -> impl Fn() -> Option<SystemTime> {
         let since_epoch = Duration::from_secs(u64::try_from(tls.not_after()).ok()?);
         UNIX_EPOCH.checked_add(since_epoch)
     }
-}
-
-fn failed(action: &str, error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
 }
 
 fn not_closed(error: &ServiceError) -> Failure {

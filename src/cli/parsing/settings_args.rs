@@ -111,7 +111,9 @@ impl SettingsArgs {
                 SettingKey::CompactMaxLag => ("compact_max_lag", &mut self.compact_max_lag),
                 SettingKey::RetainDeletes => ("retain_deletes", &mut self.retain_deletes),
             };
-            setting.take_if(|_| matches.value_source(id) != Some(ValueSource::CommandLine));
+            if matches.value_source(id) != Some(ValueSource::CommandLine) {
+                *setting = None;
+            }
         }
     }
 }

@@ -31,6 +31,12 @@ struct ErrorDocument<'a> {
     error: &'a Failure,
 }
 
+/// The failure of a system call. `action` completes "can't".
+#[cfg(feature = "program")]
+pub(crate) fn failed(action: &str, error: &io::Error) -> Failure {
+    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
+}
+
 impl Failure {
     pub(crate) fn new(
         exit: Exit,

@@ -1,7 +1,7 @@
 //! A client that reads a Kafka cluster: its topics, their settings and committed records, and its groups' offsets.
-//! Its calls block.
+//! All calls block.
 //!
-//! It is built on the encoding in `wire::kafka`, because no crate fits. `rdkafka` needs a C library. `rskafka` has
+//! The client is built on `wire::kafka`, because no crate fits. `rdkafka` needs a C library. `rskafka` has
 //! neither transactions nor groups' offsets. Both `rskafka` and `kafka-protocol` keep a record's headers in a map,
 //! which loses repeated names, and `kafka-protocol` allocates whatever a count in a response claims.
 //!

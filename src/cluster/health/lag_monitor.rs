@@ -25,8 +25,10 @@ struct Position {
     /// The same position in this node's WAL, if the WAL still had the entry.
     in_wal: Option<WalPosition>,
     is_purged: bool,
-    /// The lag in the WAL, and the ends of the WAL when that was measured.
-    measured: (Lag, WalEnds),
+    /// The lag in the WAL.
+    lag: Lag,
+    /// The ends of the WAL when the lag was measured.
+    wal_ends: WalEnds,
 }
 
 /// The last entry that was purged, and the newest one.
@@ -85,12 +87,14 @@ fn locate(
     n_appended: u64,
     before: Option<&Position>,
 ) -> Option<(Lag, Position)> {
-    let ends = [wal.boundary().last, wal.last()];
+    let wal_ends = [wal.boundary().last, wal.last()];
     // Finding an old entry reads records, which an idle node shouldn't do each second.
-    if let Some(then) = before.filter(|then| then.end == end && then.measured.1 == ends)
-        && then.measured.0.oldest_us.is_some()
+    if let Some(previous) = before
+        && previous.end == end
+        && previous.wal_ends == wal_ends
+        && previous.lag.oldest_us.is_some()
     {
-        return Some((then.measured.0, Position { n_appended, ..*then }));
+        return Some((previous.lag, Position { n_appended, ..*previous }));
     }
     let written_bytes = wal.written_bytes();
     let mut lag = wal.start_of(end).and_then(|start| wal.lag_from(start)).ok()?;
@@ -109,5 +113,5 @@ fn locate(
             timestamp_us: lag.oldest_us.unwrap_or_else(now_us),
         })
     };
-    Some((lag, Position { end, n_appended, in_wal, is_purged, measured: (lag, ends) }))
+    Some((lag, Position { end, n_appended, in_wal, is_purged, lag, wal_ends }))
 }

@@ -1,6 +1,6 @@
 //! The task that repairs this node's damaged segments from its peers, one at a time.
 //!
-//! It acts on the findings of the scrub and of reads, but never clears one: only the scrub's check of the new file does.
+//! The task acts on the findings of the scrub and of reads. Only the scrub's check of the new file clears a finding.
 //! `rewrite` repairs one segment, and `service/vitals/repairs.rs` says which is due.
 
 pub(in crate::cluster) mod rewrite;

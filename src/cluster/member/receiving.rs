@@ -108,7 +108,7 @@ impl Receiving {
             format!("it catches up by a snapshot, and has {n_copied} of {n_lacking} records");
         match failure {
             Some(failure) => Some(format!("{progress}; copying fails and is retried: {failure}")),
-            None => Some(progress).filter(|_| since.elapsed() >= REPORT_AFTER),
+            None => (since.elapsed() >= REPORT_AFTER).then_some(progress),
         }
     }
 }

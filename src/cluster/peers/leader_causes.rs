@@ -1,7 +1,7 @@
 //! Remembers why the latest leaders have become leaders, so that every node can log it.
 //!
 //! A leader that transfers its leadership tells its successor why. A leader that was told nothing has won an election.
-//! It passes the cause on with its entries and heartbeats, which is how the other nodes learn of a new leader.
+//! Each leader passes the cause on with its entries and heartbeats, which is how the other nodes learn of a new leader.
 
 use std::collections::BTreeMap;
 

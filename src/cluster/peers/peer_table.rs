@@ -94,7 +94,7 @@ impl PeerState {
 
     pub(crate) fn round_trip(&self) -> Option<Duration> {
         let has_enough = self.round_trips.len() == N_ROUND_TRIPS;
-        self.round_trips.iter().min().copied().filter(|_| has_enough)
+        if has_enough { self.round_trips.iter().min().copied() } else { None }
     }
 
     /// Whether a message comes from the peer's current incarnation, which may be a new one.

@@ -194,7 +194,7 @@ impl Consensus {
             ServerState::Shutdown => false,
             _ => self.peer_table.has_led(*leader, self.leader_timeout),
         });
-        leader.filter(|_| !self.has_panicked())
+        if self.has_panicked() { None } else { leader }
     }
 
     /// When this node stopped leading because no quorum responded. `None` once one does, or it hears of a newer term.

@@ -67,7 +67,7 @@ impl TopicCompression {
 
     /// The value of `compression.type` that applies. `None` for an old topic without a setting.
     pub(crate) fn kafka_type(self) -> Option<&'static str> {
-        let named = self.codec.filter(|_| !self.follows_producers);
+        let named = if self.follows_producers { None } else { self.codec };
         match self.setting {
             Some(true) => Some(named.unwrap_or(BatchCodec::Zstd).name()),
             Some(false) => Some("uncompressed"),

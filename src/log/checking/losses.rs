@@ -64,7 +64,7 @@ pub(super) fn next_index(dir: &LogDir, controls: &ControlLog) -> Result<Option<u
         return Ok(None);
     };
     let newest = last_batch.into_iter().chain(controls.newest()).map(|id| id.index + 1).max();
-    Ok(Some(newest.unwrap_or(0)).filter(|_| last_batch.is_some() || next <= lowest))
+    Ok((last_batch.is_some() || next <= lowest).then_some(newest.unwrap_or(0)))
 }
 
 pub(super) fn of_file(message: &str) -> Finding {

@@ -181,8 +181,8 @@ fn node_with_wal(dir: &LogDir) -> Result<Option<(LogDir, LogId)>, LogError> {
     Ok(has_wal.then_some((root, id)))
 }
 
-/// Adds what a node has lost of a log, and with the default log what is wrong with its WAL. Damage outside the
-/// checkpoint's records is none, since the next start removes it.
+/// Adds what a node has lost of a log, and with the default log what is wrong with its WAL. Ignores damage outside
+/// the checkpoint, because the next start discards those records.
 fn compare_with_checkpoint(
     root: &LogDir,
     (dir, id): (&LogDir, LogId),

@@ -153,7 +153,7 @@ impl AcceptLoop {
         };
         let mut shutdown = self.shutdown.clone();
         tokio::select! {
-            slot = ticket.slot() => Some(slot).filter(|_| !has_hung_up(stream)),
+            slot = ticket.slot() => (!has_hung_up(stream)).then_some(slot),
             () = hang_up(stream) => None,
             () = shutdown.requested() => None,
         }

@@ -71,7 +71,7 @@ impl MessageLimits {
             limits: Arc::clone(self),
             memory: Arc::clone(&memory),
             needs_memory: matches!(access, Access::Needs(_) | Access::PerLog),
-            lease: lease.filter(|_| is_stream),
+            lease: if is_stream { lease } else { None },
             state: FrameState::Prefix { bytes: [0; PREFIX_BYTES], n_bytes: 0 },
             message_bytes: 0,
             is_stream,

@@ -115,7 +115,9 @@ impl Problem {
                 .insert_str(0, "the request has succeeded only in the listed `partitions`; ");
         }
         // `Retry-After` would promise that nothing was done.
-        problem.header.take_if(|_| !done.is_empty() || !unknown.is_empty());
+        if !done.is_empty() || !unknown.is_empty() {
+            problem.header = None;
+        }
         Problem {
             partitions: serde_json::to_value(done).ok(),
             unknown_partitions: unknown,

@@ -6,7 +6,7 @@
 //! itself, because some clients use several connections.
 //!
 //! A leader doesn't know which connections its predecessors have seen, so it closes those from before its term too.
-//! It does so as soon as the term begins: clients reopen an idle connection, but kafkajs never repeats a commit. The
+//! That happens as soon as the term begins: clients reopen an idle connection, but kafkajs never repeats a commit. The
 //! check of the term in this file is for the requests that arrive in that very moment.
 
 use super::call::Call;

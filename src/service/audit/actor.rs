@@ -17,7 +17,7 @@ const MAX_LISTED_PARTITIONS: usize = 100;
 pub(crate) struct Actor {
     protocol: Option<&'static str>,
     pub(super) address: Option<SocketAddr>,
-    /// It is empty if the client has no credentials.
+    /// The subject is empty if the client has no credentials.
     subject: String,
 }
 

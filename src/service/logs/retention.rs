@@ -63,7 +63,7 @@ pub(crate) fn start_retention(
             let (mut enforcer, mut size) = known.unwrap_or_default();
             // Requests for a log report why it can't be opened.
             if let Ok(log) = table.log(entry) {
-                let name = Some(entry.name.as_str()).filter(|_| !entry.name.is_default());
+                let name = (!entry.name.is_default()).then_some(entry.name.as_str());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
                 let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
                 let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));

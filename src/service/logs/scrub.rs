@@ -1,6 +1,6 @@
 //! The scrub: a thread that reads all local records in passes, so that damage is found while other copies are sound.
 //!
-//! It reads files beside their open or closed log. The server's list of segments says what each file has to hold.
+//! The scrub opens the files itself. The server's list of segments says what each file has to hold.
 //!
 //! Invariants
 //! - Retention, eviction and the packer hide a segment before they remove its file. So a check counts only if its segment

@@ -1,6 +1,7 @@
-//! Keeps an upgrade from removing records. This concerns the logs that were packed before packs had counts.
+//! Keeps an upgrade from removing records, in logs that were packed before packs stored their size for limits.
 //!
-//! - The records of the log's [`Baseline`] count no more in any copy than on the server that took it.
+//! - A copy of an old pack may be larger than its source. So size limits use at most the size that its records had at
+//!   the upgrade, which the log's [`Baseline`] holds.
 //! - A *legacy limit*, which the manual calls *old*, is one that an older version has enforced on packed records, and
 //!   that hasn't been lowered since. Under it, those records count at most the floor, since that server's own copy may
 //!   be inflated. So nothing goes until records are appended.

@@ -76,7 +76,9 @@ impl Repairs {
         let damaged = BTreeSet::from_iter(findings.iter().filter_map(key_of));
         let mut segments = self.segments.lock();
         segments.retain(|key, attempts| {
-            attempts.failure.take_if(|_| !damaged.contains(key));
+            if !damaged.contains(key) {
+                attempts.failure = None;
+            }
             attempts.n_repairs > 0 || attempts.failure.is_some()
         });
         let is_due = |attempts: &Attempts| {

@@ -167,7 +167,9 @@ impl Frames {
                     self.hold(head.stream);
                 }
             }
-            if let Some(tag) = self.tag.take_if(|_| self.n_passing == 0) {
+            if self.n_passing == 0
+                && let Some(tag) = self.tag.take()
+            {
                 tag.write(&mut self.output);
             }
         }

@@ -89,7 +89,9 @@ impl PartialBatch {
         let (partition, mut failure) = failed.remove(0);
         failure.message = format!("in partition {partition}: {}", failure.message);
         // The client's hint is meant for programs.
-        failure.hint.take_if(|_| failure.code == OUTCOME_UNKNOWN);
+        if failure.code == OUTCOME_UNKNOWN {
+            failure.hint = None;
+        }
         Box::new(PartialBatch {
             first: lines.clone().min().unwrap_or_default(),
             last: lines.max().unwrap_or_default(),

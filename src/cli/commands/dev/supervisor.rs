@@ -16,8 +16,7 @@ use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
 use super::wrapped_command::WrappedCommand;
 use crate::cli::commands::serve::{Embedding, ReadyAddresses};
-use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::system::signals;
 use crate::server::{self, Shutdown, ShutdownTrigger};
 
@@ -137,8 +136,4 @@ fn wait_for(mut child: Child, inbox: &Receiver<Event>) -> Result<i32, Failure> {
             let _ = kill_process(Pid::from_child(&child), signal);
         }
     }
-}
-
-fn failed(action: &str, error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
 }

@@ -227,7 +227,7 @@ impl Consumer<'_> {
             printer(self.args, self.format.clone(), self.context, &mut out, (range, end));
         // Between two batches on standard output, `--chomp` would join two records.
         let is_divisible = !self.args.chomp || !self.args.command.is_empty();
-        let batch_records = self.args.batch_records.filter(|_| is_divisible);
+        let batch_records = if is_divisible { self.args.batch_records } else { None };
         printer.remaining = self.remaining.into_iter().chain(batch_records).min();
         printer.start_time_us = self.start_time_us;
         let printed = match &self.target {

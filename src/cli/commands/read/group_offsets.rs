@@ -1,7 +1,7 @@
 //! The offsets of a consumer group in one topic, for a reader that is no member of the group.
 //!
-//! They are cursors, and move by compare-and-set. So a commit never undoes a reset or another reader's commit, and the
-//! catalog rejects it once the group has members.
+//! The offsets are cursors, and move by compare-and-set. So a commit never undoes a reset or another reader's commit,
+//! and the catalog rejects it once the group has members.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

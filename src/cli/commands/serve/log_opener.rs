@@ -1,6 +1,5 @@
 //! Opens the log for `serve`, while the server already listens.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -8,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::task;
 
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::log::{Log, LogConfig};
@@ -157,8 +156,4 @@ impl LocalOpener {
         }
         Ok(logs)
     }
-}
-
-fn failed(action: &str, error: &io::Error) -> Failure {
-    Failure::new(Exit::Failed, "io", format!("can't {action}: {error}"))
 }

@@ -135,8 +135,9 @@ impl TopicsArgs {
             && let Some((_, matches)) = leaf
         {
             shape.settings.keep_only_given(matches);
-            let source = matches.value_source("partitions");
-            shape.partitions.take_if(|_| source != Some(ValueSource::CommandLine));
+            if matches.value_source("partitions") != Some(ValueSource::CommandLine) {
+                shape.partitions = None;
+            }
         }
     }
 }

@@ -76,7 +76,7 @@ impl RaftNetworkV2<Types> for Link {
                 let response = call.next().await?;
                 // Nothing that was sent after a rejected request counts.
                 let continues = matches!(response, Ok(Ok(_)));
-                Some((response, Some(call).filter(|_| continues)))
+                Some((response, continues.then_some(call)))
             });
             let responses: BoxStream<'s, Appended> = Box::pin(responses);
             Ok(responses)

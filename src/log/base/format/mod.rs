@@ -1,7 +1,6 @@
 //! A record's bytes: fields, checksum, frame. `docs/internals/format-segments.md`, "Store", specifies them.
 //!
-//! This folder turns records into bytes, and bytes into records or the reason why they aren't one.
-//! It uses no files.
+//! This folder turns records into bytes, and bytes into records or the reason why they aren't one, without any file.
 
 pub(in crate::log) mod batch_codec;
 pub(crate) mod batch_decoders;

@@ -112,7 +112,7 @@ fn take_last<T>(
 /// Parses a number in its shortest spelling.
 fn number<T: std::str::FromStr>(text: &str) -> Option<T> {
     let is_shortest = text == "0" || !(text.starts_with(['0', '+']) || text.starts_with("-0"));
-    text.parse().ok().filter(|_| is_shortest)
+    if is_shortest { text.parse().ok() } else { None }
 }
 
 impl<'a> NewRecord<'a> {

@@ -147,7 +147,7 @@ impl LogId {
     #[must_use]
     pub fn parse(text: &str) -> Option<LogId> {
         let is_hex = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        u64::from_str_radix(text, 16).ok().filter(|_| is_hex).map(LogId)
+        if is_hex { u64::from_str_radix(text, 16).ok().map(LogId) } else { None }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Staged logs: those of a topic that is being restored, until it is published.
 //!
-//! They are kept apart from the other logs, so clients, retention, compaction, backups and the bucket don't find them.
+//! Staged logs are kept apart, so clients, retention, compaction, backups and the bucket don't find them.
 //! Only code that keeps files, such as a node's checkpoint, asks for the *stored* logs, which include them.
 //!
 //! Invariant: a topic's logs are either all staged or all published.

@@ -73,6 +73,6 @@ impl BatchFinder {
         }
         let content = &mut self.unfinished.as_mut()?.content;
         content.add(record.value, record.key, record.record_type, record.headers.iter());
-        self.unfinished.take_if(|_| !record.batch().has_more)
+        if record.batch().has_more { None } else { self.unfinished.take() }
     }
 }

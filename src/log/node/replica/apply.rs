@@ -53,7 +53,7 @@ impl Replica {
         let round = plain.as_ref().map(|plain| plain.to_round(last_round)).transpose();
         let round = round.map_err(|flaw| self.fail(self.unreadable(id, flaw)))?;
         let is_skipped = round.as_ref().is_some_and(|round| round.after != last_round);
-        let round = round.filter(|_| !is_skipped);
+        let round = if is_skipped { None } else { round };
         let commands = round.as_ref().map_or(&[][..], |round| &round.commands);
         if applier.n_executed == 0 && commands.iter().any(|(_, command)| command.changes_logs()) {
             let mut state = self.state();

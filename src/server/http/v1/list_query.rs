@@ -130,7 +130,7 @@ impl ListQuery {
         Ok(ReadLimits {
             from: range.from,
             start_time_us: self.start_time(),
-            end: range.to.filter(|_| end_time_us.is_none()),
+            end: if end_time_us.is_none() { range.to } else { None },
             end_time_us,
             max_records,
             max_bytes: self.max_bytes.unwrap_or(u64::MAX),

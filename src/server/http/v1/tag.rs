@@ -16,7 +16,7 @@ impl Tag {
 
     pub(super) fn parse(text: &str) -> Result<Tag, String> {
         let is_hex = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let tag = u64::from_str_radix(text, 16).ok().filter(|_| is_hex);
+        let tag = if is_hex { u64::from_str_radix(text, 16).ok() } else { None };
         tag.map(Tag).ok_or_else(|| "a tag has 16 hex digits, as a record's field `tag`".to_owned())
     }
 

@@ -64,7 +64,7 @@ pub(super) struct CutLog {
     first_local: Offset,
     pub(super) end: Offset,
     pub(super) decided: Decided,
-    /// They cover all records from `start` to `end`. Later outcomes might lack the aborts of removed records.
+    /// The outcomes of all records from `start` to `end`. Later ones might lack the aborts of removed records.
     pub(super) outcomes: Option<Outcomes>,
     pub(super) segments: Arc<[SegmentInfo]>,
     pub(super) lost_packs: BTreeSet<Key>,

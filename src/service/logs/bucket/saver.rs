@@ -1,5 +1,5 @@
-//! Makes the root of each commit, and decides when that saves an extra state: after a flush, and before a deletion, a
-//! truncation or a lower limit reaches the bucket. So a mistake can be undone, and yet never waits for the bucket.
+//! Builds the bucket's next root object, and decides whether to keep an extra restore point: after a flush, and before
+//! a deletion, a truncation or a lower limit reaches the bucket. So a mistake can be undone, without delaying it.
 
 use tokio::time::Instant;
 

@@ -119,7 +119,7 @@ impl Schedule {
     /// Notes whether the active segment in `status` is large enough for an early seal.
     pub(super) fn note_active_size(&mut self, now: Instant) {
         let is_large = self.status.active_bytes >= early_seal_bytes(self.status.packed_bytes);
-        self.large_since = self.large_since.or(Some(now)).filter(|_| is_large);
+        self.large_since = is_large.then_some(self.large_since.unwrap_or(now));
     }
 
     pub(super) fn next_step(

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::decoding::{Framed, Side};
 
 /// The failed lookups that one period allows: for keys that may be numbers, for other keys, and likewise for values.
-/// They are counted apart, so that binary keys don't keep the values from being decoded.
+/// The four kinds are counted apart, so that binary keys don't keep the values from being decoded.
 const ALLOWED: [u32; 4] = [20, 50, 20, 100];
 
 pub(super) struct Misses {

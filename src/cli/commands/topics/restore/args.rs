@@ -46,7 +46,7 @@ pub(crate) struct RestoreArgs {
 
     /// Append the records that this directory has under the same topic names, before the topics appear
     ///
-    /// They get new offsets. If a topic has another number of partitions there, their keys choose their partitions.
+    /// These records get new offsets. If a topic has another number of partitions there, keys choose the partitions.
     #[arg(long, value_name = "DIR")]
     pub(super) append_from: Option<PathBuf>,
 

@@ -29,7 +29,7 @@ impl Writer {
     /// the reason. Removing old segments may help then.
     pub(in crate::log) fn permanent_rejection(&self) -> Option<LogError> {
         let needs_space = self.space_needed.is_some() && !self.closed;
-        self.rejection().filter(|_| !needs_space)
+        if needs_space { None } else { self.rejection() }
     }
 
     /// Makes sure that rejected batches don't appear when the log is opened again, also after a power cut. What follows
