@@ -31,6 +31,12 @@ Examples:
   proglog bucket flush --server a:8400
   proglog bucket verify s3://backups/proglog";
 
+const STATUS_DETAILS: &str =
+    "After a start or a failover, the server knows the backup only once an upload has succeeded.";
+
+const VERIFY_DETAILS: &str = "\
+The check needs no disk space. The exit code is 3 if an object is missing or damaged, and 1 if the backup is empty.";
+
 const TAKE_OVER_DETAILS: &str = "\
 The bucket's current backup is replaced by this server's state, and the server that wrote it is fenced. That backup
 stays available to `restore --at` for --bucket-keep. If the other server has evicted records, it loses them afterwards.
@@ -47,8 +53,7 @@ pub(crate) struct BucketArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum BucketCommand {
     /// Show how current the backup is; the exit code is 1 if it has a problem
-    ///
-    /// After a start or a failover, the server knows the backup only once an upload has succeeded.
+    #[command(after_long_help = STATUS_DETAILS)]
     Status {
         #[command(flatten)]
         server: ServerArgs,
@@ -74,9 +79,7 @@ enum BucketCommand {
         server: ServerArgs,
     },
     /// Read every object of a backup, and list its logs and the saved times
-    ///
-    /// The check needs no disk space. The exit code is 3 if an object is missing or damaged, and 1 if the backup is
-    /// empty.
+    #[command(after_long_help = VERIFY_DETAILS)]
     Verify {
         /// The backup: s3://NAME/PREFIX
         #[arg(value_name = "URL")]

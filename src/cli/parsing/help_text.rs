@@ -1,4 +1,4 @@
-//! The notes at the end of `--help`: written once, and laid out for the width of a terminal or for a manual page.
+//! The layout of `--help`. The notes at its end are written once, and laid out for a terminal or for a manual page.
 //!
 //! In the source, a line without indentation belongs to a paragraph, whose line breaks don't matter. An indented line
 //! is a row: a command or a term, then, after two or more spaces, its explanation. A line that is indented further
@@ -6,7 +6,8 @@
 
 use std::fmt::Write;
 
-use clap::Command;
+use clap::builder::PossibleValue;
+use clap::{Arg, ArgAction, Command};
 use clap_mangen::roff::{Roff, roman};
 
 /// Lines longer than this are hard to read, however wide the terminal is.
@@ -37,6 +38,49 @@ pub(crate) fn laid_out(command: Command, width: usize) -> Command {
         None => command,
     };
     command.term_width(width).mut_subcommands(|subcommand| laid_out(subcommand, width))
+}
+
+/// Makes `--help` take about three lines for each flag. clap's long layout has empty lines in and between the entries,
+/// and clap uses it for any command that has a long text. So all long texts become the short ones here.
+pub(crate) fn compact(mut command: Command) -> Command {
+    if let Some(notes) = command.get_after_long_help().cloned() {
+        command = command.after_help(notes).after_long_help(None::<&str>);
+    }
+    // clap adds its own flag too late to lay it out.
+    let help = Arg::new("help").short('h').long("help").action(ArgAction::Help);
+    let help = help.help("Print help (see a summary with '-h')").help_heading(None::<&str>);
+    let command = command.disable_help_flag(true).arg(help.display_order(999));
+    command.mut_args(compact_flag).mut_subcommands(compact)
+}
+
+/// Describes a flag in one paragraph, followed by one line with its variable, its default and its values.
+fn compact_flag(flag: Arg) -> Arg {
+    let text = flag.get_long_help().or(flag.get_help()).map(ToString::to_string);
+    let mut lines = vec![text.unwrap_or_default().replace(".\n\n", ". ").replace("\n\n", ". ")];
+    let mut facts = Vec::new();
+    if let Some(variable) = flag.get_env()
+        && !flag.is_hide_env_set()
+    {
+        facts.push(format!("[env: {}]", variable.to_string_lossy()));
+    }
+    let has_value = flag.get_action().takes_values();
+    let defaults = Vec::from_iter(flag.get_default_values().iter().map(|it| it.to_string_lossy()));
+    if has_value && !defaults.is_empty() && !flag.is_hide_default_value_set() {
+        facts.push(format!("[default: {}]", defaults.join(" ")));
+    }
+    let mut values = flag.get_possible_values();
+    values.retain(|it| has_value && !flag.is_hide_possible_values_set() && !it.is_hide_set());
+    if values.iter().any(|value| value.get_help().is_some()) {
+        for value in &values {
+            lines.push(format!("- {}: {}", value.get_name(), value.get_help().unwrap_or_default()));
+        }
+    } else if !values.is_empty() {
+        let names = Vec::from_iter(values.iter().map(PossibleValue::get_name));
+        facts.push(format!("[possible values: {}]", names.join(", ")));
+    }
+    lines.push(facts.join(" "));
+    let flag = flag.hide_env(true).hide_default_value(has_value).hide_possible_values(has_value);
+    flag.help(lines.join("\n").trim().to_owned()).long_help(None::<&str>).next_line_help(true)
 }
 
 /// The width of help on this terminal. If standard output is a pipe to a pager, the other streams tell it.

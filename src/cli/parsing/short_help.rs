@@ -6,7 +6,7 @@ use std::fmt::Write;
 use clap::{Arg, Command};
 
 use super::help_screens::{SCREENS, Screen};
-use super::help_text::{laid_out, width, wrapped};
+use super::help_text::{compact, laid_out, width, wrapped};
 
 /// The groups of subcommands. The short help explains the first group, and lists the others by name only.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -36,7 +36,7 @@ pub(crate) fn with_help(command: Command, words: &[OsString]) -> Command {
     let command = laid_out(command, width);
     if is_long {
         let template = long_template(&command, width);
-        return command.help_template(template);
+        return compact(command).help_template(template);
     }
     let text = short_text(&command, width);
     let mut command = command.override_help(text);

@@ -43,18 +43,21 @@ fn add_help(words: &[&str], offered: &mut BTreeSet<String>) {
                     offered.insert(format!("{name} {flag}{value}"));
                 }
             }
-            (_, 10) => offered.extend(about_flag(text).map(|what| format!("{name} {flag}{what}"))),
+            (_, 10) => {
+                let facts = text.split("] ").flat_map(about_flag);
+                offered.extend(facts.map(|what| format!("{name} {flag}{what}")));
+            }
             _ => {}
         }
     }
     offered.insert(name);
 }
 
-/// Returns the values of a flag, or its environment variable, if a line of help is about one of these.
+/// Returns the values of a flag, or its environment variable, if a part of its help is about one of these.
 fn about_flag(text: &str) -> impl Iterator<Item = String> {
     let described = text.strip_prefix("- ").and_then(|value| value.split([':', ' ']).next());
     let listed = text.strip_prefix("[possible values: ").unwrap_or_default().trim_end_matches(']');
-    let variable = text.strip_prefix("[env: ").and_then(|variable| variable.split('=').next());
+    let variable = text.strip_prefix("[env: ").map(|variable| variable.trim_end_matches(']'));
     let values = described.into_iter().chain(listed.split(", ").filter(|value| !value.is_empty()));
     let values = values.map(|value| format!(" {value}"));
     values.chain(variable.map(|variable| format!(" from {variable}")))

@@ -34,8 +34,7 @@ pub(crate) struct TopicsArgs {
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum TopicsCommand {
     /// Show topics with their partitions, records, sizes and settings
-    ///
-    /// The number of records counts offsets, including those that compaction has removed.
+    #[command(after_long_help = "Records are counted by offsets, so compacted ones count, too.")]
     List {
         /// Only topics whose name contains this; with * or ?, those whose whole name matches
         #[arg(value_parser = NamePattern::parse)]

@@ -20,7 +20,9 @@ impl Flag {
         let (usage, description) = entry.split_once('\n').unwrap_or((entry, ""));
         let mut sentences = Vec::new();
         for paragraph in description.split("\n\n") {
-            let paragraph = paragraph.replace("\n- ", "\n\n").replace("\n[", "\n\n[");
+            let paragraph = paragraph.replacen("\n- ", "\n\nPossible values:\n- ", 1);
+            let paragraph =
+                paragraph.replace("\n- ", "\n\n").replace("\n[", "\n\n[").replace("] [", "]\n\n[");
             sentences.extend(paragraph.split("\n\n").map(in_words));
         }
         Flag { usage: usage.to_owned(), description: sentences.join(" ") }
@@ -37,7 +39,7 @@ impl Flag {
 fn in_words(part: &str) -> String {
     let inside = |start: &str| part.strip_prefix(start)?.strip_suffix(']');
     if let Some(variable) = inside("[env: ") {
-        format!("Variable: `{}`.", variable.trim_end_matches('='))
+        format!("Variable: `{variable}`.")
     } else if let Some(default) = inside("[default: ") {
         format!("Default: {default}.")
     } else if let Some(values) = inside("[possible values: ") {
