@@ -8,8 +8,8 @@ use crate::log::single::reading::segment_size::SegmentSize;
 /// What the records of a log wait for. By default, nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Waiting {
-    /// The segments that begin below this offset get compressed: all while the log is compressed, and afterwards those
-    /// that it had by then.
+    /// Under a size limit, the segments that begin below this offset get compressed: all while the log is compressed,
+    /// and afterwards those that it had by then.
     pub(crate) compress_to: Offset,
     /// The end of the records that waited when compaction was last turned off, or got a longer minimum lag. The
     /// segments that begin below it go on waiting until they are compacted, which may be never.

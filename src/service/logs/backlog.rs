@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use bytesize::ByteSize;
 
 use crate::locks::Mutex;
-use crate::log::{Baselines, LogId};
+use crate::log::{Baselines, Catalog, LogId};
 
 /// What the packer and retention know about the packed logs of a server.
 #[derive(Debug, Default)]
 pub(crate) struct Backlogs {
     logs: Mutex<BTreeMap<LogId, Backlog>>,
-    /// The baselines that the leader applies as long as the catalog has none.
+    /// The baselines that this server applies as long as the catalog has none.
     unstored_baselines: Mutex<Baselines>,
 }
 
@@ -44,8 +44,9 @@ impl Backlogs {
         self.logs.lock().retain(|log, _| is_packed(log));
     }
 
-    pub(super) fn unstored_baselines(&self) -> Baselines {
-        self.unstored_baselines.lock().clone()
+    /// The baselines that apply with this catalog. They also say what the records of each log wait for.
+    pub(super) fn baselines(&self, catalog: &Catalog) -> Baselines {
+        catalog.baselines.clone().unwrap_or_else(|| self.unstored_baselines.lock().clone())
     }
 
     pub(super) fn set_unstored_baselines(&self, baselines: Baselines) {

@@ -192,7 +192,11 @@ impl Packer {
         let settings = &entry.settings;
         let size_limit = settings.size_limit(self.table.default_size_limit());
         let by_default = self.config.compress || (does_any_compress && size_limit.is_some());
-        let compress_to = catalog.waiting(entry.id).compress_to;
+        // Only a size limit needs the records that waited to be compressed after all.
+        let compress_to = match size_limit {
+            Some(_) => self.table.backlogs().baselines(catalog).waiting(entry.id).compress_to,
+            None => Offset(0),
+        };
         let compress = catalog.is_compressed(entry, by_default) || compress_to == Waiting::NO_END;
         let PackOptions { compact, retain_deletes, .. } = self.options(settings, compress);
         let requested =

@@ -37,8 +37,8 @@ pub(crate) fn start_retention(
         let term = table.leading_term();
         // Without the catalog, holds are unknown. A part of a change could have a size limit without its floor.
         let Ok(catalog) = table.whole_catalog() else { return };
-        let baselines =
-            term.map(|term| keeper.refresh(&*table, &catalog, term)).unwrap_or_default();
+        let baselines = keeper.refresh(&*table, &catalog, term);
+        let noted = table.backlogs().baselines(&catalog);
         if let Some(served) = table.bucket() {
             served.removals.note(&catalog);
         }
@@ -70,7 +70,8 @@ pub(crate) fn start_retention(
                 let baseline = baselines.get(entry.id);
                 let limited =
                     LimitedLog { table: &*table, entry, log: &*log, whole: &whole, baseline };
-                let rule_for = |limit| SizeRule::of(&catalog, entry, limit, compresses);
+                let waiting = noted.waiting(entry.id);
+                let rule_for = |limit| SizeRule::of(&catalog, entry, limit, waiting, compresses);
                 // A follower checks, too, since it reports its own backlog.
                 let for_size = size.keep_from(limited, retention.max_bytes.map(rule_for));
                 let start = log.offsets().start.max(entry.deleted_to);

@@ -45,20 +45,22 @@ impl SizeRule {
         SizeRule { limit_bytes, floor_bytes, pending: Pending::default(), legacy: None }
     }
 
-    /// The rule for a log of the catalog that has this limit. `compresses` is whether any node has `--compress`.
+    /// The rule for a log of the catalog that has this limit, and whose records were last seen `waiting` like that.
+    /// `compresses` is whether any node has `--compress`.
     pub(crate) fn of(
         catalog: &Catalog,
         log: &LogEntry,
         limit_bytes: u64,
+        waiting: Waiting,
         compresses: bool,
     ) -> SizeRule {
         let mut rule = SizeRule::at_most(limit_bytes);
         if catalog.has_kafka_size_limit(&log.name, &log.settings) {
             rule.floor_bytes = limit_bytes;
         }
-        // Until the leader has stored where a changed setting begins, all records go on waiting.
+        // Until it is noted where a changed setting begins, all records go on waiting.
         let compresses = catalog.is_compressed(log, compresses);
-        let waiting = catalog.waiting(log.id).follow(&log.settings, compresses, Waiting::NO_END);
+        let waiting = waiting.follow(&log.settings, compresses, Waiting::NO_END);
         rule.pending.compresses_before = waiting.compress_to;
         rule.pending.put_off_before = waiting.compact_to;
         if log.settings.compact {

@@ -210,26 +210,56 @@ fn records_within_the_minimum_lag_go_on_counting_when_it_is_raised() {
     assert_eq!(counted_and_waiting(&broker.0, 0), [5, 0]);
 }
 
+/// Checks that the records from before `turn_off` get compressed, and that only the later ones count in full.
+fn check_end_of_compression(mut broker: Broker, turn_off: impl FnOnce(&mut Broker)) {
+    produce_plain(&mut broker.connect(), 9);
+    start_after_retention(&broker);
+    assert!(stored_bytes(&broker.0.log_dir(0)) > 9 * BATCH_BYTES, "nothing waits");
+    turn_off(&mut broker);
+    let sees = |wanted| (counted_and_waiting(&broker.0, 0) == wanted).then_some(());
+    until("the earlier records are compressed", || sees([0, 0]));
+    produce_plain(&mut broker.connect(), 9);
+    assert_eq!(start_after_retention(&broker), 0, "LOST");
+    assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
+}
+
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn turning_compression_off_affects_only_later_records() {
-    for is_by_flag in [false, true] {
-        let mut broker = start(&["--compress"], "--retain-bytes 1MiB");
-        produce_plain(&mut broker.connect(), 9);
-        start_after_retention(&broker);
-        assert_eq!(counted_and_waiting(&broker.0, 0), [0, 9]);
-        if is_by_flag {
-            broker.0.flags[0].retain(|flag| flag != "--compress");
-            broker.kill_and_restart();
-        } else {
-            run(&broker, &format!("topics set {TOPIC} --compress=false"));
-        }
-        let sees = |wanted| (counted_and_waiting(&broker.0, 0) == wanted).then_some(());
-        until("the earlier records are compressed", || sees([0, 0]));
-        produce_plain(&mut broker.connect(), 9);
-        assert_eq!(start_after_retention(&broker), 0, "LOST");
-        assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
-    }
+fn removing_the_servers_compression_affects_only_later_records() {
+    check_end_of_compression(start(&["--compress"], "--retain-bytes 1MiB"), |broker| {
+        broker.0.flags[0].retain(|flag| flag != "--compress");
+        broker.kill_and_restart();
+    });
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn turning_compression_off_affects_only_later_records_even_if_the_limit_is_set_with_it() {
+    check_end_of_compression(start(&[], "--compress"), |broker| {
+        run(broker, &format!("topics set {TOPIC} --compress=false --retain-bytes 1MiB"));
+    });
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn turning_compression_off_affects_only_later_records_while_the_catalog_can_not_note_it() {
+    check_end_of_compression(start(&[FLAG], "--compress --retain-bytes 1MiB"), |broker| {
+        run(broker, &format!("topics set {TOPIC} --compress=false"));
+    });
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn records_go_on_waiting_for_compaction_while_the_catalog_can_not_note_it() {
+    let broker = start(&[FLAG], "--compact --segment-bytes 64KiB --retain-bytes 1MiB");
+    produce_plain(&mut broker.connect(), 9);
+    start_after_retention(&broker);
+    run(&broker, &format!("topics set {TOPIC} --compact=false"));
+    start_after_retention(&broker);
+    produce_plain(&mut broker.connect(), 9);
+    assert_eq!(start_after_retention(&broker), 0, "LOST");
+    assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9]);
+    assert!(run(&broker, "info").contains("to 0.1.4 is possible"));
 }
 
 #[test]

@@ -64,7 +64,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 950 for what to do about a damaged backup, and what a size limit removes after a restore.
     ("undo.md", 1050),
     // Raised from 800 for what the users of the Go original have to know.
-    ("upgrading.md", 900),
+    // Raised from 900 for the records that a size limit can remove during an upgrade.
+    ("upgrading.md", 960),
 ];
 
 #[test]

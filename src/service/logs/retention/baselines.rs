@@ -6,6 +6,8 @@
 //! 2. Once all members can read counts and some log needs them, the leader stores the baselines. If packs may have been
 //!    written without counts since the start of the term, it first takes the baselines again.
 //! 3. From then on, it stores each change of a legacy limit, and of what the records of a log wait for.
+//!
+//! Until step 2, each server notes in its own memory what the records wait for, since any node may lead next.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,32 +25,47 @@ pub(super) struct BaselineKeeper {
     default_limit: Option<u64>,
     /// The baselines of step 1, with their term.
     unstored: Option<(u64, Baselines)>,
+    /// What the records of each log wait for, as long as the catalog has no baselines.
+    waiting: Baselines,
     /// Whether an earlier check has found that some log needs counts.
     is_late: bool,
 }
 
 impl BaselineKeeper {
-    pub(super) const fn new(default_limit: Option<u64>) -> BaselineKeeper {
-        BaselineKeeper { default_limit, unstored: None, is_late: false }
+    pub(super) fn new(default_limit: Option<u64>) -> BaselineKeeper {
+        BaselineKeeper { default_limit, unstored: None, waiting: Baselines::default(), is_late: false }
     }
 
-    /// The baselines for the limits in `catalog`. This server has to lead in `term`.
+    /// The baselines for the limits in `catalog`. Only a server that leads, in `term`, needs and gets them.
     pub(super) fn refresh(
+        &mut self,
+        table: &dyn LogTable,
+        catalog: &Catalog,
+        term: Option<u64>,
+    ) -> Baselines {
+        if let Some(stored) = &catalog.baselines {
+            let Some(term) = term else { return Baselines::default() };
+            let baselines = self.follow_limits(stored.clone(), catalog);
+            let baselines = self.follow_waiting(baselines, table, catalog);
+            if baselines != *stored {
+                store(table, term, baselines.clone());
+            }
+            return baselines;
+        }
+        self.waiting = self.follow_waiting(self.waiting.clone(), table, catalog);
+        let baselines =
+            term.map(|term| self.refresh_unstored(table, catalog, term)).unwrap_or_default();
+        table.backlogs().set_unstored_baselines(self.with_waiting(&baselines));
+        baselines
+    }
+
+    /// Takes steps 1 and 2.
+    fn refresh_unstored(
         &mut self,
         table: &dyn LogTable,
         catalog: &Catalog,
         term: u64,
     ) -> Baselines {
-        if let Some(stored) = &catalog.baselines {
-            let baselines = self.follow_limits(stored.clone(), catalog);
-            let mut baselines = self.follow_waiting(baselines, table, catalog);
-            if baselines != *stored {
-                // Each change writes all entries, so a deleted log alone is no reason for one.
-                baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
-                store(table, term, baselines.clone());
-            }
-            return baselines;
-        }
         let baselines = match self.unstored.take() {
             Some((own_term, baselines)) if own_term == term => {
                 self.follow_limits(baselines, catalog)
@@ -63,12 +80,17 @@ impl BaselineKeeper {
             let legacy_limit = |log: &LogEntry| baselines.get(log.id)?.legacy_limit;
             let first =
                 if self.is_late { take(table, catalog, legacy_limit) } else { baselines.clone() };
-            store(table, term, self.follow_waiting(first, table, catalog));
+            store(table, term, self.with_waiting(&first));
         }
         self.is_late |= needs_counts;
         self.unstored = Some((term, baselines.clone()));
-        table.backlogs().set_unstored_baselines(baselines.clone());
         baselines
+    }
+
+    fn with_waiting(&self, baselines: &Baselines) -> Baselines {
+        let mut all = self.waiting.clone();
+        all.add_all(baselines);
+        all
     }
 
     fn limit_of(&self, log: &LogEntry) -> Option<u64> {
@@ -100,8 +122,8 @@ impl BaselineKeeper {
         baselines
     }
 
-    /// Notes what the records of each log wait for. A compacted log is followed even without a limit, because the end
-    /// of its compaction may start one.
+    /// Notes what the records of each log wait for. A log without a limit is followed, too, because the change that
+    /// ends its compression or compaction may give it one.
     fn follow_waiting(
         &self,
         mut baselines: Baselines,
@@ -110,27 +132,37 @@ impl BaselineKeeper {
     ) -> Baselines {
         let does_any_compress = table.does_any_member_compress();
         let is_compression_known = table.is_compression_known();
+        let mut has_changed = false;
         for entry in catalog.logs() {
             let stored = baselines.waiting(entry.id);
-            let waiting = if self.limit_of(entry).is_some() {
-                let Ok(log) = table.log(entry) else { continue };
-                // A member that is away may be the one that has the flag.
-                let by_default = does_any_compress
-                    || (!is_compression_known && stored.compress_to == Waiting::NO_END);
-                follow_limited(stored, entry, &*log, catalog.is_compressed(entry, by_default))
-            } else {
-                stored.follow(&entry.settings, false, Offset(0))
-            };
+            // A member that is away may be the one that has the flag.
+            let by_default = does_any_compress
+                || (!is_compression_known && stored.compress_to == Waiting::NO_END);
+            if stored == Waiting::default() && !is_packed(catalog, entry, by_default) {
+                continue;
+            }
+            let Ok(log) = table.log(entry) else { continue };
+            let compresses = catalog.is_compressed(entry, by_default);
+            let mut waiting = follow_log(stored, entry, &*log, compresses);
+            if self.limit_of(entry).is_none() {
+                // No limit has kept these records few, and no pass will take them, so a later limit has to count them.
+                waiting.compact_to = stored.compact_to;
+            }
             if waiting != stored {
                 baselines.put_waiting(entry.id, waiting);
+                has_changed = true;
             }
+        }
+        // Each change writes all entries, so a deleted log alone is no reason for one.
+        if has_changed {
+            baselines.keep_only(&BTreeSet::from_iter(catalog.logs().map(|log| log.id)));
         }
         baselines
     }
 }
 
-/// What the records of a log with a size limit wait for now.
-fn follow_limited(
+/// What the records of a log wait for now.
+fn follow_log(
     stored: Waiting,
     entry: &LogEntry,
     log: &dyn ServedLog,

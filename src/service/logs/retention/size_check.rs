@@ -63,8 +63,7 @@ pub(in crate::service::logs) fn size_limit_status(
     let manifest = table.bucket().and_then(|served| served.manifests.loaded());
     let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
     let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
-    let baselines =
-        catalog.baselines.clone().unwrap_or_else(|| table.backlogs().unstored_baselines());
+    let baselines = table.backlogs().baselines(&catalog);
     let mut baseline = baselines.get(entry.id).cloned();
     if let Some(Baseline { legacy_limit, .. }) = &mut baseline {
         let follow = |limit| follow_limit(limit, &entry.settings, table.default_size_limit());
@@ -72,7 +71,9 @@ pub(in crate::service::logs) fn size_limit_status(
     }
     let baseline = baseline.as_ref();
     let limited = LimitedLog { table, entry, log: &*log, whole: &whole, baseline };
-    let mut rule = SizeRule::of(&catalog, entry, limit_bytes, table.does_any_member_compress());
+    let waiting = baselines.waiting(entry.id);
+    let compresses = table.does_any_member_compress();
+    let mut rule = SizeRule::of(&catalog, entry, limit_bytes, waiting, compresses);
     let segments = log.segments();
     let sizes = if is_plain(&rule, &segments) {
         whole.sizes(segments.iter().map(SegmentSize::of_plain))

@@ -145,9 +145,10 @@ impl Partition {
     pub(super) fn enforce_limit(&mut self) {
         let settings = self.entry().settings;
         let stored = self.catalog.waiting(self.entry().id);
-        self.store(stored.follow(&settings, self.is_compressed(), self.log.next_offset()));
+        let waiting = stored.follow(&settings, self.is_compressed(), self.log.next_offset());
+        self.store(waiting);
         let limit = settings.retain_bytes.unwrap();
-        let mut rule = SizeRule::of(&self.catalog, self.entry(), limit, false);
+        let mut rule = SizeRule::of(&self.catalog, self.entry(), limit, waiting, false);
         if settings.compact_min_lag.is_some() {
             rule.pending.compacts_before = Offset(0);
         }
