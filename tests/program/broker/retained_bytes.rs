@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::fetcher::{TOPIC, batch_of};
 use super::stored_batches::{files_in, run_in};
-use super::support::{Broker, block_on, until};
+use super::support::{Broker, block_on, until_tick};
 use crate::kafka::{Batch, Connection, EARLIEST, Record};
 use crate::servers::Servers;
 
@@ -45,20 +45,26 @@ fn produce(broker: &Broker, n_batches: usize, n_records: usize) {
     }
 }
 
-fn start_of(broker: &Broker, topic: &str) -> i64 {
-    broker.connect().offset_at(topic, EARLIEST).expect("an offset")
+fn start_of(broker: &Broker) -> i64 {
+    broker.connect().offset_at(TOPIC, EARLIEST).expect("an offset")
 }
 
 /// Waits until retention has checked all logs, by waiting until it has trimmed another topic twice.
 fn start_after_retention(broker: &Broker) -> i64 {
-    run(broker, "topics create witness --retain-bytes 1 --segment-bytes 1KiB");
+    let settings = r#"{"retain_bytes": 1, "segment_bytes": 1024}"#;
+    let json = "Content-Type: application/json\r\n";
+    let created = block_on(broker.0.call(0, "PUT /v1/topics/witness", json, settings));
+    assert_eq!(created.expect("a response").0, 201);
+    let mut kafka = broker.connect();
     let batch = Batch::of(&[Record::of(&[0; 1024])]).encode();
     for _ in 0..3 {
-        let offset = broker.connect().produce("witness", &batch).expect("stored");
-        until("retention has run", || (start_of(broker, "witness") == offset).then_some(()));
+        let offset = kafka.produce("witness", &batch).expect("stored");
+        until_tick("retention has run", || {
+            (kafka.offset_at("witness", EARLIEST) == Ok(offset)).then_some(())
+        });
     }
-    broker.connect().delete_topic("witness").expect("deleted");
-    start_of(broker, TOPIC)
+    kafka.delete_topic("witness").expect("deleted");
+    start_of(broker)
 }
 
 /// Appends records of [`BATCH_BYTES`] that have one key, and that compress to almost nothing.
@@ -71,14 +77,16 @@ fn produce_plain(kafka: &mut Connection, n_records: usize) {
 }
 
 /// What `info` shows of the size limit.
-fn size_limit(servers: &Servers, number: usize) -> Value {
-    let info = block_on(servers.run(number, &format!("info --log {TOPIC} --output json")));
-    serde_json::from_str::<Value>(&info.expect("info")).expect("JSON")["size_limit"].take()
+fn size_limit(broker: &Broker) -> Value {
+    let info = run(broker, &format!("info --log {TOPIC} --output json"));
+    serde_json::from_str::<Value>(&info).expect("JSON")["size_limit"].take()
 }
 
 /// How many records of [`BATCH_BYTES`] count, and how many wait.
 fn counted_and_waiting(servers: &Servers, number: usize) -> [u64; 2] {
-    let limit = size_limit(servers, number);
+    let topic = block_on(servers.wait_for_status(number, &format!("/v1/topics/{TOPIC}"), 200));
+    let topic: Value = serde_json::from_str(&topic).expect("JSON");
+    let limit = &topic["logs"][0]["size_limit"];
     ["counted_bytes", "waiting_bytes"]
         .map(|field| limit[field].as_u64().expect(field) / BATCH_BYTES as u64)
 }
@@ -112,7 +120,7 @@ fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
         // Records that arrive before retention has seen the change would count nothing.
         start_after_retention(&broker);
         produce(&broker, 3, 1);
-        until("new records displace old ones", || (start_of(&broker, TOPIC) > 0).then_some(()));
+        until_tick("new records displace old ones", || (start_of(&broker) > 0).then_some(()));
         assert!(start_after_retention(&broker) <= 3 * 10);
     }
 }
@@ -125,7 +133,7 @@ fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     broker.0.flags[0].retain(|flag| flag != FLAG);
     broker.kill_and_restart();
     produce(&broker, 50, 2);
-    until("a warning", || broker.0.said(0).contains("lower that limit").then_some(()));
+    until_tick("a warning", || broker.0.said(0).contains("lower that limit").then_some(()));
     for limit in ["1MiB", "2MiB"] {
         run(&broker, &format!("topics set {TOPIC} --retain-bytes {limit}"));
         assert_eq!(start_after_retention(&broker), 0, "{limit}");
@@ -134,15 +142,15 @@ fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     assert_eq!(start_after_retention(&broker), 0);
     assert!(run(&broker, &format!("topics describe {TOPIC}")).contains("the limit is old"));
     run(&broker, &format!("topics set {TOPIC} --retain-bytes 1500KiB"));
-    assert_eq!(size_limit(&broker.0, 0)["old"], false);
-    until("the limit applies", || (start_of(&broker, TOPIC) > 0).then_some(()));
+    assert_eq!(size_limit(&broker)["old"], false);
+    until_tick("the limit applies", || (start_of(&broker) > 0).then_some(()));
 }
 
 #[test]
 fn a_new_limit_applies_to_a_compressing_producer_as_given() {
     let broker = start(&[], "--retain-bytes 1MiB");
     produce(&broker, 40, 2);
-    until("the limit applies", || (start_of(&broker, TOPIC) >= 2 * 10).then_some(()));
+    until_tick("the limit applies", || (start_of(&broker) >= 2 * 10).then_some(()));
 }
 
 #[test]
@@ -170,8 +178,8 @@ fn a_limit_on_records_that_no_older_version_has_packed_applies_as_given() {
     broker.0.flags[0].retain(|flag| flag != FLAG);
     broker.kill_and_restart();
     produce(&broker, 40, 2);
-    until("the limit applies", || (start_of(&broker, TOPIC) >= 2 * 10).then_some(()));
-    assert_eq!(size_limit(&broker.0, 0)["old"], false);
+    until_tick("the limit applies", || (start_of(&broker) >= 2 * 10).then_some(()));
+    assert_eq!(size_limit(&broker)["old"], false);
 }
 
 #[test]
@@ -195,7 +203,7 @@ fn records_that_waited_for_compaction_do_not_count_once_it_is_put_off() {
         assert_eq!(counted_and_waiting(&broker.0, 0), [9, 9], "{change}");
         assert!(run(&broker, "info").contains("to 0.1.5 is possible"));
         produce_plain(&mut broker.connect(), 2);
-        until("later records displace them", || (start_of(&broker, TOPIC) >= 9).then_some(()));
+        until_tick("later records displace them", || (start_of(&broker) >= 9).then_some(()));
     }
 }
 
@@ -208,6 +216,8 @@ fn records_within_the_minimum_lag_go_on_counting_when_it_is_raised() {
     run(&broker, &format!("topics set {TOPIC} --compact-min-lag 2h"));
     start_after_retention(&broker);
     assert_eq!(counted_and_waiting(&broker.0, 0), [5, 0]);
+    let shown = size_limit(&broker);
+    assert!(shown["counted_bytes"].as_u64() > Some(0) && shown["waiting_bytes"] == 0, "{shown}");
 }
 
 /// Checks that the records from before `turn_off` get compressed, and that only the later ones count in full.
@@ -217,7 +227,7 @@ fn check_end_of_compression(mut broker: Broker, turn_off: impl FnOnce(&mut Broke
     assert!(stored_bytes(&broker.0.log_dir(0)) > 9 * BATCH_BYTES, "nothing waits");
     turn_off(&mut broker);
     let sees = |wanted| (counted_and_waiting(&broker.0, 0) == wanted).then_some(());
-    until("the earlier records are compressed", || sees([0, 0]));
+    until_tick("the earlier records are compressed", || sees([0, 0]));
     produce_plain(&mut broker.connect(), 9);
     assert_eq!(start_after_retention(&broker), 0, "LOST");
     assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
@@ -269,13 +279,13 @@ fn a_leader_without_the_flag_compresses_a_limited_log_like_the_others_and_is_nam
     servers.flags[0].push("--compress".to_owned());
     let servers = block_on(servers.start_first(3));
     let said = block_on(servers.wait_for_problem(2, "compression differs"));
-    until("c leads", || block_on(servers.run(2, "cluster lead c")).ok());
+    until_tick("c leads", || block_on(servers.run(2, "cluster lead c")).ok());
     assert!(said.contains("a: --compress") && said.contains("c: no --compress"), "{said}");
     let create = format!("topics create {TOPIC} --retain-bytes 1MiB --segment-bytes 64KiB");
     block_on(servers.run(2, &create)).expect("created");
     produce_plain(&mut Connection::to(&servers.kafka[2]), 30);
     // The newest segment may stay plain, once the log fits its limit.
-    until("c has compressed", || {
+    until_tick("c has compressed", || {
         matches!(counted_and_waiting(&servers, 2), [0, 0 | 1]).then_some(())
     });
     assert_eq!(Connection::to(&servers.kafka[2]).offset_at(TOPIC, EARLIEST), Ok(0), "LOST");
@@ -288,7 +298,7 @@ fn a_large_backlog_is_kept_and_reported_with_its_cause() {
     run(&broker, &format!("--log {TOPIC} cursors set reader 0 --hold"));
     produce_plain(&mut broker.connect(), 350);
     assert_eq!(start_after_retention(&broker), 0, "LOST records that wait");
-    until("a warning", || broker.0.said(0).contains("has a backlog").then_some(()));
+    until_tick("a warning", || broker.0.said(0).contains("has a backlog").then_some(()));
     let info = || run(&broker, &format!("info --topic {TOPIC}"));
     assert!(info().contains("waits for a hold"));
     let metrics = block_on(broker.0.wait_for_status(0, "/metrics", 200));
@@ -298,6 +308,6 @@ fn a_large_backlog_is_kept_and_reported_with_its_cause() {
     );
 
     run(&broker, &format!("--log {TOPIC} cursors delete reader"));
-    until("the report ends", || (!info().contains("backlog")).then_some(()));
-    until("the pass ends", || (counted_and_waiting(&broker.0, 0) == [1, 0]).then_some(()));
+    until_tick("the report ends", || (!info().contains("backlog")).then_some(()));
+    until_tick("the pass ends", || (counted_and_waiting(&broker.0, 0) == [1, 0]).then_some(()));
 }

@@ -1,7 +1,7 @@
 //! Kafka's `retention.bytes` is the least that is kept, and `--retain-bytes` the most, with the default segment size.
 
 use crate::broker::restarts::start_cluster;
-use crate::broker::support::{Broker, TOPIC, block_on, until};
+use crate::broker::support::{Broker, TOPIC, block_on, until_tick};
 use crate::kafka::{Batch, Connection, Record};
 use crate::servers::Servers;
 
@@ -12,7 +12,7 @@ const LIMIT: &str = "4400000";
 
 /// Waits until a log has no more than `n_records`, and checks that it has exactly those.
 fn assert_keeps(servers: &Servers, number: usize, log: &str, n_records: u64) {
-    let n_kept = until(log, || {
+    let n_kept = until_tick(log, || {
         let (_, body) = block_on(servers.get(number, &format!("/v1/logs/{log}")))?;
         let about: serde_json::Value = serde_json::from_str(&body).expect("JSON");
         Some(N_RECORDS - about["lowest_offset"].as_u64()?).filter(|n_kept| *n_kept <= n_records)

@@ -25,14 +25,24 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// Waits until `condition` returns something.
-pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn until<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
+    poll(what, Duration::from_millis(10), condition)
+}
+
+/// Like [`until`], for the work of retention or of the packer. Those act once a second, so asking often only costs CPU
+/// time.
+pub(crate) fn until_tick<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
+    poll(what, Duration::from_millis(200), condition)
+}
+
+fn poll<T>(what: &str, pause: Duration, mut condition: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
         if let Some(found) = condition() {
             return found;
         }
         assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::sleep(pause);
     }
 }
 

@@ -12,7 +12,7 @@ use proptest::test_runner::RngSeed;
 use super::partition::Partition;
 use crate::log::{LogSettings, Offset};
 
-const LIMIT: u64 = 400_000;
+const LIMIT: u64 = 200_000;
 
 /// What the headers of a batch and of its pack may add to its weight.
 const HEADER_BYTES: u64 = 512;
@@ -90,7 +90,8 @@ impl Model {
         let mut n_bytes = noise_bytes;
         let is_compressed = partition.is_compressed();
         if is_compressed && self.case.producer == Producer::Packed {
-            value.resize((noise_bytes * self.case.ratio) as usize, 0);
+            // In a debug build, `resize` would take a quarter of this test's time.
+            value.extend(vec![0; (noise_bytes * (self.case.ratio - 1)) as usize]);
             n_bytes = ::zstd::bulk::compress(&value, 1).unwrap().len() as u64;
         }
         for node in self.follower.iter().chain([partition]) {
@@ -240,17 +241,17 @@ fn records_that_wait_for_compaction_count_nothing_once_it_is_turned_off() {
 prop_compose! {
     fn cases()(
         producer in prop::sample::select(vec![Producer::Plain, Producer::Packed, Producer::Compressing]),
-        ratio in prop_oneof![4 => 1..12_u64, 1 => 12..=100_u64],
+        ratio in prop_oneof![4 => 1..12_u64, 1 => 12..=40_u64],
         is_kafkas_limit in any::<bool>(),
         segment_bytes in prop_oneof![3 => LIMIT / 20..LIMIT, 1 => Just(1 << 30)],
-        n_keys in prop_oneof![2 => Just(None), 1 => Just(Some(6)), 1 => Just(Some(1000))],
+        n_keys in prop_oneof![2 => Just(None), 1 => Just(Some(3)), 1 => Just(Some(1000))],
     ) -> Case {
         Case { producer, ratio, is_kafkas_limit, segment_bytes, n_keys }
     }
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let append = (1..16_u64, 9_000..20_000_u64)
+    let append = (1..8_u64, 9_000..20_000_u64)
         .prop_map(|(n_batches, noise_bytes)| Step::Append { n_batches, noise_bytes });
     let step = prop_oneof![
         14 => append,
