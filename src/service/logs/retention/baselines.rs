@@ -33,7 +33,12 @@ pub(super) struct BaselineKeeper {
 
 impl BaselineKeeper {
     pub(super) fn new(default_limit: Option<u64>) -> BaselineKeeper {
-        BaselineKeeper { default_limit, unstored: None, waiting: Baselines::default(), is_late: false }
+        BaselineKeeper {
+            default_limit,
+            unstored: None,
+            waiting: Baselines::default(),
+            is_late: false,
+        }
     }
 
     /// The baselines for the limits in `catalog`. Only a server that leads, in `term`, needs and gets them.
@@ -162,12 +167,7 @@ impl BaselineKeeper {
 }
 
 /// What the records of a log wait for now.
-fn follow_log(
-    stored: Waiting,
-    entry: &LogEntry,
-    log: &dyn ServedLog,
-    compresses: bool,
-) -> Waiting {
+fn follow_log(stored: Waiting, entry: &LogEntry, log: &dyn ServedLog, compresses: bool) -> Waiting {
     let mut waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
     if waiting.compact_to > stored.compact_to {
         // The records within the earlier lag haven't waited, so they go on counting, if the log can be read.
