@@ -192,7 +192,7 @@ impl Packer {
         let settings = &entry.settings;
         let size_limit = settings.size_limit(self.table.default_size_limit());
         let by_default = self.config.compress || (does_any_compress && size_limit.is_some());
-        // Only a size limit needs the records that waited to be compressed after all.
+        // Without a size limit, each node follows only its own `--compress`.
         let compress_to = match size_limit {
             Some(_) => self.table.backlogs().baselines(catalog).waiting(entry.id).compress_to,
             None => Offset(0),

@@ -252,9 +252,32 @@ fn turning_compression_off_affects_only_later_records_even_if_the_limit_is_set_w
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn turning_compression_off_affects_only_later_records_while_the_catalog_can_not_note_it() {
-    check_end_of_compression(start(&[FLAG], "--compress --retain-bytes 1MiB"), |broker| {
+fn a_limit_counts_all_records_of_a_log_whose_compression_has_ended_before() {
+    let broker = start(&[], "--compress");
+    produce_plain(&mut broker.connect(), 9);
+    for change in ["--compress=false", "--retain-bytes 1MiB"] {
+        start_after_retention(&broker);
+        run(&broker, &format!("topics set {TOPIC} {change}"));
+    }
+    assert_eq!(counted_and_waiting(&broker.0, 0), [9, 0]);
+}
+
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn a_follower_compresses_the_records_that_waited_while_the_catalog_can_not_note_them() {
+    let broker = Broker(block_on(Servers::stopped_with_kafka(3, &[FLAG]).start_first(3)));
+    let lead = |broker: &Broker, name: &str| {
+        until_tick(name, || block_on(broker.0.run(0, &format!("cluster lead {name}"))).ok());
+    };
+    lead(&broker, "a");
+    run(&broker, &format!("topics create {TOPIC} --compress --retain-bytes 1MiB"));
+    check_end_of_compression(broker, |broker| {
+        lead(broker, "b");
         run(broker, &format!("topics set {TOPIC} --compress=false"));
+        until_tick("the follower has compressed", || {
+            (counted_and_waiting(&broker.0, 0) == [0, 0]).then_some(())
+        });
+        lead(broker, "a");
     });
 }
 

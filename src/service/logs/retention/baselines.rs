@@ -143,16 +143,14 @@ impl BaselineKeeper {
             // A member that is away may be the one that has the flag.
             let by_default = does_any_compress
                 || (!is_compression_known && stored.compress_to == Waiting::NO_END);
-            if stored == Waiting::default() && !is_packed(catalog, entry, by_default) {
-                continue;
-            }
-            let Ok(log) = table.log(entry) else { continue };
             let compresses = catalog.is_compressed(entry, by_default);
-            let mut waiting = follow_log(stored, entry, &*log, compresses);
-            if self.limit_of(entry).is_none() {
-                // No limit has kept these records few, and no pass will take them, so a later limit has to count them.
-                waiting.compact_to = stored.compact_to;
-            }
+            let waiting = if self.limit_of(entry).is_some() {
+                let Ok(log) = table.log(entry) else { continue };
+                follow_limited(stored, entry, &*log, compresses)
+            } else {
+                // No limit has kept the waiting records few, so none go on waiting after a change.
+                stored.follow(&entry.settings, compresses, Offset(0))
+            };
             if waiting != stored {
                 baselines.put_waiting(entry.id, waiting);
                 has_changed = true;
@@ -166,8 +164,8 @@ impl BaselineKeeper {
     }
 }
 
-/// What the records of a log wait for now.
-fn follow_log(stored: Waiting, entry: &LogEntry, log: &dyn ServedLog, compresses: bool) -> Waiting {
+/// What the records of a log with a size limit wait for now.
+fn follow_limited(stored: Waiting, entry: &LogEntry, log: &dyn ServedLog, compresses: bool) -> Waiting {
     let mut waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
     if waiting.compact_to > stored.compact_to {
         // The records within the earlier lag haven't waited, so they go on counting, if the log can be read.
