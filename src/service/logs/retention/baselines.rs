@@ -165,7 +165,12 @@ impl BaselineKeeper {
 }
 
 /// What the records of a log with a size limit wait for now.
-fn follow_limited(stored: Waiting, entry: &LogEntry, log: &dyn ServedLog, compresses: bool) -> Waiting {
+fn follow_limited(
+    stored: Waiting,
+    entry: &LogEntry,
+    log: &dyn ServedLog,
+    compresses: bool,
+) -> Waiting {
     let mut waiting = stored.follow(&entry.settings, compresses, log.offsets().end);
     if waiting.compact_to > stored.compact_to {
         // The records within the earlier lag haven't waited, so they go on counting, if the log can be read.
