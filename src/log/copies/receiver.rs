@@ -82,7 +82,7 @@ pub(in crate::log) struct Receiver {
     pub(in crate::log) layout: PackLayout,
     /// Whether the frames lose their Raft index.
     pub(in crate::log) is_standalone: bool,
-    /// Foreign frames are verified. Their compressed or compacted packs are also read back before the log gets them.
+    /// Foreign frames are verified, and their packs are read back and decoded before the log gets them.
     pub(in crate::log) source: FrameSource,
 }
 
@@ -161,9 +161,6 @@ impl Receiver {
             None => self.log.begin_pack(compresses, frames.compacted_to, self.layout)?,
         };
         pack.source = self.source;
-        // Any other pack has the frames that a plain segment would get, and that isn't read back either.
-        pack.is_read_back =
-            self.source == FrameSource::Foreign && (compresses || frames.compacted_to > Offset(0));
         // A pack that has taken only some of the frames is dropped.
         pack.put_copied(frames, self.is_standalone)?;
         debug_assert!(

@@ -205,6 +205,7 @@ impl Log {
         // The frames are verified already, but the finished pack is still read back.
         pack.source = FrameSource::Own;
         pack.put_copied(&frames, true)?;
+        pack.source = FrameSource::Foreign;
         self.append_pack(pack)
     }
 }

@@ -23,10 +23,9 @@ pub(in crate::log) struct NewPack {
     store_path: PathBuf,
     index_path: Option<PathBuf>,
     pub(super) writer: PackWriter,
-    /// With `Own`, the copied frames aren't verified.
+    /// With `Own`, neither the copied frames nor the finished store are verified. The pack must not become the only
+    /// copy of its records then.
     pub(in crate::log) source: FrameSource,
-    /// Whether the finished store is read back and decoded. A pack that replaces segments always has to be.
-    pub(in crate::log) is_read_back: bool,
 }
 
 impl NewPack {
@@ -44,7 +43,6 @@ impl NewPack {
             index_path: None,
             writer,
             source: FrameSource::Foreign,
-            is_read_back: true,
         })
     }
 
@@ -92,7 +90,7 @@ impl NewPack {
     pub(in crate::log) fn finish(&mut self) -> Result<Pack, LogError> {
         let pack = self.writer.finish().map_err(|error| self.write_failed(error))?;
         pack.store.sync_all().map_err(|error| LogError::io("sync", &self.store_path, error))?;
-        if self.is_read_back {
+        if self.source == FrameSource::Foreign {
             verify(&pack, &self.writer)
                 .map_err(|error| LogError::io("verify", &self.store_path, error))?;
         }

@@ -110,7 +110,7 @@ impl SegmentRepair {
         };
         let mut new = NewPack::create(dir, head, layout)?;
         // `finish` reads the file back by itself, once it has left the page cache.
-        new.is_read_back = false;
+        new.source = FrameSource::Own;
         new.writer.flushes_itself = false;
         new.writer.extend_to(start);
         Ok(SegmentRepair {
