@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::log::handles::producers::Content;
 use crate::log::{
-    BatchCodec, CompressedRecords, Headers, Offset, Position, RecordRef, extend_checksum,
+    BatchCodec, Headers, Offset, Position, RecordRef, StorableRecords, extend_checksum,
 };
 use crate::records::NewRecord;
 #[cfg(feature = "program")]
@@ -121,7 +121,7 @@ fn check_batch(bytes: &Bytes) {
     }
 }
 
-fn check_stored(compressed: &CompressedRecords, records: &[NewRecord]) {
+fn check_stored(compressed: &StorableRecords, records: &[NewRecord]) {
     assert_eq!(NewRecord::all_of(compressed), records);
     assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
     let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };

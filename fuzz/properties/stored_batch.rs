@@ -3,7 +3,7 @@
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::base::format::pack::split_frame;
-use crate::log::base::format::stored_batch::{CompressedRecords, MAX_EXPANDED_BYTES, StoredFrame};
+use crate::log::base::format::stored_batch::{MAX_EXPANDED_BYTES, StorableRecords, StoredFrame};
 use crate::log::base::format::{checksum, frame};
 use crate::log::base::types::Offset;
 
@@ -46,7 +46,7 @@ fn check(stored: &StoredFrame<'_>) {
 
 /// Calls `work` with the frame that these records get at the start of a log.
 pub(crate) fn with_frame<T>(
-    records: &CompressedRecords,
+    records: &StorableRecords,
     work: impl FnOnce(&StoredFrame<'_>) -> T,
 ) -> T {
     let bytes =

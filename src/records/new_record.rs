@@ -32,8 +32,8 @@ impl NewRecord {
     }
 
     /// The records of a batch that can't be stored as it came after all.
-    pub(crate) fn all_of(compressed: &log::CompressedRecords) -> Vec<NewRecord> {
-        compressed.map_records(|record| NewRecord {
+    pub(crate) fn all_of(storable: &log::StorableRecords) -> Vec<NewRecord> {
+        storable.map_records(|record| NewRecord {
             value: Bytes::copy_from_slice(record.value),
             key: record.key.map(Bytes::copy_from_slice),
             headers: record.headers.to_vec(),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::new_record::NewRecord;
 use super::time_rules::TooFarAhead;
-use crate::log::{CompressedRecords, LogError, TimeRules};
+use crate::log::{LogError, StorableRecords, TimeRules};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TopicRules {
@@ -15,7 +15,7 @@ pub(crate) struct TopicRules {
 
 impl TopicRules {
     /// Whether the topic stores these records as their producer has sent them.
-    pub(crate) fn may_store(self, records: &CompressedRecords, now_us: u64) -> bool {
+    pub(crate) fn may_store(self, records: &StorableRecords, now_us: u64) -> bool {
         let timestamp_us = Some(records.max_timestamp_us());
         self.stores_batches
             && (records.has_all_keys() || !self.requires_keys)

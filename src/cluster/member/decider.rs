@@ -170,7 +170,7 @@ impl Decider {
                 times: self.catalog.time_rules(name),
                 stores_batches: matches!(
                     &append.records,
-                    Records::Compressed(it) if self.catalog.is_marked_for(it.summary().codec)
+                    Records::Storable(it) if self.catalog.is_marked_for(it.summary().codec)
                 ),
             };
             let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
@@ -188,7 +188,7 @@ impl Decider {
         let next = extent.append_offset;
         let origin = append.origin();
         match &append.records {
-            Records::Plain(batch) => {
+            Records::Separate(batch) => {
                 let records = batch.records.iter().map(NewRecord::borrowed);
                 let size = check_batch(records.clone(), batch.expected_offset, next, limit)?;
                 let frames = self.frames(*id);
@@ -196,7 +196,7 @@ impl Decider {
                 frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
                 extent.append(frames, records, origin, now_us());
             }
-            Records::Compressed(records) => {
+            Records::Storable(records) => {
                 records.check_append(next, limit)?;
                 extent.append_compressed(self.frames(*id), records, origin);
                 if records.summary().codec.is_some() {

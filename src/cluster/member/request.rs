@@ -65,7 +65,7 @@ impl Request {
             return Some(chunk.head().start);
         }
         let Request::Append { append, .. } = self else { return None };
-        let Records::Plain(batch) = &append.records else { return None };
+        let Records::Separate(batch) = &append.records else { return None };
         batch.expected_offset
     }
 
@@ -181,7 +181,7 @@ impl Request {
             records: message.records.into_iter().map(NewRecord::from).collect(),
             expected_offset: message.expected_offset.map(Offset),
         };
-        let mut append = Append::new(Records::Plain(batch), producer);
+        let mut append = Append::new(Records::Separate(batch), producer);
         append.record_limit = message.record_limit;
         Some(Request::Append { log: to_log(message.log)?, append })
     }

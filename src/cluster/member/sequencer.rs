@@ -157,16 +157,16 @@ impl Sequencer {
     fn measure(&self, request: &Request) -> Result<u64, ServiceError> {
         let n_bytes = match request {
             Request::Append { append, .. } => match &append.records {
-                Records::Plain(batch) if batch.records.is_empty() => {
+                Records::Separate(batch) if batch.records.is_empty() => {
                     return Err(ServiceError::EmptyBatch);
                 }
-                Records::Plain(batch) => {
+                Records::Separate(batch) => {
                     batch.records.iter().try_for_each(|record| record.check(u64::MAX))?;
                     let overhead = FRAME_BYTES * append.records.count() + append.added_bytes();
                     append.size.content_bytes + overhead
                 }
                 // A stored batch adds far less to its round than its content.
-                Records::Compressed(_) => append.size.memory_bytes,
+                Records::Storable(_) => append.size.memory_bytes,
             },
             Request::Change(Change::SetCursors(updates)) => CURSOR_BYTES * updates.len() as u64,
             Request::AsLeader {
@@ -442,7 +442,7 @@ mod tests {
             is_busy: Arc::default(),
             waits: Arc::clone(&waits),
         };
-        let append = Append::new(Records::Plain(Batch::of(NewRecord::new("paid"))), None);
+        let append = Append::new(Records::Separate(Batch::of(NewRecord::new("paid"))), None);
         let outcome =
             sequencer.submit(Arc::new(Request::Append { log: Default::default(), append }));
         assert!(timeout(Duration::from_secs(31), outcome).await.is_err());
@@ -460,7 +460,7 @@ mod tests {
         let producer = Producer::key("", b"7").ok();
         let request = Arc::new(Request::Append {
             log: Default::default(),
-            append: Append::new(Records::Plain(batch), producer),
+            append: Append::new(Records::Separate(batch), producer),
         });
         let _first = sequencer.submit(Arc::clone(&request));
         let mut retry = Box::pin(sequencer.submit(request));
@@ -490,7 +490,7 @@ mod tests {
         let batch = Batch::of(NewRecord::new("a record"));
         let request = Request::Append {
             log: Default::default(),
-            append: Append::new(Records::Plain(batch), None),
+            append: Append::new(Records::Separate(batch), None),
         };
         let decided = timeout(Duration::from_secs(10), sequencer.submit(Arc::new(request))).await;
         assert!(matches!(decided, Ok(Outcome::NotLeader)), "{decided:?}");

@@ -289,7 +289,7 @@ mod tests {
             let (ticket, pending) = queue.admit(batch.size(), None).await.expect("capacity");
             let request = Arc::new(Request::Append {
                 log: Default::default(),
-                append: Append::new(Records::Plain(batch), None),
+                append: Append::new(Records::Separate(batch), None),
             });
             let deadline = Submission::deadline();
             let reply = Reply::Append(ticket, Meter::default());

@@ -59,7 +59,7 @@ impl LogService {
     ) -> Result<(Receipt, u64), Status> {
         let max_record_bytes = log.info().max_record_bytes;
         let checked = check_records(&mut batch.records, max_record_bytes, self.timestamps.of(log));
-        let append = Append::new(service::Records::Plain(batch), producer);
+        let append = Append::new(service::Records::Separate(batch), producer);
         // The memory for the request's message is reserved already.
         let n_bytes = append.size.memory_bytes - append.size.content_bytes;
         let submitted =

@@ -90,7 +90,7 @@ async fn append(
     batch: Batch,
     batches: &mut BatchStream,
 ) -> Result<Appended, ServiceError> {
-    let append = Append::new(Records::Plain(batch), None);
+    let append = Append::new(Records::Separate(batch), None);
     let n_bytes = append.size.memory_bytes + batches.held_back_bytes();
     let submitting = target.logs.submit(&target.name, &target.log, append, Ok::<_, Infallible>(()));
     let Ok((mut pending, _)) = target.limits.submit(n_bytes, submitting).await?;

@@ -51,7 +51,7 @@ pub(super) async fn produce(context: Context, request: Request) -> Result<Respon
     let producer = producer.map_err(|problem| *problem)?;
     let value = go_json::produce_value(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, PRODUCE_BODY))?;
-    let append = Append::new(Records::Plain(Batch::of(NewRecord::new(value))), producer);
+    let append = Append::new(Records::Separate(Batch::of(NewRecord::new(value))), producer);
     let offset = context.log().await?.submit_append(append).await?.await?.first_offset;
     Ok(json(offset, format!("{{\"offset\":{offset}}}\n")))
 }

@@ -7,8 +7,8 @@ use std::borrow::Cow;
 
 use crate::log::handles::producers::{self, Claim, Content, ProducerTable};
 use crate::log::{
-    CompressedRecords, INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin,
-    ProducerError, TransactionError,
+    INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin, ProducerError,
+    StorableRecords, TransactionError,
 };
 use crate::records::topic_rules::TopicRules;
 use crate::service::{Batch, BatchSize, NewRecord, Producer, ServiceError};
@@ -16,24 +16,25 @@ use crate::service::{Batch, BatchSize, NewRecord, Producer, ServiceError};
 /// The records of an append.
 #[derive(Clone, Debug)]
 pub(crate) enum Records {
-    Plain(Batch),
+    /// Records that get a frame each.
+    Separate(Batch),
     /// A Kafka producer's batch, which is stored as it came.
-    Compressed(Box<CompressedRecords>),
+    Storable(Box<StorableRecords>),
 }
 
 impl Records {
     pub(crate) const fn count(&self) -> u64 {
         match self {
-            Records::Plain(batch) => batch.records.len() as u64,
-            Records::Compressed(records) => records.summary().n_records,
+            Records::Separate(batch) => batch.records.len() as u64,
+            Records::Storable(records) => records.summary().n_records,
         }
     }
 
     /// A stored batch takes the memory of its frame and its index entries.
     fn size(&self) -> BatchSize {
         match self {
-            Records::Plain(batch) => batch.size(),
-            Records::Compressed(records) => BatchSize {
+            Records::Separate(batch) => batch.size(),
+            Records::Storable(records) => BatchSize {
                 content_bytes: records.summary().content_bytes,
                 memory_bytes: records.bytes().len() as u64 + self.count() * INDEX_ENTRY_BYTES,
             },
@@ -42,22 +43,22 @@ impl Records {
 
     fn content(&self) -> Content {
         match self {
-            Records::Plain(batch) => Content::of(batch.records.iter().map(NewRecord::borrowed)),
-            Records::Compressed(records) => records.content(),
+            Records::Separate(batch) => Content::of(batch.records.iter().map(NewRecord::borrowed)),
+            Records::Storable(records) => records.content(),
         }
     }
 
     fn into_plain(self) -> Batch {
         match self {
-            Records::Plain(batch) => batch,
-            Records::Compressed(_) => self.plain().into_owned(),
+            Records::Separate(batch) => batch,
+            Records::Storable(_) => self.plain().into_owned(),
         }
     }
 
     fn plain(&self) -> Cow<'_, Batch> {
         match self {
-            Records::Plain(batch) => Cow::Borrowed(batch),
-            Records::Compressed(records) => {
+            Records::Separate(batch) => Cow::Borrowed(batch),
+            Records::Storable(records) => {
                 Cow::Owned(Batch { records: NewRecord::all_of(records), expected_offset: None })
             }
         }
@@ -97,7 +98,7 @@ impl Append {
     /// expected offset, and leaders of all versions recognize a duplicate before they compare that offset.
     pub(crate) fn into_duplicate_probe(self) -> Append {
         let batch = Batch { expected_offset: Some(Offset(u64::MAX)), ..self.records.into_plain() };
-        Append { records: Records::Plain(batch), record_limit: None, keeps_times: false, ..self }
+        Append { records: Records::Separate(batch), record_limit: None, keeps_times: false, ..self }
     }
 
     /// Decides the append, for a log with these producers and transactions that continues at `next`.
@@ -139,7 +140,7 @@ impl Append {
         rules: TopicRules,
         now_us: fn() -> u64,
     ) -> Result<Cow<'_, Append>, ServiceError> {
-        if matches!(&self.records, Records::Compressed(it) if rules.may_store(it, now_us())) {
+        if matches!(&self.records, Records::Storable(it) if rules.may_store(it, now_us())) {
             return Ok(Cow::Borrowed(self));
         }
         let mut batch = self.records.plain();
@@ -147,7 +148,7 @@ impl Append {
             batch = Cow::Owned(Batch { records, ..*batch });
         }
         let Cow::Owned(batch) = batch else { return Ok(Cow::Borrowed(self)) };
-        Ok(Cow::Owned(Append { size: batch.size(), records: Records::Plain(batch), ..*self }))
+        Ok(Cow::Owned(Append { size: batch.size(), records: Records::Separate(batch), ..*self }))
     }
 
     pub(crate) fn origin(&self) -> Origin {
@@ -161,7 +162,7 @@ impl Append {
     /// The most bytes that the log adds to the content of the records.
     pub(crate) const fn added_bytes(&self) -> u64 {
         match self.records {
-            Records::Plain(_) if self.keeps_times => self.records.count() * MAX_CREATED_BYTES,
+            Records::Separate(_) if self.keeps_times => self.records.count() * MAX_CREATED_BYTES,
             _ => 0,
         }
     }

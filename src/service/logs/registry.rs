@@ -130,8 +130,8 @@ impl LogRegistry {
             return Ok(stored.map(|receipt| (PendingAppend::done(receipt), 0)).ok_or(rejection));
         }
         let records: &[NewRecord] = match &append.records {
-            Records::Plain(batch) => &batch.records,
-            Records::Compressed(records) => &[NewRecord {
+            Records::Separate(batch) => &batch.records,
+            Records::Storable(records) => &[NewRecord {
                 timestamp_us: Some(records.first_timestamp_us()),
                 ..NewRecord::default()
             }],

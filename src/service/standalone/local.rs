@@ -187,7 +187,7 @@ impl LocalCopy for LocalLog {
 
 impl CommitLog for LocalLog {
     async fn submit(&self, batch: Batch) -> Result<PendingAppend, ServiceError> {
-        self.submit_append(Append::new(Records::Plain(batch), None)).await
+        self.submit_append(Append::new(Records::Separate(batch), None)).await
     }
 
     async fn submit_as(
@@ -195,7 +195,7 @@ impl CommitLog for LocalLog {
         batch: Batch,
         producer: Producer,
     ) -> Result<PendingAppend, ServiceError> {
-        self.submit_append(Append::new(Records::Plain(batch), Some(producer))).await
+        self.submit_append(Append::new(Records::Separate(batch), Some(producer))).await
     }
 
     async fn read(&self, offset: Offset) -> Result<Record, ServiceError> {

@@ -10,7 +10,7 @@ use super::error_code::{
 use super::framing;
 use super::oversized::is_stub;
 use crate::log::kafka_fields::{Fields, MALFORMED, Parsed};
-use crate::log::{BatchCodec, CompressedRecords, Header, Reserved, extend_checksum};
+use crate::log::{BatchCodec, Header, Reserved, StorableRecords, extend_checksum};
 use crate::records::NewRecord;
 
 /// Where the producer's id, epoch and sequence are.
@@ -37,7 +37,7 @@ pub(crate) struct RecordBatch {
     n_records: usize,
     records: Bytes,
     /// Set if the batch was prepared, its records are valid, and a log could store them as they are.
-    pub(crate) storable: Option<Box<CompressedRecords>>,
+    pub(crate) storable: Option<Box<StorableRecords>>,
 }
 
 fn invalid(reason: &str) -> Failure {
@@ -145,7 +145,7 @@ impl RecordBatch {
             if may_store(codec)
                 && framing::is_usual(codec, &compressed, plain.len())
                 && let Ok(base_ms) = u64::try_from(self.base_timestamp)
-                && let Some(records) = CompressedRecords::check(codec, &compressed, plain, base_ms)
+                && let Some(records) = StorableRecords::check(codec, &compressed, plain, base_ms)
                 && records.summary().n_records == self.n_records as u64
             {
                 return RecordBatch { storable: Some(Box::new(records)), ..self };
@@ -158,7 +158,7 @@ impl RecordBatch {
     pub(crate) fn prepare_plain(&mut self) {
         if !self.is_compressed()
             && let Ok(base_ms) = u64::try_from(self.base_timestamp)
-            && let Some(records) = CompressedRecords::check_plain(self.records.clone(), base_ms)
+            && let Some(records) = StorableRecords::check_plain(self.records.clone(), base_ms)
             && records.summary().n_records == self.n_records as u64
         {
             self.storable = Some(Box::new(records));

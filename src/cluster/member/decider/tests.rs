@@ -49,7 +49,7 @@ fn end(outcome: TransactionOutcome) -> Request {
 fn plain() -> Request {
     Request::Append {
         log: log(),
-        append: Append::new(Records::Plain(Batch::of(NewRecord::new("a"))), None),
+        append: Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), None),
     }
 }
 
@@ -59,7 +59,7 @@ fn produce(transaction: u64, sequence: u32) -> Request {
     let producer = Some(Producer { claim });
     Request::Append {
         log: log(),
-        append: Append::new(Records::Plain(Batch::of(NewRecord::new("a"))), producer),
+        append: Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), producer),
     }
 }
 

@@ -67,7 +67,7 @@ fn every_request_comes_through_whole() {
     let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
     let append = Request::Append {
         log: (name, id),
-        append: Append::new(Records::Plain(batch), Some(producer.in_transaction(9))),
+        append: Append::new(Records::Separate(batch), Some(producer.in_transaction(9))),
     };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
     let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];

@@ -117,7 +117,7 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let append = |producer| {
         Arc::new(Request::Append {
             log: (name.clone(), id),
-            append: Append::new(Records::Plain(batch("x", 1, None)), producer),
+            append: Append::new(Records::Separate(batch("x", 1, None)), producer),
         })
     };
     let create =

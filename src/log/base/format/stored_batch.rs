@@ -11,21 +11,21 @@
 //! - [`frame::decode`] rejects the frame as that of a newer version. So code that doesn't know stored batches fails,
 //!   and never takes one for a record or for damage.
 
-mod compressed_records;
 mod expansion;
 mod kafka_records;
 pub(in crate::log) mod outline;
 pub(in crate::log) mod plain_records;
 pub(in crate::log) mod record_check;
 pub(in crate::log) mod sections;
+mod storable_records;
 
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub(crate) use self::compressed_records::CompressedRecords;
 pub(in crate::log) use self::expansion::{Expansion, MISMATCH};
 pub(in crate::log) use self::kafka_records::Place;
 use self::sections::Sections;
+pub(crate) use self::storable_records::StorableRecords;
 use super::batch_codec::BatchCodec;
 use super::checksum::{self, splicing};
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};

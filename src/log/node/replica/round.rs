@@ -9,7 +9,7 @@ use crate::log::base::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::base::format::record::NewRecord;
-use crate::log::base::format::stored_batch::{CompressedRecords, StoredBatch};
+use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::base::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::catalog::codec::{self, repeated, transactions};
 use crate::log::catalog::{
@@ -322,7 +322,7 @@ impl Extent {
     pub(crate) fn append_compressed(
         &mut self,
         frames: &mut Vec<u8>,
-        records: &CompressedRecords,
+        records: &StorableRecords,
         origin: Origin,
     ) {
         let start = self.append_offset;

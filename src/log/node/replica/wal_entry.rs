@@ -14,7 +14,7 @@ use crate::log::base::format::record::NewRecord;
 use crate::log::base::types::{LogId, Offset};
 use crate::log::node::wal::{StoredEntry, StoredPayload};
 use crate::log::single::segments::index::ENTRY_BYTES;
-use crate::log::single::writing::received::count_compressed;
+use crate::log::single::writing::received::count_in_stored_batches;
 
 /// The encoding of an entry's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl<'a> WalEntry<'a> {
             match command {
                 Command::Append(frames) => {
                     growth.frame_bytes += frames.len() as u64;
-                    growth.index_bytes += count_compressed(&frames) * ENTRY_BYTES;
+                    growth.index_bytes += count_in_stored_batches(&frames) * ENTRY_BYTES;
                 }
                 // A pack needs new files, as a log does.
                 Command::AppendPack(_, frames) => {

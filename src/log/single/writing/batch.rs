@@ -70,7 +70,7 @@ pub(crate) struct Origin {
 pub(crate) struct BatchSize {
     pub(in crate::log) n_records: u64,
     /// How many of the records are in stored batches, and so have no frame of their own.
-    pub(in crate::log) n_compressed: u64,
+    pub(in crate::log) n_stored: u64,
     /// Bytes of values, keys and encoded headers of all records. A stored batch counts with about its frame's size.
     pub(in crate::log) content_bytes: u64,
     /// Bytes of value, key and encoded headers of the largest record.
@@ -79,12 +79,12 @@ pub(crate) struct BatchSize {
 
 impl BatchSize {
     /// The size of a stored batch, without the fields that its frame adds.
-    pub(in crate::log) const fn of_compressed(summary: &BatchSummary) -> BatchSize {
+    pub(in crate::log) const fn of_stored_batch(summary: &BatchSummary) -> BatchSize {
         let n_bytes = summary.compressed_bytes as u64;
         let n_records = summary.n_records;
         BatchSize {
             n_records,
-            n_compressed: n_records,
+            n_stored: n_records,
             content_bytes: n_bytes,
             max_content_bytes: n_bytes,
         }
@@ -101,12 +101,12 @@ impl BatchSize {
 
     /// The least number of bytes that the batch takes in a store. It takes few more.
     pub(in crate::log) fn store_bytes(self) -> u64 {
-        self.content_bytes + (self.n_records - self.n_compressed) * frame::MIN_FRAME_BYTES
+        self.content_bytes + (self.n_records - self.n_stored) * frame::MIN_FRAME_BYTES
     }
 
     /// An upper bound of the bytes that the batch takes in a store. For a stored batch, it is only an estimate.
     pub(crate) fn max_store_bytes(self) -> u64 {
-        self.content_bytes + (self.n_records - self.n_compressed) * frame::MAX_OVERHEAD_BYTES
+        self.content_bytes + (self.n_records - self.n_stored) * frame::MAX_OVERHEAD_BYTES
     }
 
     /// An upper bound of the bytes that any of its frames takes.
@@ -127,7 +127,7 @@ pub(crate) fn check_batch<'a>(
         return Err(LogError::OffsetMismatch { expected, next });
     }
     let n_records = records.len() as u64;
-    let mut size = BatchSize { n_records, n_compressed: 0, content_bytes: 0, max_content_bytes: 0 };
+    let mut size = BatchSize { n_records, n_stored: 0, content_bytes: 0, max_content_bytes: 0 };
     for record in records {
         let bytes = record.borrow().check(max_record_bytes)?;
         size.content_bytes += bytes;

@@ -7,7 +7,7 @@ use std::borrow::Borrow;
 use super::batch::{Append, BatchSize, Origin};
 use super::writer::{Appended, Writer};
 use crate::log::base::format::record::NewRecord;
-use crate::log::base::format::stored_batch::CompressedRecords;
+use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::{EntryId, LogError, Offset};
 
 /// Appends one batch. Unlike a [`WriteGroup`] this needs no memory for results.
@@ -56,15 +56,15 @@ impl<'w> WriteGroup<'w> {
         self.note(result)
     }
 
-    /// Like [`WriteGroup::add`] for a batch of a Kafka producer, which is stored in its compressed form.
-    pub(crate) fn add_compressed(
+    /// Like [`WriteGroup::add`] for a batch of a Kafka producer, which is stored as it came.
+    pub(crate) fn add_storable(
         &mut self,
-        records: &CompressedRecords,
+        records: &StorableRecords,
         origin: Origin,
     ) -> Option<Appended> {
-        let result = self.writer.check_compressed(records, self.record_limit).and_then(|size| {
+        let result = self.writer.check_storable(records, self.record_limit).and_then(|size| {
             self.prepare(size, origin)?;
-            self.writer.stage_compressed(records, origin)
+            self.writer.stage_storable(records, origin)
         });
         self.note(result)
     }

@@ -86,7 +86,7 @@ impl<'a> ReceivedBatch<'a> {
         let rejected = |reason: String| LogError::EntryRefused { index, reason };
         let is_one_batch = kind == Kind::Entry;
         let mut size =
-            BatchSize { n_records: 0, n_compressed: 0, content_bytes: 0, max_content_bytes: 0 };
+            BatchSize { n_records: 0, n_stored: 0, content_bytes: 0, max_content_bytes: 0 };
         let mut first_offset = None;
         // The offset and the batch fields of the last record.
         let mut last: Option<(Offset, BatchFields)> = None;
@@ -208,7 +208,7 @@ impl<'a> Received<'a> {
     fn add_to(&self, size: &mut BatchSize, frame_bytes: u64) {
         size.n_records += self.n_records();
         if matches!(self, Received::Batch(_)) {
-            size.n_compressed += self.n_records();
+            size.n_stored += self.n_records();
         }
         size.content_bytes += frame_bytes;
         size.max_content_bytes = size.max_content_bytes.max(frame_bytes);
@@ -216,7 +216,7 @@ impl<'a> Received<'a> {
 }
 
 /// The number of records in the stored batches among these frames. Nothing is verified.
-pub(in crate::log) fn count_compressed(mut frames: &[u8]) -> u64 {
+pub(in crate::log) fn count_in_stored_batches(mut frames: &[u8]) -> u64 {
     let mut n_records = 0;
     while let Some((bytes, after)) = split_frame(frames) {
         n_records += StoredFrame::decode_verified(bytes).map_or(0, |it| it.batch.summary.n_records);

@@ -33,7 +33,7 @@ use super::received::{Received, ReceivedBatch};
 use crate::log::base::format::frame::{self, BatchFields, Stamp};
 use crate::log::base::format::record::NewRecord;
 use crate::log::base::format::stored_batch::sections::Sections;
-use crate::log::base::format::stored_batch::{CompressedRecords, StoredBatch};
+use crate::log::base::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{
     CommitPolicy, Durability, EntryId, LogConfig, LogError, Offset, SyncPolicy,
@@ -250,9 +250,9 @@ impl Writer {
     }
 
     /// Like [`Writer::stage`], but writes the checked records as one stored batch.
-    pub(in crate::log) fn stage_compressed(
+    pub(in crate::log) fn stage_storable(
         &mut self,
-        records: &CompressedRecords,
+        records: &StorableRecords,
         origin: Origin,
     ) -> Result<Appended, LogError> {
         if let Some(rejection) = self.rejection() {

@@ -104,7 +104,7 @@ pub(super) fn append(
         let max_record_bytes = log.info().max_record_bytes;
         let checked = check_records(&mut records, max_record_bytes, app.timestamps.of(&log))
             .map_err(|invalid| fail(Problem::of_record(invalid, records.len())));
-        let append = Append::new(Records::Plain(Batch { records, expected_offset }), producer);
+        let append = Append::new(Records::Separate(Batch { records, expected_offset }), producer);
         let submitted = app.logs.submit(context.name(), &log, append, checked).await;
         let (pending, n_expired) = submitted.map_err(|error| fail(error.into()))??;
         Ok(created(&pending.receipt().await.map_err(|error| fail(error.into()))?, n_expired > 0))

@@ -287,7 +287,7 @@ async fn submit(
         let is_invalid = rejection.is_some();
         let checked = rejection.map_or(Ok(()), |(_, problem)| Err(problem));
         let append =
-            Append::new(Records::Plain(Batch { records, expected_offset: None }), producer);
+            Append::new(Records::Separate(Batch { records, expected_offset: None }), producer);
         match app.logs.submit(&entry.name, &log, append, checked).await {
             Ok(submitted) => {
                 let (pending, n_records) = submitted.map_err(|problem| *problem)?;

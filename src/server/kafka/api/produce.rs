@@ -270,7 +270,7 @@ async fn submit_batch(
     let (records, checked, _memory) = if let Some(records) = batch.storable.take()
         && stored_batches::may_store(call, log, &records, max_record_bytes, requires_keys).await
     {
-        (Records::Compressed(records), Ok(()), Reservation::default())
+        (Records::Storable(records), Ok(()), Reservation::default())
     } else {
         let (mut batch, memory) =
             decode(call, batch, max_record_bytes, timed_log.is_some()).await?;
@@ -279,7 +279,7 @@ async fn submit_batch(
         let checked = check_records(&mut batch.records, max_record_bytes, timestamps)
             .map_err(of_record)
             .and_then(|()| if requires_keys { check_keys(&batch.records) } else { Ok(()) });
-        (Records::Plain(batch), checked, memory)
+        (Records::Separate(batch), checked, memory)
     };
     let append = Append { record_limit, keeps_times: true, ..Append::new(records, producer) };
     let (pending, _) = call.broker.logs.submit(name, log, append, checked).await??;

@@ -9,7 +9,7 @@
 //! header.
 
 use crate::log::{
-    BatchCodec, Change, CompressedRecords, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES,
+    BatchCodec, Change, LogName, MAX_CREATED_BYTES, MIN_PLAIN_BATCH_BYTES, StorableRecords,
     StoredFeature, TimeRules,
 };
 use crate::server::kafka::call::Call;
@@ -58,7 +58,7 @@ pub(super) fn wants_plain(call: &Call<'_>, partition: &LogName, batch: &[u8]) ->
 pub(super) async fn may_store(
     call: &Call<'_>,
     log: &LogHandle,
-    records: &CompressedRecords,
+    records: &StorableRecords,
     max_record_bytes: u64,
     requires_keys: bool,
 ) -> bool {

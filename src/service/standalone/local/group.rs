@@ -162,11 +162,11 @@ fn decide_and_write(
             };
             group.record_limit = append.record_limit;
             let added = match &append.records {
-                Records::Plain(batch) => {
+                Records::Separate(batch) => {
                     let records = batch.records.iter().map(NewRecord::borrowed);
                     group.add(records, batch.expected_offset, 0, append.origin())
                 }
-                Records::Compressed(records) => group.add_compressed(records, append.origin()),
+                Records::Storable(records) => group.add_storable(records, append.origin()),
             };
             if let Some(added) = added {
                 if let Some((claim, content)) = append.producer {

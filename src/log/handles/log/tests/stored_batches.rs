@@ -29,8 +29,8 @@ use crate::log::base::format::record::NewRecord;
 use crate::log::base::simulated::{memory_disk, random};
 use crate::log::handles::producers::Content;
 use crate::log::{
-    Appended, BatchCodec, CompressedRecords, Log, LogConfig, LogError, LogReader, Offset, Origin,
-    ProducerStamp, Record, Scan, Verdict, WriteBuffer, verify_on,
+    Appended, BatchCodec, Log, LogConfig, LogError, LogReader, Offset, Origin, ProducerStamp,
+    Record, Scan, StorableRecords, Verdict, WriteBuffer, verify_on,
 };
 
 const DIR: &str = "/log";
@@ -41,7 +41,7 @@ const FIRST_TIME_MS: u64 = 1_700_000_000_000;
 struct Sample {
     records: Vec<Record>,
     /// `None` if it is appended record by record.
-    compressed: Option<CompressedRecords>,
+    compressed: Option<StorableRecords>,
     producer: Option<ProducerStamp>,
 }
 
@@ -73,7 +73,7 @@ impl Sample {
         let compressed = codec.and_then(|codec| {
             let plain = producer::encode(produced);
             let compressed = producer::compress(codec, &plain);
-            CompressedRecords::check(codec, &compressed, &plain, produced[0].timestamp_ms)
+            StorableRecords::check(codec, &compressed, &plain, produced[0].timestamp_ms)
         });
         if let Some(compressed) = &compressed {
             assert_eq!(compressed.content(), Content::of(records.iter().map(borrowed)));
@@ -84,7 +84,7 @@ impl Sample {
     /// Makes a sample that is a plain batch.
     fn plain(produced: &[Produced], producer: Option<ProducerStamp>) -> Sample {
         let base_ms = produced[0].timestamp_ms;
-        let compressed = CompressedRecords::check_plain(producer::encode(produced), base_ms);
+        let compressed = StorableRecords::check_plain(producer::encode(produced), base_ms);
         assert!(compressed.is_some(), "the records are too few for a plain batch");
         Sample { compressed, ..Sample::of(produced, None, producer) }
     }
@@ -102,13 +102,13 @@ impl Sample {
     fn append_as(
         &self,
         log: &Log,
-        compressed: Option<&CompressedRecords>,
+        compressed: Option<&StorableRecords>,
     ) -> Result<Appended, LogError> {
         let records = self.records.iter().map(borrowed);
         let origin = Origin { producer: self.producer, transaction: 0, keeps_times: true };
         let mut results = log.append_with(&mut WriteBuffer::default(), |group| {
             match compressed {
-                Some(compressed) => group.add_compressed(compressed, origin),
+                Some(compressed) => group.add_storable(compressed, origin),
                 None => group.add(records, None, 0, origin),
             };
         });

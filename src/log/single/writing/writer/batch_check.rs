@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use super::Writer;
 use super::active_segment::MAX_BATCH_BYTES;
 use crate::log::base::format::record::NewRecord;
-use crate::log::base::format::stored_batch::CompressedRecords;
+use crate::log::base::format::stored_batch::StorableRecords;
 use crate::log::base::types::{LogError, Offset, TransactionError};
 use crate::log::single::segments::index::{ENTRY_BYTES, Index};
 use crate::log::single::writing::batch::{BatchSize, check_batch};
@@ -41,16 +41,16 @@ impl Writer {
     }
 
     /// Like [`Writer::check_with_limit`], for a stored batch.
-    pub(in crate::log) fn check_compressed(
+    pub(in crate::log) fn check_storable(
         &self,
-        records: &CompressedRecords,
+        records: &StorableRecords,
         record_limit: Option<u64>,
     ) -> Result<BatchSize, LogError> {
         if let Some(rejection) = self.rejection() {
             return Err(rejection);
         }
         records.check_append(self.next, record_limit.unwrap_or(self.config.max_record_bytes))?;
-        Ok(BatchSize::of_compressed(records.summary()))
+        Ok(BatchSize::of_stored_batch(records.summary()))
     }
 
     /// Rejects a batch of a transaction that isn't open in this log. The number 0 stands for no transaction.
@@ -112,7 +112,7 @@ impl Writer {
         };
         // The index of stored batches may be larger than their frames, so it counts towards the size of their segment.
         let index_bytes =
-            if size.n_compressed > 0 { (n_records + size.n_records) * ENTRY_BYTES } else { 0 };
+            if size.n_stored > 0 { (n_records + size.n_records) * ENTRY_BYTES } else { 0 };
         n_records > 0
             && (staged_end + size.store_bytes() + index_bytes > self.config.segment_bytes
                 || n_records + size.n_records > capacity

@@ -9,8 +9,8 @@ use crate::log::copies::backup::{BackupDir, LogCopy};
 use crate::log::copies::bucket::{PackBuilder, PackInfo, PackReader};
 use crate::log::fs::OsFileSystem;
 use crate::log::{
-    Append, Baselines, BatchCodec, Catalog, Change, CompressedRecords, Log, LogConfig, LogEntry,
-    LogName, LogSet, LogSettings, NewRecord, Offset, Origin, PackOptions, SettingsChange,
+    Append, Baselines, BatchCodec, Catalog, Change, Log, LogConfig, LogEntry, LogName, LogSet,
+    LogSettings, NewRecord, Offset, Origin, PackOptions, SettingsChange, StorableRecords,
     SyncPolicy, TopicAction, TopicChange, Waiting, WriteBuffer,
 };
 use crate::service::retention::size::SizeRule;
@@ -120,10 +120,10 @@ impl Partition {
             put_bytes(&fields, &mut plain);
         }
         let sent = ::zstd::bulk::compress(&plain, 3).unwrap();
-        let records = CompressedRecords::check(BatchCodec::Zstd, &sent, &plain, 1).unwrap();
+        let records = StorableRecords::check(BatchCodec::Zstd, &sent, &plain, 1).unwrap();
         let origin = Origin { producer: None, transaction: 0, keeps_times: true };
         let mut results = self.log.append_with(&mut WriteBuffer::default(), |group| {
-            group.add_compressed(&records, origin);
+            group.add_storable(&records, origin);
         });
         results.remove(0).unwrap();
         sent.len() as u64

@@ -35,7 +35,7 @@ fn pool(max_group_bytes: u64) -> Pool<GatedLog> {
 
 async fn push(pool: &Pool<GatedLog>, log: &Arc<GatedLog>, value: Vec<u8>) {
     let budget = QueueBudget::new(&LocalLogConfig::default());
-    let append = Append::new(Records::Plain(Batch::of(NewRecord::new(value))), None);
+    let append = Append::new(Records::Separate(Batch::of(NewRecord::new(value))), None);
     let (ticket, _) = budget.admit(append.size, None).await.expect("capacity");
     pool.push(log, Job { append, ticket }).expect("it is open");
 }

@@ -18,7 +18,7 @@ use crate::log::base::types::{LogError, Offset};
 
 /// Checked records that are within the limits of a stored batch.
 #[derive(Clone)]
-pub(crate) struct CompressedRecords {
+pub(crate) struct StorableRecords {
     summary: BatchSummary,
     first_timestamp_us: u64,
     content: Content,
@@ -30,13 +30,13 @@ pub(crate) struct CompressedRecords {
     table: Vec<u8>,
 }
 
-impl fmt::Debug for CompressedRecords {
+impl fmt::Debug for StorableRecords {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_tuple("CompressedRecords").field(&self.summary).finish()
+        formatter.debug_tuple("StorableRecords").field(&self.summary).finish()
     }
 }
 
-impl CompressedRecords {
+impl StorableRecords {
     /// Checks the records, and copies `compressed`. `plain` has to be what the decoder of an expansion makes of that.
     /// Returns `None` if a record is invalid or unusual, or if they exceed a limit of stored batches.
     pub(crate) fn check(
@@ -44,22 +44,22 @@ impl CompressedRecords {
         compressed: &[u8],
         plain: &[u8],
         base_timestamp_ms: u64,
-    ) -> Option<CompressedRecords> {
+    ) -> Option<StorableRecords> {
         let bytes = Arc::new(compressed.to_vec());
-        CompressedRecords::check_shared(Some(codec), bytes, plain, base_timestamp_ms)
+        StorableRecords::check_shared(Some(codec), bytes, plain, base_timestamp_ms)
     }
 
-    /// Like [`CompressedRecords::check`] for records that aren't compressed. They stay in their buffer.
+    /// Like [`StorableRecords::check`] for records that aren't compressed. They stay in their buffer.
     pub(crate) fn check_plain(
         plain: impl AsRef<[u8]> + Send + Sync + 'static,
         base_timestamp_ms: u64,
-    ) -> Option<CompressedRecords> {
+    ) -> Option<StorableRecords> {
         if !(MIN_PLAIN_BATCH_BYTES..PLAIN_BYTES.end).contains(&plain.as_ref().len()) {
             return None;
         }
         let plain: Arc<dyn AsRef<[u8]> + Send + Sync> = Arc::new(plain);
         let bytes = Arc::clone(&plain);
-        CompressedRecords::check_shared(None, bytes, (*plain).as_ref(), base_timestamp_ms)
+        StorableRecords::check_shared(None, bytes, (*plain).as_ref(), base_timestamp_ms)
     }
 
     fn check_shared(
@@ -67,7 +67,7 @@ impl CompressedRecords {
         bytes: Arc<dyn AsRef<[u8]> + Send + Sync>,
         plain: &[u8],
         base_timestamp_ms: u64,
-    ) -> Option<CompressedRecords> {
+    ) -> Option<StorableRecords> {
         let mut records = KafkaRecords::new(plain, base_timestamp_ms);
         let mut sections = SectionWriter::default();
         let mut first_timestamp_us = None;
@@ -102,7 +102,7 @@ impl CompressedRecords {
         {
             return None;
         }
-        Some(CompressedRecords {
+        Some(StorableRecords {
             summary,
             first_timestamp_us: first_timestamp_us?,
             content,
