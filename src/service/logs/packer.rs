@@ -60,10 +60,12 @@ pub(super) use self::run::lacks_space;
 use self::schedule::{Policy, Schedule, Shape, Situation, Step};
 use self::urgency::Urgency;
 use super::backend::{LogTable, ServedLog};
+use super::bucket::retention::WholeLog;
 use crate::log::{
     Catalog, CatalogError, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId, LogSettings,
     Offset, PackOptions, PackStatus, Waiting, max_segment_bytes,
 };
+use crate::service::retention::enforcer::RetainedLog;
 use crate::service::{Background, ServiceError, TemporaryBytes};
 use crate::telemetry::PackFigures;
 
@@ -315,7 +317,10 @@ impl Packer {
         let mut lower_limit = |limit: Offset| {
             keep_from.estimate(log, entry, limit.min(compactable_to(log)), self.hold_bytes)
         };
-        let segments = log.segments();
+        // A size limit includes the evicted records.
+        let bucket = policy.size_limit.and(self.table.bucket());
+        let manifest = bucket.and_then(|served| served.manifests.loaded());
+        let segments = WholeLog::new(log, entry.id, manifest.as_deref()).segments();
         if let Some(due) =
             urgency.next_pass(policy, &schedule.status, &segments, &mut lower_limit)?
         {

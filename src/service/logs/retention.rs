@@ -65,8 +65,7 @@ pub(crate) fn start_retention(
             if let Ok(log) = table.log(entry) {
                 let name = (!entry.name.is_default()).then_some(entry.name.as_str());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());
-                let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
-                let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
+                let whole = WholeLog::new(&*log, entry.id, manifest.as_deref());
                 let baseline = baselines.get(entry.id);
                 let limited =
                     LimitedLog { table: &*table, entry, log: &*log, whole: &whole, baseline };

@@ -1,7 +1,8 @@
 //! `proglog bucket` and its routes, the start and the end of a server, and fencing.
 
 use super::support::{ALL, JSON_BODY, Server, assert_fails, command_in, exit, lines, printed};
-use crate::broker::support::{block_on, write_private};
+use crate::broker::support::{block_on, until_tick, write_private};
+use crate::kafka::{Batch, Record};
 use crate::servers::proglog;
 use crate::serving::Serving;
 
@@ -141,4 +142,25 @@ fn a_server_that_has_lost_its_disk_is_told_to_restore_and_sees_what_a_takeover_d
 
     server.run(command_in(&said)).success();
     assert_eq!(printed(server.run("--dir NEW_DIR --log t --output json info"))["records"], 15);
+}
+
+/// Otherwise the records would begin to count at some later flush, and displace others without an append.
+#[test]
+#[ignore = "slow; .ci/run runs it"]
+fn records_do_not_wait_for_compression_once_they_exceed_the_limit_with_the_evicted_ones() {
+    let server = Server::start_with(&[]);
+    server
+        .on_server("topics create t --compress --retain-bytes 100KiB --segment-bytes 16KiB")
+        .success();
+    let mut noise = vec![0; 60_000];
+    fastrand::fill(&mut noise);
+    let append =
+        |value: &[u8]| server.kafka().produce("t", &Batch::of(&[Record::of(value)]).encode());
+    assert_eq!(append(&noise), Ok(0));
+    server.flush();
+    assert_eq!(append(&[0; 60_000]), Ok(1));
+    until_tick("the record is compressed", || {
+        let topic = server.document("/v1/topics/t");
+        (topic["logs"][0]["size_limit"]["waiting_bytes"] == 0).then_some(())
+    });
 }

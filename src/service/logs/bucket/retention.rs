@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use super::served::ServedBucket;
-use crate::log::copies::bucket::StoredPack;
-use crate::log::{LogEntry, LogError, Offset, SegmentInfo, SegmentSize};
+use crate::log::copies::bucket::{Manifest, StoredPack};
+use crate::log::{LogEntry, LogError, LogId, Offset, SegmentInfo, SegmentSize};
 use crate::service::logs::backend::ServedLog;
 use crate::service::retention::enforcer::RetainedLog;
 
@@ -17,11 +17,13 @@ pub(in crate::service::logs) struct WholeLog<'a> {
 }
 
 impl<'a> WholeLog<'a> {
-    /// `packs` are all that a manifest has of the log.
     pub(in crate::service::logs) fn new(
         log: &'a dyn ServedLog,
-        packs: &'a [StoredPack],
+        id: LogId,
+        manifest: Option<&'a Manifest>,
     ) -> WholeLog<'a> {
+        let stored = manifest.and_then(|manifest| manifest.logs.get(&id));
+        let packs: &[StoredPack] = stored.map_or(&[], |stored| &stored.copy.packs);
         let evicted = log.offsets().start..log.first_local();
         let packs = &packs[packs.partition_point(|pack| pack.info.end <= evicted.start)..];
         let n_evicted = if evicted.is_empty() {

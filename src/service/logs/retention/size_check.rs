@@ -61,8 +61,7 @@ pub(in crate::service::logs) fn size_limit_status(
     let catalog = table.catalog().ok()?;
     let log = table.log(entry).ok()?;
     let manifest = table.bucket().and_then(|served| served.manifests.loaded());
-    let stored = manifest.as_ref().and_then(|manifest| manifest.logs.get(&entry.id));
-    let whole = WholeLog::new(&*log, stored.map_or(&[], |stored| &stored.copy.packs));
+    let whole = WholeLog::new(&*log, entry.id, manifest.as_deref());
     let baselines = table.backlogs().baselines(&catalog);
     let mut baseline = baselines.get(entry.id).cloned();
     if let Some(Baseline { legacy_limit, .. }) = &mut baseline {
