@@ -137,7 +137,11 @@ impl LogStart for EvictionWatch {
             Ok(first_readable)
         } else {
             let entry = self.0.entry()?.unwrap_or_default();
-            Ok(entry.eviction.first_retained(first_readable).max(entry.deleted_to).min(first_readable))
+            Ok(entry
+                .eviction
+                .first_retained(first_readable)
+                .max(entry.deleted_to)
+                .min(first_readable))
         }
     }
 

@@ -152,7 +152,8 @@ fn pages_that_the_source_names_exist() {
 
 #[test]
 fn files_of_the_source_that_are_named_exist() {
-    for name in ["CONTRIBUTING.md", "docs/internals/architecture.md", "docs/internals/glossary.md"] {
+    for name in ["CONTRIBUTING.md", "docs/internals/architecture.md", "docs/internals/glossary.md"]
+    {
         let page = Page::read(name);
         for path in page.text.split('`').skip(1).step_by(2).filter(|path| path.starts_with("src/"))
         {
