@@ -12,30 +12,38 @@ fn main() -> ExitCode {
         use_only_built_in_name_services();
     }
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    limit_malloc_arenas();
+    tune_malloc();
     proglog::cli::main()
 }
 
-/// Lets all threads share four of glibc's arenas, unless the environment sets another number.
-///
-/// By default there are eight for each core, and each keeps the memory that its threads have freed. So the same load
-/// would take many times the memory on a large machine.
+/// Sets those parameters of glibc's allocator that the environment doesn't set.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[expect(unsafe_code, reason = "no safe crate that we use wraps this function of glibc")]
-fn limit_malloc_arenas() {
+fn tune_malloc() {
     use std::ffi::c_int;
 
+    const M_TRIM_THRESHOLD: c_int = -1;
+    const M_MMAP_THRESHOLD: c_int = -3;
     const M_ARENA_MAX: c_int = -8;
 
     unsafe extern "C" {
         fn mallopt(parameter: c_int, value: c_int) -> c_int;
     }
 
-    let is_tuned = std::env::var("GLIBC_TUNABLES")
-        .is_ok_and(|tunables| tunables.contains("glibc.malloc.arena_max="));
-    if !is_tuned && std::env::var_os("MALLOC_ARENA_MAX").is_none() {
-        // SAFETY: The call only stores a number, and no other thread runs yet.
-        unsafe { mallopt(M_ARENA_MAX, 4) };
+    let tunables = std::env::var("GLIBC_TUNABLES").unwrap_or_default();
+    for (parameter, value, tunable, variable) in [
+        // By default there are eight arenas for each core, and each keeps the memory that its threads have freed. So
+        // the same load would take many times the memory on a large machine.
+        (M_ARENA_MAX, 4, "malloc.arena_max=", "MALLOC_ARENA_MAX"),
+        // An arena keeps the buffers of a few large requests. Otherwise it would return them to the kernel, and the
+        // next request would cause a page fault for each page.
+        (M_MMAP_THRESHOLD, 4 << 20, "malloc.mmap_threshold=", "MALLOC_MMAP_THRESHOLD_"),
+        (M_TRIM_THRESHOLD, 8 << 20, "malloc.trim_threshold=", "MALLOC_TRIM_THRESHOLD_"),
+    ] {
+        if !tunables.contains(tunable) && std::env::var_os(variable).is_none() {
+            // SAFETY: The call only stores a number, and no other thread runs yet.
+            unsafe { mallopt(parameter, value) };
+        }
     }
 }
 
