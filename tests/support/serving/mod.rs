@@ -22,9 +22,10 @@ pub(crate) struct Serving {
 }
 
 impl Drop for Serving {
-    /// Kills the process, also if the test has failed.
+    /// Kills the process, also if the test has failed. Its directory is unlocked only when it has ended.
     fn drop(&mut self) {
         let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
