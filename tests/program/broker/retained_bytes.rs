@@ -278,6 +278,8 @@ fn a_follower_compresses_the_records_that_waited_while_the_catalog_can_not_note_
             (counted_and_waiting(&broker.0, 0) == [0, 0]).then_some(())
         });
         lead(broker, "a");
+        // A new leader's first check takes a baseline, under which the records so far count less.
+        assert_eq!(start_after_retention(broker), 0, "LOST");
     });
 }
 
