@@ -31,7 +31,7 @@ jobs:
         jobs:
           - clippy embedded patches lint
           - macos
-          - tests slow interface dockerfile simulation portable
+          - tests slow long interface dockerfile simulation portable
           - e2e chart disks backup bucket kafka wheel console kubernetes
     steps:
       - uses: actions/checkout@v4
