@@ -269,7 +269,9 @@ impl LogReader {
     pub fn offset_at_time(&self, timestamp_us: u64) -> Result<Offset, LogError> {
         let found = stable_offset_at_time(&self.view, timestamp_us)?;
         let first_readable = self.view.first_readable();
-        if let Some(start) = self.view.start.as_ref().filter(|_| found <= first_readable) {
+        if found <= first_readable
+            && let Some(start) = &self.view.start
+        {
             start.check_time(first_readable, timestamp_us)?;
         }
         Ok(found)

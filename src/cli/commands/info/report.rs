@@ -124,10 +124,11 @@ impl Info {
             records: stable.since(lowest),
             removed: packs.n_removed,
             is_compacted: packs.was_compacted(),
-            first_time: ends
-                .first_timestamp_us
-                .filter(|_| first_readable == lowest)
-                .map(display_time),
+            first_time: if first_readable == lowest {
+                ends.first_timestamp_us.map(display_time)
+            } else {
+                None
+            },
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),

@@ -143,7 +143,10 @@ impl Scan {
     /// Checks, before another segment is opened, that the directory still holds the log that was
     /// read so far.
     fn check_log(&self, segments: &SegmentList) -> Result<(), LogError> {
-        let Some(last) = self.last.filter(|_| self.view.is_reopened) else { return Ok(()) };
+        if !self.view.is_reopened {
+            return Ok(());
+        }
+        let Some(last) = self.last else { return Ok(()) };
         match Fingerprint::find(segments, last.offset)? {
             Some(found) if found != last => Err(self.view.replaced(last.offset)),
             _ => Ok(()),

@@ -31,7 +31,9 @@ impl Slot {
     /// Removes the evicted records and the whole segments below an offset. The caller holds `removing`.
     pub(super) fn remove_segments(self: &Arc<Self>, before: Offset) -> Result<(), LogError> {
         self.changing(|log| {
-            if let Some(entry) = self.entry().filter(|_| before <= log.append_offset()) {
+            if let Some(entry) = self.entry()
+                && before <= log.append_offset()
+            {
                 let end = if before == log.append_offset() {
                     before
                 } else {
