@@ -135,7 +135,7 @@ pub(crate) struct BatchOptions {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Batches {
     pub(crate) bytes: Vec<u8>,
-    /// The place of each batch, if there are other bytes between them. Only stored batches are left like that.
+    /// The place of each batch, if the buffer has other bytes, too. Only stored batches are left like that.
     pub(crate) pieces: Vec<Range<usize>>,
     /// The length that counts towards the limits of a fetch. Batches that were built may still be compressed.
     pub(crate) n_bytes: usize,
@@ -259,6 +259,7 @@ impl BatchWriter {
             let expected_bytes = n_bytes.saturating_mul(self.n_expected);
             self.batches.bytes =
                 SPARE_BUFFERS.take(expected_bytes.min(self.options.max_bytes).max(n_bytes));
+            self.batches.bytes.clear();
         }
         self.open = Some((header, self.batches.bytes.len()));
         self.batches.bytes.raw(&[0; HEADER_BYTES]);

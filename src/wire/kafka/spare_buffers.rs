@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 4 << 20;
 
 pub(super) static SPARE_BUFFERS: SpareBuffers = SpareBuffers::new();
 
-/// Empty buffers, the oldest first.
+/// The buffers, the oldest first.
 pub(super) struct SpareBuffers(Mutex<VecDeque<Vec<u8>>>);
 
 impl SpareBuffers {
@@ -23,7 +23,7 @@ impl SpareBuffers {
         SpareBuffers(Mutex::new(VecDeque::new()))
     }
 
-    /// Returns an empty buffer with room for `n_bytes`.
+    /// Returns a buffer with a capacity of at least `n_bytes`. A spare one still has its old content.
     pub(super) fn take(&self, n_bytes: usize) -> Vec<u8> {
         if n_bytes >= MIN_BUFFER_BYTES {
             let mut buffers = self.0.lock();
@@ -36,11 +36,10 @@ impl SpareBuffers {
     }
 
     /// Keeps a buffer if it has a useful size, and frees the oldest ones beyond the limit.
-    pub(super) fn give_back(&self, mut buffer: Vec<u8>) {
+    pub(super) fn give_back(&self, buffer: Vec<u8>) {
         if !(MIN_BUFFER_BYTES..=MAX_BYTES).contains(&buffer.capacity()) {
             return;
         }
-        buffer.clear();
         let mut buffers = self.0.lock();
         buffers.push_back(buffer);
         while buffers.iter().map(Vec::capacity).sum::<usize>() > MAX_BYTES {
@@ -54,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn buffers_come_back_empty_and_only_a_few_are_kept() {
+    fn only_a_few_buffers_of_a_useful_size_are_kept() {
         let spare = SpareBuffers::new();
         for n_bytes in [1 << 20; 10].into_iter().chain([100, 50 << 20]) {
             spare.give_back(vec![7; n_bytes]);
@@ -62,7 +61,6 @@ mod tests {
         assert_eq!(spare.take(100).capacity(), 100);
         assert_eq!(spare.take(2 << 20).capacity(), 2 << 20);
         let taken = Vec::from_iter((0..10).map(|_| spare.take(1_000_000)));
-        assert!(taken.iter().all(Vec::is_empty));
         assert_eq!(taken.iter().filter(|buffer| buffer.capacity() == 1 << 20).count(), 4);
     }
 }

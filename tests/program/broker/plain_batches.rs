@@ -122,6 +122,24 @@ fn a_fetch_reads_a_batch_only_once_although_a_single_record_follows() {
 }
 
 #[test]
+fn a_response_has_nothing_of_the_earlier_one_whose_buffer_it_reuses() {
+    let broker = start(&[]);
+    let records = compressible(41 * N_RECORDS / 2);
+    let mut rest = &records[..];
+    // Only large buffers are reused, and only if the batches nearly fill them. The small batches are stored as single
+    // records, of which the last fetches build batches in the same buffer.
+    let large = [5 * N_RECORDS, 9 * N_RECORDS / 2, 5 * N_RECORDS];
+    for n_records in large.into_iter().chain([N_RECORDS / 2; 12]) {
+        send(&broker, &Batch::of(rest.split_off(..n_records).expect("records")));
+    }
+    let mut consumer = Fetcher::new(broker.address(), "");
+    consumer.max_bytes = 400_000;
+    let fetched = consumer.read_from(1).expect("records");
+    assert!(fetched.iter().map(|(_, record, _)| record).eq(&records), "OTHER RECORDS");
+    assert_eq!(n_stored_records(&broker.0), large.iter().sum::<usize>() as u64);
+}
+
+#[test]
 fn after_a_flipped_bit_every_reader_gets_only_intact_records() {
     let mut broker = start(&[]);
     let batch = large_batch();

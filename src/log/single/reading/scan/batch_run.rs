@@ -42,7 +42,7 @@ pub(crate) struct BatchRun {
     positions: Range<u64>,
     /// The length that the first frame claims to have.
     first_bytes: usize,
-    /// How many bytes at the end of the caller's buffer belong to frames that haven't been returned yet.
+    /// How many bytes of the frames that haven't been returned yet are in the caller's buffer.
     n_ahead: usize,
 }
 
@@ -50,6 +50,8 @@ pub(crate) struct BatchRun {
 pub(crate) struct BatchInBuffer<'a> {
     pub(crate) stored: StoredFrame<'a>,
     pub(crate) records: Range<usize>,
+    /// Where its frame ends in that buffer.
+    pub(crate) end: usize,
 }
 
 /// Why a run has no further batch.
@@ -117,25 +119,28 @@ impl BatchRun {
         self.positions.end.saturating_sub(self.positions.start) as usize
     }
 
-    /// Appends the next frame to `buffer`, which never gets longer than `max_len`. Later frames may be appended with
-    /// it, so between two calls the caller may only overwrite bytes before the end of the last batch's records.
+    /// Reads the next frame into `buffer` at `start`, over whatever is there. The buffer grows if it has to, but not
+    /// beyond `max_len`.
+    ///
+    /// Later frames may be read with it. So the next call has to start at this frame's end, and until then the caller
+    /// may only overwrite bytes before the end of the batch's records.
     pub(crate) fn read_next<'a>(
         &mut self,
         buffer: &'a mut Vec<u8>,
+        start: usize,
         max_len: usize,
     ) -> Result<BatchInBuffer<'a>, RunEnd> {
         if self.offsets.is_empty() {
             return Err(RunEnd::EndOfSegment);
         }
-        let start = buffer.len() - self.n_ahead;
-        self.fill(buffer, PREFIX, max_len)?;
+        self.fill(buffer, start, PREFIX, max_len)?;
         let n_bytes = length_in(&buffer[start..]).ok_or(RunEnd::NeedsScan)?;
-        self.fill(buffer, n_bytes, max_len)?;
+        self.fill(buffer, start, n_bytes, max_len)?;
         let stored = self.decode(&buffer[start..start + n_bytes]).ok_or(RunEnd::NeedsScan)?;
         self.offsets.start = stored.batch.end();
         self.positions.start += n_bytes as u64;
         self.n_ahead -= n_bytes;
-        Ok(BatchInBuffer { stored, records: stored.records_in(buffer) })
+        Ok(BatchInBuffer { stored, records: stored.records_in(buffer), end: start + n_bytes })
     }
 
     /// The length of the first frame, if it ends like a stored batch. A log of single records thus isn't read twice.
@@ -148,18 +153,17 @@ impl BatchRun {
         has_mark(&bytes[..TAIL_BYTES - n_after]).then_some(n_bytes)
     }
 
-    /// Reads until the buffer has `n_needed` bytes from the start of the next frame on.
+    /// Reads until the buffer has `n_needed` bytes of the next frame, which begins at `start`.
     fn fill(
         &mut self,
         buffer: &mut Vec<u8>,
+        start: usize,
         n_needed: usize,
         max_len: usize,
     ) -> Result<(), RunEnd> {
         if n_needed <= self.n_ahead {
             return Ok(());
         }
-        let len = buffer.len();
-        let start = len - self.n_ahead;
         let room = max_len.saturating_sub(start);
         if n_needed > self.available_bytes() {
             return Err(RunEnd::NeedsScan);
@@ -169,9 +173,9 @@ impl BatchRun {
         }
         // The length prefix after a large frame tells whether the next one fits.
         let n_wanted = (n_needed + PREFIX).max(READ_BYTES).min(room).min(self.available_bytes());
-        buffer.resize(start + n_wanted, 0);
-        let read = self.read(&mut buffer[len..], self.positions.start + self.n_ahead as u64);
-        read.ok_or(RunEnd::NeedsScan)?;
+        buffer.resize(buffer.len().max(start + n_wanted), 0);
+        let missing = &mut buffer[start + self.n_ahead..start + n_wanted];
+        self.read(missing, self.positions.start + self.n_ahead as u64).ok_or(RunEnd::NeedsScan)?;
         self.n_ahead = n_wanted;
         Ok(())
     }

@@ -13,13 +13,16 @@ type Taken = (Offset, Vec<u8>);
 
 fn take_all(run: Option<BatchRun>, max_len: usize) -> (Vec<Taken>, RunEnd) {
     let Some(mut run) = run else { return (Vec::new(), RunEnd::NeedsScan) };
-    let mut buffer = Vec::new();
+    // The buffer has been used before.
+    let mut buffer = vec![0xA5; max_len.min(20_000) / 2];
+    let mut start = 0;
     let mut taken = Vec::new();
     loop {
-        let (offset, records) = match run.read_next(&mut buffer, max_len) {
-            Ok(batch) => (batch.stored.batch.offset, batch.records),
+        let (offset, records, end) = match run.read_next(&mut buffer, start, max_len) {
+            Ok(batch) => (batch.stored.batch.offset, batch.records, batch.end),
             Err(end) => return (taken, end),
         };
+        start = end;
         assert!(buffer.len() <= max_len);
         taken.push((offset, buffer[records].to_vec()));
     }
@@ -123,9 +126,9 @@ fn a_run_ends_when_the_tail_is_truncated() {
     append_large(&log, 3);
     let mut run = log.scan(Offset(0)).unwrap().batch_run(ReadMode::Blocking).unwrap();
     let mut buffer = Vec::new();
-    assert!(run.read_next(&mut buffer, usize::MAX).is_ok());
+    let end = run.read_next(&mut buffer, 0, usize::MAX).unwrap().end;
     log.truncate_after(Offset(110)).unwrap();
-    assert_eq!(run.read_next(&mut buffer, usize::MAX).err(), Some(RunEnd::NeedsScan));
+    assert_eq!(run.read_next(&mut buffer, end, usize::MAX).err(), Some(RunEnd::NeedsScan));
 }
 
 #[test]
