@@ -102,8 +102,11 @@ impl fmt::Debug for CheckQuorum {
     }
 }
 
+/// Each append asks this, so it doesn't use `voter_ids`, which builds a new set.
 fn has_other_voters(metrics: &RaftMetrics<Types>) -> bool {
-    metrics.membership_config.membership().voter_ids().count() > 1
+    let mut voters = metrics.membership_config.membership().get_joint_config().iter().flatten();
+    let first = voters.next();
+    voters.any(|id| Some(id) != first)
 }
 
 /// The last value that was seen, and when it was first seen.
