@@ -17,6 +17,7 @@ pub(in crate::log) fn of(bytes: &[u8]) -> u32 {
 }
 
 /// Extends `before`, the checksum of the bytes so far (0 if there are none), to cover `bytes` as well.
+#[inline]
 pub(crate) fn extend(before: u32, bytes: &[u8]) -> u32 {
     #[cfg(target_arch = "x86_64")]
     if let Some(checksum) = lanes::extend(before, bytes) {

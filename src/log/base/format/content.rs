@@ -19,6 +19,7 @@ impl Content {
         content
     }
 
+    #[inline]
     pub(super) fn add_new(&mut self, record: &NewRecord<'_>) {
         let headers = record.headers.iter().map(|header| (&*header.name, &*header.value));
         self.add(record.value, record.key, record.record_type, headers);

@@ -40,6 +40,7 @@ impl Mapping {
     ///
     /// # Panics
     /// If the mapping is shorter.
+    #[inline]
     pub fn store(&self, word: usize, value: u32) {
         self.word(word).store(value.to_be(), Ordering::Release);
     }

@@ -229,6 +229,7 @@ impl View {
         self.durable_offset.store(offset.0, Ordering::Release);
     }
 
+    #[inline]
     pub(in crate::log) fn n_truncations(&self) -> u64 {
         self.shared.n_truncations.load(Ordering::Acquire)
     }

@@ -223,6 +223,7 @@ impl MappedIndex {
     }
 
     /// The mapping that holds entry `relative`.
+    #[inline]
     fn chunk(&self, relative: u64) -> io::Result<&Mapping> {
         let number = relative / CHUNK_ENTRIES;
         let chunk = self.chunks.get(number as usize).ok_or(io::ErrorKind::InvalidInput)?;
