@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use proglog::log::{
     CatalogReader, CursorUpdate, Expected, Log, LogConfig, LogError, LogName, LogSet, LogSettings,
     Offset, SyncPolicy,
@@ -205,8 +206,16 @@ async fn after_a_kill_a_server_shows_durable_offsets() {
     drop((log, logs));
 
     let default = Log::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("a log");
+    let gate = disk.hold_others(Call::Sync);
     let server = LocalLogSet::start(default, LocalLogSetConfig::default(), None).expect("a server");
-    let served = server.get(&name, None).await.expect("a log");
+    // The first client or a background thread begins the recovery. A second client comes while that waits for its sync.
+    let mut first = Box::pin(server.get(&name, None));
+    let is_first_served = (&mut first).now_or_never().is_some();
+    let is_syncing = gate.wait_for(1);
+    let is_second_served = server.get(&name, None).now_or_never().is_some();
+    gate.open();
+    assert!(is_syncing && !is_first_served && !is_second_served, "LOST: served before the sync");
+    let served = first.await.expect("a log");
     assert_eq!(served.info().committed, Offset(1));
     for_each_outcome(&disk.content(), &dir, seed(), |after, outcome| {
         assert_eq!(state_of(&after.path()).expect("logs")["a"].0, [b"unsynced"], "LOST: {outcome}");

@@ -74,6 +74,8 @@ pub(in crate::service) struct Slot {
     pub(in crate::service) meter: Meter,
     /// Whether the log is compacted.
     pub(in crate::service) requires_keys: AtomicBool,
+    /// Whether the log has to be opened once before its offsets may be shown.
+    pub(in crate::service) needs_recovery: AtomicBool,
     pub(super) owner: Option<Arc<dyn SlotOwner>>,
     files: LogFiles,
     pub(super) producers: LogProducers,
@@ -151,6 +153,7 @@ impl Slot {
             id,
             meter,
             requires_keys: AtomicBool::new(false),
+            needs_recovery: AtomicBool::new(false),
             owner,
             files: LogFiles::new(id, Files::Closed(segments)),
             producers: LogProducers::new(producer_budget),

@@ -47,7 +47,7 @@ impl Direct {
     }
 
     pub(super) async fn slot(&self, name: &LogName, id: LogId) -> Result<Arc<Slot>, ServiceError> {
-        if let Some(slot) = self.slots.existing(id) {
+        if let Some(slot) = self.slots.try_get(id) {
             return Ok(slot);
         }
         let name = name.clone();

@@ -54,18 +54,33 @@ impl Slots {
     }
 
     /// The slot of a log, if it has one. Never blocks.
-    pub(super) fn existing(&self, id: LogId) -> Option<Arc<Slot>> {
+    fn existing(&self, id: LogId) -> Option<Arc<Slot>> {
         if id == LogId::default() {
             return Some(Arc::clone(&self.default));
         }
         self.named.lock().as_ref()?.get(&id).cloned()
     }
 
-    /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery.
+    /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery. All callers
+    /// wait for that recovery, because the slot may show offsets that aren't durable until then.
     pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
-        if let Some(slot) = self.existing(entry.id) {
-            return Ok(slot);
+        let slot = self.existing(entry.id).map_or_else(|| self.add(entry), Ok)?;
+        if slot.needs_recovery.load(Ordering::Acquire) {
+            // A sync alone would not do: after a failed one, only recovery writes the records again.
+            let recovered = slot.with_log(|_| Ok(()));
+            slot.needs_recovery.store(false, Ordering::Release);
+            recovered?;
         }
+        Ok(slot)
+    }
+
+    /// Like [`Slots::get`], but returns `None` where that would block.
+    pub(super) fn try_get(&self, id: LogId) -> Option<Arc<Slot>> {
+        self.existing(id).filter(|slot| !slot.needs_recovery.load(Ordering::Acquire))
+    }
+
+    /// Gives a log a slot, unless another thread does so first.
+    fn add(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
         let lost_start = peeked.as_ref().map_or(Ok(None), LogReader::lost_start);
@@ -94,17 +109,13 @@ impl Slots {
             );
             slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
             slot.hide_before(entry.deleted_to);
-            slot.set_lost_start(lost_start.clone());
+            let needs_recovery = !log.recovery().is_clean() || lost_start.is_some();
+            slot.needs_recovery.store(needs_recovery, Ordering::Relaxed);
+            slot.set_lost_start(lost_start);
             slot.follow_catalog();
             Arc::new(slot)
         });
-        let slot = Arc::clone(slot);
-        drop(named);
-        // A sync alone would not do: after a failed one, only recovery writes the records again.
-        if !log.recovery().is_clean() || lost_start.is_some() {
-            slot.with_log(|_| Ok(()))?;
-        }
-        Ok(slot)
+        Ok(Arc::clone(slot))
     }
 
     /// Lets logs follow the catalog after a change of their transaction, and returns those that have a slot. The others
