@@ -52,6 +52,7 @@ impl Mapping {
         }
     }
 
+    #[inline]
     fn word(&self, word: usize) -> &AtomicU32 {
         match self {
             Mapping::File(file) => file.word(word),

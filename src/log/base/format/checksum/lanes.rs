@@ -89,10 +89,11 @@ fn in_lanes(crc: u32, bytes: &[u8]) -> u32 {
         let (third, others) = others.split_at(n_words);
         let mut crc_2 = 0;
         let mut crc_3 = 0;
-        for ((first, second), third) in first.iter().zip(second).zip(third) {
-            crc = _mm_crc32_u64(crc, u64::from_le_bytes(*first));
-            crc_2 = _mm_crc32_u64(crc_2, u64::from_le_bytes(*second));
-            crc_3 = _mm_crc32_u64(crc_3, u64::from_le_bytes(*third));
+        // Without link-time optimization, `zip` is a call here, which adds a fifth to the instructions for 1 KiB.
+        for word in 0..n_words {
+            crc = _mm_crc32_u64(crc, u64::from_le_bytes(first[word]));
+            crc_2 = _mm_crc32_u64(crc_2, u64::from_le_bytes(second[word]));
+            crc_3 = _mm_crc32_u64(crc_3, u64::from_le_bytes(third[word]));
         }
         let moved =
             _mm_xor_si128(product(crc, POWERS[2 * n_words]), product(crc_2, POWERS[n_words]));
