@@ -67,9 +67,8 @@ impl Slots {
         let slot = self.existing(entry.id).map_or_else(|| self.add(entry), Ok)?;
         if slot.needs_recovery.load(Ordering::Acquire) {
             // A sync alone would not do: after a failed one, only recovery writes the records again.
-            let recovered = slot.with_log(|_| Ok(()));
+            slot.with_log(|_| Ok(()))?;
             slot.needs_recovery.store(false, Ordering::Release);
-            recovered?;
         }
         Ok(slot)
     }
