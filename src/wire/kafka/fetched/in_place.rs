@@ -1,7 +1,7 @@
 //! Takes stored batches without copying them. Their frames are read into the buffer of the response, and Kafka's header
 //! is written over the fields before each batch's records. The rest of those fields is a gap, which isn't sent.
 //!
-//! A spare buffer isn't cleared first, because that would take a tenth of a fetch's CPU time. So its gaps and its end
+//! A spare buffer isn't cleared first, because the read would overwrite the zeros at once. So its gaps and its end
 //! may hold bytes of an earlier response. Only the pieces are sent, and all their bytes were verified or written here.
 
 use std::mem;

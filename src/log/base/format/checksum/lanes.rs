@@ -89,7 +89,7 @@ fn in_lanes(crc: u32, bytes: &[u8]) -> u32 {
         let (third, others) = others.split_at(n_words);
         let mut crc_2 = 0;
         let mut crc_3 = 0;
-        // Without link-time optimization, `zip` is a call here, which adds a fifth to the instructions for 1 KiB.
+        // Without link-time optimization, `zip` isn't inlined here, which is costly for short records.
         for word in 0..n_words {
             crc = _mm_crc32_u64(crc, u64::from_le_bytes(first[word]));
             crc_2 = _mm_crc32_u64(crc_2, u64::from_le_bytes(second[word]));
