@@ -191,10 +191,8 @@ fn an_unlisted_directory_is_reported_and_never_removed() {
     assert_eq!(logs.catalog().unlisted().expect("a list"), [unlisted], "REMOVED");
 }
 
-#[tokio::test]
-async fn after_a_kill_a_server_shows_durable_offsets() {
-    let dir = LogDir::quick();
-    let disk = Disk::default();
+/// Leaves a named log with one record that isn't synced, as a kill does. Returns its name, and the default log.
+fn kill_before_sync(disk: &Disk, dir: &LogDir) -> (LogName, Log) {
     let name = LogName::new("a").expect("a name");
     let logs = LogSet::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("logs");
     logs.create(&name, LogSettings::default()).expect("created");
@@ -204,8 +202,32 @@ async fn after_a_kill_a_server_shows_durable_offsets() {
     disk.fail_next(Call::Write, 5);
     append(&log, &[b"failed"]).expect_err("the disk has failed");
     drop((log, logs));
+    (name, Log::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("a log"))
+}
 
-    let default = Log::open_on(Arc::new(disk.clone()), &dir.path(), config()).expect("a log");
+#[tokio::test]
+async fn a_server_shows_no_offsets_of_a_log_that_it_cannot_recover() {
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let (name, default) = kill_before_sync(&disk, &dir);
+    // The gate keeps a background thread from recovering the log before the disk begins to fail.
+    let gate = disk.hold_others(Call::Sync);
+    let server = LocalLogSet::start(default, LocalLogSetConfig::default(), None).expect("a server");
+    for _ in 0..1000 {
+        disk.fail_next(Call::Sync, 5);
+    }
+    gate.open();
+    for client in ["first", "second"] {
+        let is_served = server.get(&name, None).await.is_ok();
+        assert!(!is_served, "LOST: the {client} client sees a record that no sync has covered");
+    }
+}
+
+#[tokio::test]
+async fn after_a_kill_a_server_shows_durable_offsets() {
+    let dir = LogDir::quick();
+    let disk = Disk::default();
+    let (name, default) = kill_before_sync(&disk, &dir);
     let gate = disk.hold_others(Call::Sync);
     let server = LocalLogSet::start(default, LocalLogSetConfig::default(), None).expect("a server");
     // The first client or a background thread begins the recovery. A second client comes while that waits for its sync.
