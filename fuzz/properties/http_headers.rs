@@ -67,13 +67,19 @@ pub fn origin(bytes: &[u8]) -> bool {
     }
     let host = host_in(lines[0]);
     let is_ours = host == NAME || host == "localhost" || host.parse::<IpAddr>().is_ok();
-    assert!(is_ours, "a FOREIGN HOST is accepted");
+    assert!(is_ours || is_bare_ipv6(lines[0]), "a FOREIGN HOST is accepted");
     for page in &lines[1..] {
         let of_page = host_in(page);
         let is_allowed = *page == PAGE.as_bytes() || of_page == NAME || of_page == host;
         assert!(is_allowed, "a FOREIGN PAGE is accepted");
     }
     true
+}
+
+/// Whether a `Host` looks like an IPv6 address without its brackets. DNS can't resolve that, so no page can rebind it.
+fn is_bare_ipv6(host: &[u8]) -> bool {
+    let n_colons = host.iter().filter(|byte| **byte == b':').count();
+    n_colons > 1 && host.iter().all(|byte| byte.is_ascii_hexdigit() || b":.".contains(byte))
 }
 
 /// The host of a URL or an authority, in lower case and without brackets.
