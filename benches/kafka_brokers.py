@@ -157,8 +157,8 @@ class Proglog(Brokers):
 
     def wait_for_packer(self) -> None:
         def is_packed() -> bool:
-            stores = (store for folder in self.folders for store in folder.glob("*/logs/*/*.store"))
-            return not any(map(waits_for_packer, stores))
+            logs = (log for folder in self.folders for log in folder.glob("*/logs/*/"))
+            return not any(map(waits_for_packer, logs))
 
         wait_until("the packer has finished", lambda: is_packed() or time.sleep(0.2))
         super().wait_for_packer()
@@ -183,11 +183,18 @@ def content_bytes(path: Path) -> int:
     return 0
 
 
-def waits_for_packer(store: Path) -> bool:
-    """Whether a store is large, and doesn't begin with the head of a pack, which has field 13."""
-    with suppress(FileNotFoundError), store.open("rb") as file:
-        return file.read(9)[8:] != b"\x6a" and content_bytes(store) >= MIN_PACKED_BYTES
-    return False
+def waits_for_packer(log: Path) -> bool:
+    """Whether a log has so much outside of its packs that the packer will compress it."""
+    packed = unpacked = 0
+    for store in log.glob("*.store"):
+        with suppress(FileNotFoundError), store.open("rb") as file:
+            # The head of a pack has field 13.
+            if file.read(9)[8:] == b"\x6a":
+                packed += content_bytes(store)
+            else:
+                unpacked += content_bytes(store)
+    # The packer leaves a rest of up to an eighth of the packs. A seventh allows for its other way of counting.
+    return unpacked >= max(MIN_PACKED_BYTES, packed / 7)
 
 
 def loopback_bytes() -> int:
