@@ -20,8 +20,9 @@ CREATE_TOPICS, DELETE_TOPICS = 19, 20
 IDLE_LOAD = 0.05
 # proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
 BACKGROUND_THREADS = ("proglog-pass", "C1 Compiler", "C2 Compiler")
-# proglog's packer leaves smaller segments alone. It looks for work once a second.
+# proglog's packer leaves a log alone if less than this is outside of its packs. It looks for work once a second.
 MIN_PACKED_BYTES = 1 << 20
+MAX_ACTIVE_BYTES = 64 << 20
 PACKER_PAUSE_SECONDS = 1.2
 ZEROS = bytes(1 << 16)
 
@@ -193,8 +194,9 @@ def waits_for_packer(log: Path) -> bool:
                 packed += content_bytes(store)
             else:
                 unpacked += content_bytes(store)
-    # The packer leaves a rest of up to an eighth of the packs. A seventh allows for its other way of counting.
-    return unpacked >= max(MIN_PACKED_BYTES, packed / 7)
+    # The packer leaves a rest of up to an eighth of the packs, but counts bytes slightly differently. With a seventh,
+    # the benchmark may miss a small last pass, but never waits for one that doesn't come.
+    return unpacked >= min(max(MIN_PACKED_BYTES, packed / 7), MAX_ACTIVE_BYTES)
 
 
 def loopback_bytes() -> int:
