@@ -20,9 +20,11 @@ CREATE_TOPICS, DELETE_TOPICS = 19, 20
 IDLE_LOAD = 0.05
 # proglog's packer and the JVM's compilers, whose work doesn't depend on whether a topic has consumers.
 BACKGROUND_THREADS = ("proglog-pass", "C1 Compiler", "C2 Compiler")
-# proglog's packer leaves a log alone if less than this is outside of its packs. It looks for work once a second.
+# proglog's packer leaves a log alone if less than this is outside of its packs.
 MIN_PACKED_BYTES = 1 << 20
+# The packer always takes a segment of this size.
 MAX_ACTIVE_BYTES = 64 << 20
+# The packer looks for work once a second.
 PACKER_PAUSE_SECONDS = 1.2
 ZEROS = bytes(1 << 16)
 
