@@ -161,6 +161,9 @@ mod tests {
         for position in [0, MIN_RESERVING_BYTES] {
             preallocation.reserve(&*store, position, MIN_RESERVING_BYTES, u64::MAX);
         }
-        assert_eq!(preallocation.reserved, 2 * MIN_RESERVING_BYTES + 4096);
+        // On a system that can't reserve blocks, such as macOS, the first attempt is the last.
+        let can_reserve = store.reserve_ahead(1).is_ok();
+        let expected = if can_reserve { 2 * MIN_RESERVING_BYTES + 4096 } else { u64::MAX };
+        assert_eq!(preallocation.reserved, expected);
     }
 }
