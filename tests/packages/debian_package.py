@@ -29,6 +29,7 @@ FILES = [
     "usr/share/fish/vendor_completions.d/proglog.fish",
     "usr/share/doc/proglog/CHANGELOG.md",
     "usr/share/doc/proglog/benches/README.md",
+    "usr/share/doc/proglog/deploy/cluster.toml",
     "usr/share/doc/proglog/docs/internals/format.md",
     "usr/share/doc/proglog/licenses/crates.txt",
 ]
