@@ -87,9 +87,23 @@ class Drill:
         flags = ""
         if mistake == "recreated" and not self.url:
             [flags] = re.findall(r"(--id \w+) +# set aside", run(f"! {dry_run.strip()} 2>&1"))
+        if mistake == "emptied":
+            flags = "--include-deleted"
         headings = {"deleted": "The topic was deleted", "recreated": "Producers have created it again"}
         for command in dry_run, *self.commands(headings.get(mistake, "The topic was emptied")):
-            run(command.replace("topics restore", f"topics restore {flags}"))
+            if "groups describe" in command:
+                noted = re.findall(rf"^{self.topic} +(\d+) +(\d+) ", run(command), re.M)
+            elif "groups reset" in command:
+                self.set_group_back(command, noted)
+            else:
+                run(command.replace("topics restore", f"topics restore {flags}"))
+
+    def set_group_back(self, command: str, noted: list[tuple[str, str]]) -> None:
+        """The download has the offsets from before the mistake. The directory has had another run since."""
+        assert len(noted) == N_PARTITIONS, noted
+        places = [f"--partition {partition} --to {offset}" for partition, offset in noted]
+        for place in places if self.url else ["--to start"]:
+            run(re.sub(r"--partition \d+ --to \d+", place, command))
 
     def practise(self, mistake: str) -> None:
         self.ask(f"topics create {self.topic} --partitions {N_PARTITIONS} --retain-age 9d")

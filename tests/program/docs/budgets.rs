@@ -13,14 +13,18 @@ const BUDGETS: &[(&str, usize)] = &[
     // Lists every page and every subcommand.
     ("README.md", 1100),
     // Raised from 1,200 for custom models and large policies.
-    ("access-lists.md", 1300),
-    ("backup.md", 2300),
+    // Raised from 1,300 for the rule that a restore needs.
+    ("access-lists.md", 1350),
+    // Raised from 2,300 for the weekly backups, which keep its size bounded.
+    ("backup.md", 2450),
     // Raised from 2,600 for the remedy for each failure of a bucket.
-    ("bucket.md", 2900),
+    // Raised from 2,900 for its terms, and the table that leads from a status to its remedy.
+    ("bucket.md", 3200),
     // Raised from 2,900 for the warnings of membership changes and of disaster recovery.
     // Raised from 3,000 for the steps that a cluster with TLS and Kafka's clients needs.
     // Raised from 3,100 for the automatic repair and its limits.
-    ("cluster.md", 3350),
+    // Raised from 3,350 for `cluster forget`, and the room that a node's copy takes on its peers.
+    ("cluster.md", 3450),
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
     // Raised from 500 for the warning about text among records with a schema.
@@ -44,14 +48,16 @@ const BUDGETS: &[(&str, usize)] = &[
     ("monitoring.md", 800),
     // Raised from 2,200 for the ways in which a copy fails, and the way back.
     // Raised from 2,500 for the move into a running cluster, and the lag in the summary.
-    ("moving.md", 2600),
+    // Raised from 2,600 for the size limits that keep more after a move.
+    ("moving.md", 2650),
     // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
     ("operations.md", 2250),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
     ("reliability.md", 1950),
-    ("retention.md", 700),
+    // Raised from 700 for the room that a cluster's WAL takes.
+    ("retention.md", 800),
     ("retries.md", 900),
     // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
     ("search.md", 1850),
@@ -62,9 +68,10 @@ const BUDGETS: &[(&str, usize)] = &[
     ("transactions.md", 1100),
     ("tutorial.md", 700),
     // Raised from 950 for what to do about a damaged backup, and what a size limit removes after a restore.
-    ("undo.md", 1050),
+    // Raised from 1,050 for the groups' offsets, and the producers that were overlooked.
+    ("undo.md", 1300),
     // Raised from 800 for what the users of the Go original have to know.
-    // Raised from 900 for the records that a size limit can remove during an upgrade.
+    // Raised from 900 for the warning about the order of the nodes.
     ("upgrading.md", 960),
 ];
 
