@@ -338,6 +338,6 @@ mod tests {
             thread,
         )
         .describe();
-        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 10));
+        assert_eq!((info.lowest_protocol, info.highest_protocol), (1, 11));
     }
 }

@@ -1,1 +1,1 @@
-compatibleWith: "0.1.5"
+compatibleWith: "0.1.6"
