@@ -130,6 +130,11 @@ fn a_restored_copy_stays_compressed_and_keeps_what_its_source_kept() {
 fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     let mut broker = start(&[FLAG], "--retain-bytes 1MiB");
     produce(&broker, 2, 2);
+    // The server stores the codec after it has acknowledged the batch. Until then the topic is a plain one, whose limit
+    // older versions apply as given, too.
+    until_tick("the topic is compressed", || {
+        broker.0.said(0).contains("has got the codec of its producers").then_some(())
+    });
     broker.0.flags[0].retain(|flag| flag != FLAG);
     broker.kill_and_restart();
     produce(&broker, 50, 2);

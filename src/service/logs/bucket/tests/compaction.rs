@@ -49,6 +49,8 @@ async fn put(scene: &Scene, values: Range<u64>) {
 #[tokio::test]
 async fn a_log_is_uploaded_anew_after_each_compaction() {
     let scene = scene_with(backing_up()).await;
+    // The retention thread changes the catalog once for a compacted log, and a cycle would upload that change.
+    until("the baselines are stored", async || scene.catalog().baselines.is_some()).await;
     let mut writer = scene.writer();
     for start in [0, 5] {
         scene.fill("a", start..start + 5).await;
