@@ -44,7 +44,11 @@ impl RollbackWarning {
             && let Some(status) = ended_rollback(&*self.table)
         {
             self.has_ended = true;
-            tracing::warn!("from now on, a rollback {status}");
+            // A directory doesn't record which versions have opened it, so the text has to suit a new one, too.
+            tracing::warn!(
+                "a new storage feature is now in use: {}. If you have just upgraded, that rules out a rollback",
+                status.obstacles.join("; ")
+            );
         }
     }
 }

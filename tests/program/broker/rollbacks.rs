@@ -54,6 +54,22 @@ fn newer_features_are_off_until_the_flag_is_removed() {
 }
 
 #[test]
+fn the_log_of_a_new_directory_names_no_other_version() {
+    let mut broker = Broker::start_with(&[]);
+    send_large_batch(&broker.0, 0);
+    assert_eq!(broker.connect().delete_records(TOPIC, 1), Ok(1));
+    let limit = format!("topics set {TOPIC} --compress --retain-bytes 1MiB");
+    block_on(broker.0.run(0, &limit)).expect("set");
+    broker.kill_and_restart();
+    assert!(broker.0.end(0, Signal::TERM));
+
+    let said = broker.0.said(0);
+    assert!(said.contains(env!("CARGO_PKG_VERSION")), "{said}");
+    let said = said.replace(env!("CARGO_PKG_VERSION"), "");
+    assert!(!said.contains(" 0.1.") && !said.contains("rollback"), "{said}");
+}
+
+#[test]
 fn the_features_of_the_named_release_stay_on_under_its_flag() {
     for release in ["0.1.5", "0.1.6"] {
         let broker = Broker::start_with(&[&format!("--compatible-with={release}")]);

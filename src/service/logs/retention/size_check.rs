@@ -161,8 +161,8 @@ impl SizeCheck {
             self.has_warned_of_legacy = true;
             tracing::warn!(
                 old_limit = rule.legacy.as_ref().and_then(|it| it.baseline.legacy_limit),
-                "this log takes more than its --retain-bytes, since it keeps the records of one full segment, as before \
-                 version 0.1.5: lower that limit to any size below the old one, and it applies as given"
+                "this log takes more than its --retain-bytes: the server has found it already compressed or compacted, \
+                 so it keeps one full segment. If you lower that limit by any amount, it applies as given"
             );
         }
         let keep_from = rule.keep_from(sizes);
