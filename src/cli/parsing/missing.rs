@@ -54,7 +54,12 @@ pub(crate) fn failure(rejection: &clap::Error) -> Option<Failure> {
     is_missing(word).then(|| Failure::usage(sentence(word)))
 }
 
-/// Says that this build lacks a subcommand or a flag.
+/// Says that this build lacks a subcommand or a flag, and names the command that replaces it with the whole program.
 pub(crate) fn sentence(word: &str) -> String {
-    format!("this build of proglog has no `{word}`: build it with default features")
+    let remedy = if cfg!(debug_assertions) {
+        "`cargo build --locked` builds the whole program as target/debug/proglog"
+    } else {
+        "`cargo install --locked --path .` installs the whole program"
+    };
+    format!("this build of proglog has no `{word}`. In your clone of the repository, {remedy}")
 }
