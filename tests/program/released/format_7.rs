@@ -24,7 +24,7 @@ use crate::serving::Serving;
 const RESPONSES: &str = "0.1.5/standalone.json";
 
 /// Waits until a command on the server prints all of these words.
-fn assert_shows(server: &Serving, command: &str, words: &[&str]) {
+pub(super) fn assert_shows(server: &Serving, command: &str, words: &[&str]) {
     until(command, || {
         let mut program = Command::new(env!("CARGO_BIN_EXE_proglog"));
         program.args(command.split(' ')).args(["--server", &server.grpc.to_string()]);
@@ -34,9 +34,9 @@ fn assert_shows(server: &Serving, command: &str, words: &[&str]) {
     });
 }
 
-/// Appends to the restored topic, and stops the server.
-fn assert_continues(server: Serving, dir: &Path) {
-    assert_responds_as_released(&server, RESPONSES);
+/// Checks the responses, appends to `orders`, and stops the server.
+pub(super) fn assert_continues(server: Serving, dir: &Path, responses: &str) {
+    assert_responds_as_released(&server, responses);
     let appended = call(server.http, "POST /v1/logs/orders/records", "", "new");
     assert!(appended.contains(r#""first_offset":6"#), "{appended}");
     assert_eq!(server.stop(Signal::TERM).0, Some(0));
@@ -50,7 +50,7 @@ fn counts_baselines_a_restored_topic_and_a_group_open_whole_and_continue() {
     let server = serve(dir.path(), "--compatible-with 0.1.4");
     assert_shows(&server, "info", &["towards size limits", "group.protocol", "topics restore"]);
     assert_shows(&server, "groups describe mailer", &["released", "orders"]);
-    assert_continues(server, dir.path());
+    assert_continues(server, dir.path(), RESPONSES);
 
     let backup = copy_of("0.1.5/backup");
     run(proglog(dir.path(), "backup").arg(backup.path()));
@@ -63,7 +63,7 @@ fn a_backup_is_restored_whole() {
     assert_eq!(verify(backup.path()), Some(0));
     let dir = tempfile::tempdir().expect("a directory");
     run(proglog(dir.path(), "restore").arg(backup.path()));
-    assert_continues(serve(dir.path(), ""), dir.path());
+    assert_continues(serve(dir.path(), ""), dir.path(), RESPONSES);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What the released program offers. Scripts and clients rely on it, so nothing of it may vanish.
 //!
 //! - `command_line`: subcommands, arguments, flags and their values, environment variables, exit codes, fields of JSON
-//! - `directories`, `format_5`, `format_6`, `format_7`: what it has stored
+//! - `directories`, and `format_5` to `format_8`: what it has stored
 //! - `library`: what can be used of the crate
 //! - `server`: routes, parameters, statuses and fields of HTTP; methods and fields of gRPC; Kafka's APIs and their
 //!   versions; metrics
@@ -15,6 +15,7 @@ mod directories;
 mod format_5;
 mod format_6;
 mod format_7;
+mod format_8;
 mod library;
 mod server;
 
