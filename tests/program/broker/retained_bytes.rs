@@ -133,7 +133,7 @@ fn a_limit_from_before_the_upgrade_keeps_a_segment_until_it_is_lowered() {
     // The server stores the codec after it has acknowledged the batch. Until then the topic is a plain one, whose limit
     // older versions apply as given, too.
     until_tick("the topic is compressed", || {
-        broker.0.said(0).contains("has got the codec of its producers").then_some(())
+        run(&broker, &format!("topics describe {TOPIC}")).contains("use zstd").then_some(())
     });
     broker.0.flags[0].retain(|flag| flag != FLAG);
     broker.kill_and_restart();
