@@ -85,15 +85,9 @@ impl PeersService {
         let replica = Arc::clone(member.consensus.replica());
         let log = replica.log(LogId(id)).ok_or_else(|| Status::not_found("it has no such log"))?;
         let read = spawn_blocking(move || replica.with_log(&log, read)).await;
-        read.unwrap_or(Err(LogError::Panicked)).map_err(|error| {
-            match error {
-                LogError::Aborted { .. } => return Status::aborted(error.to_string()),
-                LogError::Corrupt(_)
-                | LogError::NodeDamaged { .. }
-                | LogError::OutcomesDamaged { .. } => member.links.damage.note(&error),
-                _ => {}
-            }
-            Status::data_loss(error.to_string())
+        read.unwrap_or(Err(LogError::Panicked)).map_err(|error| match error {
+            LogError::Aborted { .. } => Status::aborted(error.to_string()),
+            _ => Status::data_loss(error.to_string()),
         })
     }
 }

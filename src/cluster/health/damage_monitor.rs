@@ -33,7 +33,7 @@ async fn search(member: &Member) {
         sleep(SEARCH_INTERVAL).await;
         let replica = Arc::clone(member.consensus.replica());
         if let Ok(Some(damage)) = spawn_blocking(move || replica.find_damage()).await {
-            member.links.damage.note(&damage);
+            member.links.damage.note_fatal(&damage);
         }
     }
 }

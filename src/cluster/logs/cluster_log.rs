@@ -91,15 +91,15 @@ impl ClusterLog {
 
     /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
     fn note_damage(&self, error: &ServiceError) -> bool {
-        let damage = &self.frontend.member.links.damage;
+        let replica = self.frontend.member.consensus.replica();
         match error {
             ServiceError::Corrupt(corruption) => {
-                damage.note(&LogError::Corrupt(corruption.clone()))
+                replica.note_damage(&self.log, &LogError::Corrupt(corruption.clone()))
             }
             ServiceError::Io(error)
             | ServiceError::Failed(
                 error @ (LogError::NodeDamaged { .. } | LogError::OutcomesDamaged { .. }),
-            ) => damage.note(error),
+            ) => replica.note_damage(&self.log, error),
             _ => return false,
         }
         true
@@ -171,7 +171,7 @@ impl LocalCopy for ClusterLog {
             let _wait = wait;
             replica.with_log(&log, |log| work(&log.committed()))
         };
-        Frontend::blocking(read).await.inspect_err(|error| _ = self.note_damage(error))
+        Frontend::blocking(read).await
     }
 
     fn blocking_with_records(
@@ -181,8 +181,7 @@ impl LocalCopy for ClusterLog {
         self.frontend.member.check_not_diverged()?;
         let _wait = self.frontend.state.vitals.waits.begin(HANGING_READ);
         let replica = self.frontend.member.consensus.replica();
-        let read = replica.with_log(&self.log, |log| work(&log.committed()));
-        read.map_err(ServiceError::from).inspect_err(|error| _ = self.note_damage(error))
+        Ok(replica.with_log(&self.log, |log| work(&log.committed()))?)
     }
 
     fn try_with_records(&self, work: impl FnOnce(&CommittedLog)) {

@@ -262,11 +262,9 @@ impl ServedLog for NodeLog<'_> {
         options: &PackOptions,
         control: &mut dyn PassControl,
     ) -> Result<Packed, LogError> {
-        let packed = self.table.replica().pack((&self.log, files), options, now_us(), control);
-        if let Err(damage @ LogError::Corrupt(_)) = &packed {
-            self.table.member.links.damage.note(damage);
-        }
-        packed
+        let replica = self.table.replica();
+        let packed = replica.pack((&self.log, files), options, now_us(), control);
+        packed.inspect_err(|error| replica.note_damage(&self.log, error))
     }
 
     fn with_files(

@@ -63,6 +63,7 @@ pub(crate) struct NodeState {
     pub(crate) led_at: locks::Mutex<Instant>,
     pub(crate) inbound: Inbound,
     pub(crate) vitals: Arc<Vitals>,
+    damage: Arc<Damage>,
 }
 
 impl NodeState {
@@ -76,6 +77,7 @@ impl NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         NodeState {
+            damage: Arc::new(Damage::new(&config.dir, vitals.scrub.clone())),
             config,
             limits,
             peer_table: Arc::new(PeerTable::new(limits.compatible_with)),
@@ -117,6 +119,7 @@ impl NodeState {
             wal_bytes,
             max_open_logs: self.limits.max_open_logs,
             dedup_bytes: self.limits.dedup_bytes,
+            damage_observer: Some(Arc::<Damage>::clone(&self.damage)),
             ..ReplicaConfig::default()
         }
     }
@@ -158,7 +161,7 @@ impl NodeState {
             from: identity.node,
             channels: Arc::clone(&self.channels),
             peer_table: Arc::clone(&self.peer_table),
-            damage: Arc::new(Damage::new(self.vitals.scrub.clone())),
+            damage: Arc::clone(&self.damage),
             quorum: Default::default(),
         };
         let replica = Arc::new(replica);
@@ -264,7 +267,7 @@ impl NodeState {
             snapshot_status: member.receiving.status(visible.next_index).unwrap_or_default(),
             is_out_of_space: member.disk.is_out_of_space(),
             reports,
-            problems: self.vitals.problems(),
+            problems: self.problems(member),
             health: self.vitals.report(identity.node),
             is_stalled: member.consensus.is_stalled(),
             retention: self.retention.get().map(|limits| peers::Retention {
@@ -273,6 +276,14 @@ impl NodeState {
             }),
             ..member.links.damage.add_to(info)
         }
+    }
+
+    /// The problems that only this node can see. A read may have found damage in the WAL before the scrub has.
+    fn problems(&self, member: &Member) -> Vec<String> {
+        let mut problems = self.vitals.problems();
+        let of_wal = member.consensus.replica().wal_fault().map(|fault| fault.message);
+        problems.extend(of_wal.filter(|message| !problems.contains(message)));
+        problems
     }
 
     /// Exchanges gossip with the node at `address`.

@@ -1,64 +1,63 @@
-//! Tracks damage that this node finds in its log while it runs. It then serves its peers' copies.
+//! The damage that this node knows of. Whoever meets it first, it becomes a finding of the scrub, which starts a repair
+//! and ends with the damage. Only damage that has stopped the applier is kept apart, since that lasts until a restart.
 
-use std::sync::Arc;
-
-use rustix::io::Errno;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
 
 use crate::locks::Mutex;
-use crate::log::LogError;
+use crate::log::node::replica::DamageObserver;
+use crate::log::{LogError, LogId, LogName};
 use crate::service::vitals::ScrubState;
 use crate::wire::peers::{NodeInfo, Repair};
 
-/// The damage that this node knows of.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Damage {
-    /// Keeps the damage in segments across restarts. A node that a program embeds has none.
-    scrub: Option<Arc<ScrubState>>,
-    /// The first other damage since the start, such as a lost directory.
-    first: Mutex<Option<String>>,
+    scrub: Arc<ScrubState>,
+    /// A node that a program embeds runs no scrub and no repair, so its findings last until it stops.
+    is_embedded: bool,
+    /// The damage that has stopped the applier, such as a lost directory.
+    fatal: OnceLock<String>,
     /// A peer that has records which this node has just failed to serve, since the peer's copy doesn't fit its own.
     pub(crate) better_peer: Mutex<Option<u64>>,
 }
 
 impl Damage {
-    pub(crate) fn new(scrub: Option<Arc<ScrubState>>) -> Damage {
-        Damage { scrub, ..Damage::default() }
+    pub(crate) fn new(dir: &Path, scrub: Option<Arc<ScrubState>>) -> Damage {
+        Damage {
+            is_embedded: scrub.is_none(),
+            scrub: scrub.unwrap_or_else(|| Arc::new(ScrubState::unsaved(dir))),
+            fatal: OnceLock::new(),
+            better_peer: Mutex::default(),
+        }
     }
 
-    /// Records and logs a failed read, if it shows new damage.
-    pub(crate) fn note(&self, damage: &LogError) {
-        if self.scrub.as_ref().is_some_and(|scrub| scrub.note(damage)) {
-            return;
-        }
-        // Other I/O errors, such as running out of files or memory, are transient.
-        if let LogError::Io { source, .. } = damage
-            && source.raw_os_error() != Some(Errno::IO.raw_os_error())
-        {
-            return;
-        }
-        let mut first = self.first.lock();
-        if first.is_none() {
-            let damage = damage.to_string();
+    /// Records and logs the damage that has stopped the applier.
+    pub(crate) fn note_fatal(&self, damage: &LogError) {
+        if self.fatal.set(damage.to_string()).is_ok() {
             tracing::error!("{damage}; `proglog cluster status` says what to do");
-            *first = Some(damage);
         }
     }
 
     pub(crate) fn first(&self) -> Option<String> {
-        let first = self.first.lock().clone();
-        first.or_else(|| self.scrub.as_ref()?.summary())
+        self.fatal.get().cloned().or_else(|| self.scrub.summary())
     }
 
     /// Adds the damage to this node's gossip, and whether the node expects to repair it.
     pub(crate) fn add_to(&self, info: NodeInfo) -> NodeInfo {
         // The damage is read first. A new finding would otherwise look like one that is never repaired.
         let damage = self.first().unwrap_or_default();
-        let has_other_damage = self.first.lock().is_some();
-        let (repair, repair_obstacle) = match &self.scrub {
-            Some(scrub) if !has_other_damage => scrub.repairs.outlook(&scrub.findings()),
-            _ => (Repair::Unspecified, String::new()),
+        let (repair, repair_obstacle) = if self.is_embedded || self.fatal.get().is_some() {
+            (Repair::Unspecified, String::new())
+        } else {
+            self.scrub.repairs.outlook(&self.scrub.findings())
         };
         NodeInfo { damage, repair: repair.into(), repair_obstacle, ..info }
+    }
+}
+
+impl DamageObserver for Damage {
+    fn note(&self, name: &LogName, id: LogId, error: &LogError) {
+        self.scrub.note_in(name, id, error);
     }
 }
 

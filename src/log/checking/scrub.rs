@@ -4,8 +4,6 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::io::Errno;
-
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::direct::DirectFile;
 use crate::log::base::system::fs::{self, Access, OsFileSystem, attribute};
@@ -71,7 +69,7 @@ impl ScrubbedDir {
     pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<Option<FileDamage>, LogError> {
         match Outcomes::load(&self.folder.log_dir(&log.name, log.id)) {
             Err(error)
-                if matches!(error, LogError::OutcomesDamaged { .. }) || is_disk_fault(&error) =>
+                if matches!(error, LogError::OutcomesDamaged { .. }) || error.is_disk_fault() =>
             {
                 Ok(Some(FileDamage { segment: None, offsets: None, reason: error.to_string() }))
             }
@@ -92,8 +90,11 @@ impl ScrubbedDir {
                 path,
                 ..
             }) => (path, Some(*offset..*next)),
+            LogError::Corrupt(found) if found.reason == CorruptReason::NoStore => {
+                (&found.path, None)
+            }
             LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
-            LogError::Io { action: "read", path, .. } if is_disk_fault(error) => (path, None),
+            LogError::Io { action: "read", path, .. } if error.is_disk_fault() => (path, None),
             _ => return None,
         };
         let base = path.file_name()?.to_str()?.strip_suffix(".store")?.parse().ok()?;
@@ -166,21 +167,11 @@ pub(in crate::log) fn check_store(
         Ok(judge(&report?, segment, &path))
     });
     match checked.map_err(|error| LogError::io("read", &path, error)) {
-        Err(error) if error.is_not_found() || is_disk_fault(&error) => {
+        Err(error) if error.is_not_found() || error.is_disk_fault() => {
             Ok(damaged(base, base..segment.next_offset, error.to_string()))
         }
         checked => checked,
     }
-}
-
-/// Whether the disk can't deliver the bytes. Other errors, such as too many open files, say nothing about them.
-fn is_disk_fault(error: &LogError) -> bool {
-    let LogError::Io { source, .. } = error else { return false };
-    // A direct read passes on the errors of the block layer for a bad sector and for a wrong checksum.
-    matches!(
-        Errno::from_io_error(source),
-        Some(Errno::IO | Errno::NODATA | Errno::ILSEQ | Errno::BADMSG)
-    )
 }
 
 fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentVerdict {

@@ -63,7 +63,7 @@ use std::sync::{Arc, OnceLock};
 pub(crate) use self::applied_log::AppliedLog;
 pub(crate) use self::ballast::Ballast;
 pub(crate) use self::compressed_round::compress_round;
-pub(crate) use self::config::{DEFAULT_WAL_BYTES, ReplicaConfig};
+pub(crate) use self::config::{DEFAULT_WAL_BYTES, DamageObserver, ReplicaConfig};
 pub(crate) use self::create::MAX_FRAME_BYTES;
 pub(crate) use self::fingerprint::Fingerprint;
 pub(crate) use self::round::{Command, Round};
@@ -71,7 +71,7 @@ pub(crate) use self::snapshot::LogCopy;
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};
 use crate::locks::{Mutex, MutexGuard};
 pub(crate) use crate::log::base::format::frame_source::FrameSource;
-use crate::log::base::types::{EntryId, LogError, LogId, LogName, Offset, Recovery};
+use crate::log::base::types::{EntryId, LogError, LogId, LogName, Recovery};
 use crate::log::catalog::{Catalog, LogSettings, LogsFolder};
 pub(crate) use crate::log::catalog::{Checkpoint, Extent};
 use crate::log::handles::open_logs::OpenLogs;
@@ -102,8 +102,6 @@ pub(crate) struct Replica {
     open: OpenLogs<AppliedLog>,
     /// The failure that has stopped the applier and checkpoints, or `Closed` after [`Replica::close`].
     failure: OnceLock<LogError>,
-    /// The newest segment of the WAL in which the scrub has found damage: its base offset, and what is wrong.
-    wal_damage: Mutex<Option<(Offset, String)>>,
     /// The WAL's lock keeps other processes out of all logs, so it is dropped last.
     wal: Arc<MemberLog>,
 }

@@ -43,7 +43,7 @@ use crate::locks::{Mutex, MutexGuard};
 pub use crate::log::base::raft::{Boundary, Control, Identity, Vote};
 use crate::log::base::raft::{CommittedFile, DurableFile, Journal, RaftDir};
 pub use crate::log::base::types::EntryId;
-use crate::log::base::types::{LogError, Recovery};
+use crate::log::base::types::{LogError, Offset, Recovery};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::handles::log::{CommittedLog, Log};
 
@@ -65,6 +65,8 @@ pub struct MemberLog {
     durable_file: Mutex<DurableFile>,
     committed_file: CommittedFile,
     identity: Identity,
+    /// The newest segment in which the scrub or a read has found damage: its base offset, and what is wrong.
+    pub(in crate::log::node) damage: Mutex<Option<(Offset, String)>>,
 }
 
 /// The files of `raft/` that are written together with records.

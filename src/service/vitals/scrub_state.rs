@@ -12,7 +12,7 @@ use super::file_faults::FileFaults;
 use super::finding::Finding;
 use super::repairs::Repairs;
 use crate::locks::{Condvar, Mutex};
-use crate::log::{LogError, ScrubbedDir};
+use crate::log::{CorruptReason, FileDamage, LogError, LogId, LogName, ScrubbedDir};
 use crate::text::remedy::RESTORE_FIRST;
 
 #[derive(Debug)]
@@ -73,6 +73,20 @@ impl ScrubState {
             tracing::warn!(%error, "{} can't be read, so the scrub forgets its progress and its findings", path.display());
             Stored::default()
         });
+        ScrubState::new(dir, stored, interval, is_node)
+    }
+
+    /// The state of a node that runs no scrub. It only collects findings, and touches no file.
+    pub(crate) fn unsaved(dir: &Path) -> ScrubState {
+        ScrubState::new(ScrubbedDir::new(dir), Stored::default(), None, true)
+    }
+
+    fn new(
+        dir: ScrubbedDir,
+        stored: Stored,
+        interval: Option<Duration>,
+        is_node: bool,
+    ) -> ScrubState {
         let advice = if is_node {
             "`proglog cluster status` says what to do".to_owned()
         } else {
@@ -151,6 +165,20 @@ impl ScrubState {
         let Some((id, log, damage)) = self.dir.locate(error) else { return false };
         self.replace(&[], Some(Finding::new(id, log, damage)));
         true
+    }
+
+    /// Records the error of an operation on a node's log, if it shows damage in a segment or in the file `outcomes`.
+    pub(crate) fn note_in(&self, name: &LogName, id: LogId, error: &LogError) {
+        let is_about_outcomes = match error {
+            LogError::Corrupt(found) => found.reason == CorruptReason::UnknownOutcome,
+            other => matches!(other, LogError::OutcomesDamaged { .. }),
+        };
+        let damage = if is_about_outcomes {
+            Some(FileDamage { segment: None, offsets: None, reason: error.to_string() })
+        } else {
+            self.dir.locate(error).map(|(_, _, damage)| damage)
+        };
+        self.replace(&[], damage.map(|damage| Finding::new(id, name.to_string(), damage)));
     }
 
     /// Replaces the findings that a file had before a check by the result of that check. What a read has found in the

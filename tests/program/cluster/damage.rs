@@ -1,4 +1,4 @@
-//! Files and directories that vanish while a node runs are damage, and the status says how to replace that node.
+//! Files and directories that vanish while a node runs are damage. The node repairs it, or is to be replaced.
 
 use std::fs;
 use std::path::PathBuf;
@@ -30,6 +30,12 @@ async fn append(servers: &Servers, number: usize) {
         response.filter(|(status, _)| *status == 201)
     })
     .await;
+}
+
+async fn wait_until_repaired(servers: &Servers, hurt: usize) {
+    let has_note = |said: &String| said.contains("has repaired 1 damaged segment");
+    let status = async || servers.run(hurt, "cluster status --check").await.ok().filter(has_note);
+    until("the status passes after a repair", status).await;
 }
 
 async fn assert_is_damaged(servers: &Servers, hurt: usize, finding: &str) {
@@ -72,7 +78,7 @@ async fn a_wal_that_vanishes_is_damage() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
-async fn the_records_of_a_segment_that_vanishes_come_from_a_peer() {
+async fn a_segment_that_a_read_misses_comes_back_from_a_peer_and_the_status_passes() {
     let (mut servers, hurt, dir) = with_orders().await;
     // The node has to open the segment again.
     assert!(servers.end(hurt, Signal::TERM));
@@ -81,5 +87,21 @@ async fn the_records_of_a_segment_that_vanishes_come_from_a_peer() {
     servers.wait_for_status(hurt, "/v1/logs/orders/records/1", 200).await;
     fs::remove_file(dir.join("0.store")).expect("removed");
     servers.wait_for_status(hurt, "/v1/logs/orders/records/0", 200).await;
-    assert_is_damaged(&servers, hurt, "0.store").await;
+    wait_until_repaired(&servers, hurt).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow; .ci/run runs it"]
+async fn damaged_outcomes_that_a_read_meets_are_a_finding_until_they_are_mended() {
+    let (mut servers, hurt, dir) = with_orders().await;
+    assert!(servers.end(hurt, Signal::TERM));
+    fs::write(dir.join("outcomes"), "these are no outcomes").expect("written");
+    servers.flags[hurt].push("--scrub-interval=2s".to_owned());
+    servers.start_one(hurt);
+    servers.wait_for_status(hurt, "/readyz", 200).await;
+    servers.wait_for_status(hurt, "/v1/logs/orders/records/1", 200).await;
+    assert_is_damaged(&servers, hurt, "outcomes").await;
+    fs::remove_file(dir.join("outcomes")).expect("removed");
+    until("the status passes", async || servers.run(hurt, "cluster status --check").await.ok())
+        .await;
 }

@@ -39,7 +39,7 @@ impl LogReader {
         let start = range.start;
         match (self.log.read(range.clone()).await, &self.links) {
             (Err(error), Some(links)) if is_local_failure(&error) => {
-                links.damage.note(&error);
+                self.log.wal.note_damage(&error);
                 let id = blocking(&self.log.wal, move |member| member.id_at(start)).await;
                 Ok(links.fetch_entries(range, id.ok().flatten().map(|id| id.term)).await)
             }

@@ -13,6 +13,7 @@ use crate::cluster::NodeLimits;
 use crate::cluster::member::request::Request;
 use crate::cluster::member::sequencer::Sequencer;
 use crate::cluster::peers::channels::Channels;
+use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{Consensus, Links, ProposeError, Timing};
 use crate::cluster::runtime::thread::TaskThread;
@@ -38,7 +39,7 @@ async fn start_on(fs: Arc<dyn FileSystem>, dir: &Path) -> (Consensus, Links) {
         incarnation: Incarnation::default(),
         channels: Arc::new(Channels::new(None, thread.runtime().clone())),
         peer_table: Arc::default(),
-        damage: Arc::default(),
+        damage: Arc::new(Damage::new("".as_ref(), None)),
         quorum: Default::default(),
     };
     let log = Arc::new(log.expect("a new member"));

@@ -429,6 +429,23 @@ impl LogError {
         matches!(source.kind(), NotFound | StaleNetworkFileHandle)
     }
 
+    /// Whether the disk can't deliver the bytes. Other errors, such as too many open files, say nothing about them.
+    pub(crate) fn is_disk_fault(&self) -> bool {
+        use rustix::io::Errno;
+        let LogError::Io { source, .. } = self else { return false };
+        // A direct read passes on the errors of the block layer for a bad sector and for a wrong checksum.
+        matches!(
+            Errno::from_io_error(source),
+            Some(Errno::IO | Errno::NODATA | Errno::ILSEQ | Errno::BADMSG)
+        )
+    }
+
+    /// The base offset of the segment on whose store a call has failed.
+    pub(in crate::log) fn store_base(&self) -> Option<Offset> {
+        let LogError::Io { path, .. } = self else { return None };
+        path.file_name()?.to_str()?.strip_suffix(".store")?.parse().ok().map(Offset)
+    }
+
     /// Whether a call failed because the disk is full, or because an earlier one did.
     pub(crate) fn is_full_disk(&self) -> bool {
         match self {

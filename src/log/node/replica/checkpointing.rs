@@ -218,9 +218,9 @@ impl Replica {
         Ok((last < needed_from.min(self.state().next_index())).then_some(last))
     }
 
-    /// The base offset of the newest segment that the scrub has found damaged, while the WAL still has it.
+    /// The base offset of the newest segment that is known to be damaged, while the WAL still has it.
     pub(super) fn damaged_wal_segment(&self) -> Option<Offset> {
-        let base = self.wal_damage.lock().as_ref()?.0;
+        let base = self.wal.damage.lock().as_ref()?.0;
         (self.wal.log().view().segments().first()?.base <= base).then_some(base)
     }
 

@@ -1,10 +1,12 @@
 //! The local limits of a node's storage, and the configuration of its WAL.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::log::base::types::{
-    Commit, LogConfig, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle, Recovery, RecoveryProgress,
+    Commit, LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle,
+    Recovery, RecoveryProgress,
 };
 use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 
@@ -17,6 +19,12 @@ const WAL_SEGMENTS: u64 = 16;
 /// How much of the WAL is read at a time.
 pub(super) const READ_BYTES: u64 = 4 << 20;
 
+/// Learns of the damage that a node meets in its logs.
+pub(crate) trait DamageObserver: Debug + Send + Sync {
+    /// Gets each error of an operation on a log, and ignores those that show no damage.
+    fn note(&self, name: &LogName, id: LogId, error: &LogError);
+}
+
 /// The local limits of a node's storage. They may differ between nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicaConfig {
@@ -28,6 +36,7 @@ pub(crate) struct ReplicaConfig {
     pub(crate) dedup_bytes: u64,
     /// The memory for the producer tables of all closed logs.
     pub(crate) producer_bytes: u64,
+    pub(crate) damage_observer: Option<Arc<dyn DamageObserver>>,
 }
 
 impl Default for ReplicaConfig {
@@ -38,6 +47,7 @@ impl Default for ReplicaConfig {
             max_open_logs: 16,
             dedup_bytes: DEFAULT_DEDUP_BYTES,
             producer_bytes: MAX_TABLES_BYTES,
+            damage_observer: None,
         }
     }
 }

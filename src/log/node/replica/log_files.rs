@@ -9,6 +9,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
+use crate::log::single::opening::bounds::lost_start_damage;
 use crate::log::single::writing::writer::Role;
 
 /// Opens a log that is synced only on request, and whose records are visible only once they are committed.
@@ -32,7 +33,8 @@ impl Replica {
         let close_idle = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));
         let done = self.open.with_log(log, || self.open_log(log), close_idle, work);
-        done.map_err(|error| self.explain_loss(log, error))
+        let done = done.map_err(|error| self.explain_loss(log, error));
+        done.inspect_err(|error| self.note_damage(log, error))
     }
 
     /// Like [`Replica::with_log`], but never waits. Does nothing unless the log is open.
@@ -53,10 +55,18 @@ impl Replica {
         log.follow(Some(&opened), &self.numbers(&log.name));
         let next = opened.append_offset();
         if let Some(refusal) = opened.refusal() {
+            self.note_damage(log, &refusal);
             return Err(self.damaged(refusal.to_string()));
         } else if next != extent.append_offset
             || opened.view().segments_start() > extent.first_local
         {
+            let start = opened.view().segments_start();
+            let lost = if start > extent.first_local {
+                extent.first_local..start
+            } else {
+                next.min(extent.append_offset)..next.max(extent.append_offset)
+            };
+            self.note_damage(log, &LogError::Corrupt(lost_start_damage(&log.dir, &lost)));
             let dir = log.dir.path.display();
             return Err(self.damaged(format!(
                 "the segments in {dir} were changed by something else while the node was running"

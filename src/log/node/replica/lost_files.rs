@@ -9,11 +9,26 @@ use std::sync::Arc;
 use super::Replica;
 use super::applied_log::AppliedLog;
 use crate::log::base::raft::RaftDir;
-use crate::log::base::types::LogError;
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Position};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
 
 impl Replica {
+    /// Tells the observer of the error of an operation on a log, which may show damage. The log's files may be locked.
+    pub(crate) fn note_damage(&self, log: &AppliedLog, error: &LogError) {
+        let Some(observer) = &self.config.damage_observer else { return };
+        // The files of a deleted log vanish on purpose, and a stopped applier gives its failure for all logs.
+        if log.check_exists().is_err() || self.failure.get().is_some() {
+            return;
+        }
+        match error {
+            LogError::Damaged { first, .. } => {
+                observer.note(&log.name, log.id, &LogError::Corrupt(Corruption::clone(first)));
+            }
+            other => observer.note(&log.name, log.id, other),
+        }
+    }
+
     /// Turns the error about a missing file or directory of a log into damage.
     pub(super) fn explain_loss(&self, log: &AppliedLog, error: LogError) -> LogError {
         let is_lost = error.is_not_found()
@@ -21,7 +36,17 @@ impl Replica {
         if !is_lost {
             return error;
         }
-        let damage = || self.damaged(format!("log {} has lost files: {error}", log.name));
+        let damage =
+            || match error.store_base().filter(|_| log.dir.fs.is_dir(&log.dir.path).is_ok()) {
+                Some(base) => LogError::Corrupt(Corruption {
+                    segment: base,
+                    offset: base,
+                    position: Position(0),
+                    reason: CorruptReason::NoStore,
+                    path: log.dir.store_path(base),
+                }),
+                None => self.damaged(format!("log {} has lost files: {error}", log.name)),
+            };
         log.check_exists().err().unwrap_or_else(damage)
     }
 

@@ -151,7 +151,6 @@ impl Replica {
             applier: Default::default(),
             state,
             failure: Default::default(),
-            wal_damage: Default::default(),
         };
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;

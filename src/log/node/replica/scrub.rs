@@ -71,7 +71,7 @@ impl Replica {
                 SegmentVerdict::Damaged(FileDamage { offsets: Some(offsets), reason, .. })
                     if offsets.start < committed =>
                 {
-                    *self.wal_damage.lock() = Some((segment.base_offset, reason));
+                    *self.wal.damage.lock() = Some((segment.base_offset, reason));
                     break;
                 }
                 SegmentVerdict::Cancelled => break,
@@ -81,8 +81,9 @@ impl Replica {
         Ok(())
     }
 
-    fn wal_fault(&self) -> Option<FileFault> {
-        let (base, reason) = self.wal_damage.lock().clone()?;
+    /// The known damage in the WAL, until that segment is purged.
+    pub(crate) fn wal_fault(&self) -> Option<FileFault> {
+        let (base, reason) = self.wal.damage.lock().clone()?;
         self.damaged_wal_segment()?;
         let message = format!(
             "the WAL is damaged ({reason}): don't restart this node until it has taken a checkpoint and dropped that \

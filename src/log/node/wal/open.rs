@@ -155,6 +155,7 @@ impl MemberLog {
             durable_file: Mutex::new(durable_file),
             committed_file,
             identity,
+            damage: Mutex::default(),
         };
         member.finish_recovery()?;
         member.raise_watermark();

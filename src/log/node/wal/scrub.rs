@@ -7,6 +7,24 @@ use crate::log::base::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::base::types::LogError;
 
 impl MemberLog {
+    /// Remembers the segment in which a read of entries has met damage, so that the node purges it soon.
+    pub(crate) fn note_damage(&self, error: &LogError) {
+        let base = match error {
+            LogError::Corrupt(found) => Some(found.segment),
+            LogError::EntryMissing { offset, .. } => {
+                self.log.view().segments().holding(*offset).map(|segment| segment.base)
+            }
+            _ if error.is_disk_fault() => error.store_base(),
+            _ => None,
+        };
+        let Some(base) = base else { return };
+        let mut known = self.damage.lock();
+        if known.as_ref().is_none_or(|(known, _)| *known < base) {
+            tracing::error!("the WAL is damaged: {error}");
+            *known = Some((base, error.to_string()));
+        }
+    }
+
     /// Writes the damaged files anew, and returns those for which that has failed.
     pub(in crate::log) fn scrub_raft_files(&self) -> Result<Vec<FileFault>, LogError> {
         let mut files = self.files();

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use super::listing::Listing;
 use super::pacer::{LOOK_INTERVAL, Pacer};
-use crate::log::{CheckDepth, LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
+use crate::log::{CheckDepth, Log, LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
 use crate::service::vitals::Finding;
 
 /// What a segment counts towards the rate besides its bytes. It bounds the CPU time for thousands of small logs.
@@ -99,8 +99,19 @@ pub(super) fn outcomes(pacer: &Pacer<'_>, log: &LogEntry) -> Result<(), Halt> {
     let mut known = pacer.state.findings();
     known.retain(|finding| finding.log_id == log.id.0 && finding.segment.is_none());
     let damage = pacer.state.dir.check_outcomes(log)?;
+    if damage.is_none() && !known.is_empty() {
+        // Only opening the log shows that the file is missing, or doesn't fit the catalog.
+        let refusal = &mut |open: &Log| open.refusal().map_or(Ok(()), Err);
+        if pacer.table.log(log)?.with_files(refusal).is_err_and(|it| is_damaged(&it)) {
+            return Ok(());
+        }
+    }
     pacer
         .state
         .replace(&known, damage.map(|damage| Finding::new(log.id, log.name.to_string(), damage)));
     Ok(())
+}
+
+const fn is_damaged(error: &LogError) -> bool {
+    matches!(error, LogError::OutcomesDamaged { .. } | LogError::NodeDamaged { .. })
 }
