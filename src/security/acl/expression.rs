@@ -5,6 +5,8 @@
 
 use regex::Regex;
 
+use super::nesting;
+
 /// A function of Casbin that takes an expression as its second argument, and the pattern of placeholders in it, such as
 /// `:name`.
 type PatternFunction = (&'static str, Option<&'static str>);
@@ -17,14 +19,19 @@ const FUNCTIONS: [PatternFunction; 5] = [
     ("keyMatch5", Some(r"\{[^/]+?\}")),
 ];
 
-/// The fields of rules that hold expressions, each with the function that gets it.
+/// The fields of rules that hold expressions, each pattern with the function that gets it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Expressions(Vec<(String, PatternFunction)>);
+pub(super) struct Expressions {
+    patterns: Vec<(String, PatternFunction)>,
+    /// The fields that the matcher runs as code, with `eval`.
+    evaluated: Vec<String>,
+}
 
 impl Expressions {
     /// Finds the fields in a matcher, in the form that Casbin has given it. Expressions in the matcher itself are
     /// compiled at once.
     pub(super) fn of(matcher: &str) -> Result<Expressions, String> {
+        nesting::check(matcher).map_err(|reason| format!("its matcher {reason}"))?;
         let mut of_rules = Vec::new();
         for function in FUNCTIONS {
             let (name, _) = function;
@@ -40,12 +47,17 @@ impl Expressions {
                 }
             }
         }
-        Ok(Expressions(of_rules))
+        let evaluated = arguments_at(0, matcher, "eval");
+        let evaluated = evaluated.iter().filter_map(|argument| argument.strip_prefix("p_"));
+        Ok(Expressions { patterns: of_rules, evaluated: evaluated.map(str::to_owned).collect() })
     }
 
     /// Checks the value of a rule's field: if it is an expression, it has to compile.
     pub(super) fn check(&self, field: &str, value: &str) -> Result<(), String> {
-        let functions = self.0.iter().filter(|(name, _)| name == field);
+        if self.evaluated.iter().any(|name| name == field) {
+            nesting::check(value).map_err(|reason| format!("its `{field}` {reason}"))?;
+        }
+        let functions = self.patterns.iter().filter(|(name, _)| name == field);
         functions.map(|(_, function)| *function).try_for_each(|function| compile(function, value))
     }
 }
@@ -66,9 +78,13 @@ fn compile((name, placeholder): PatternFunction, text: &str) -> Result<(), Strin
 
 /// Returns the second argument of each call of a function.
 pub(super) fn second_arguments<'a>(matcher: &'a str, name: &str) -> Vec<&'a str> {
+    arguments_at(1, matcher, name)
+}
+
+fn arguments_at<'a>(index: usize, matcher: &'a str, name: &str) -> Vec<&'a str> {
     let calls = matcher.match_indices(name).filter_map(|(at, _)| {
         let arguments = matcher[at + name.len()..].trim_start().strip_prefix('(')?;
-        arguments_of(arguments).get(1).copied()
+        arguments_of(arguments).get(index).copied()
     });
     calls.collect()
 }

@@ -21,6 +21,7 @@ mod error;
 mod evaluator;
 mod expression;
 mod model;
+mod nesting;
 mod object;
 mod policy;
 mod rules;

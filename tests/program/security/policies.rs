@@ -116,3 +116,33 @@ fn the_shipped_policy_has_an_operator_and_rules_for_streams() {
         assert!(!allows(MODEL, POLICY, &format!("bob {permission}")), "{permission}");
     }
 }
+
+#[test]
+fn an_expression_that_could_overflow_the_stack_is_rejected() {
+    let policy = "p, ann, orders, consume";
+    let nested =
+        |depth: usize, text: &str| format!("{}{text}{}", "(".repeat(depth), ")".repeat(depth));
+    assert!(allows(&MODEL.replace(MATCH, &nested(15, MATCH)), policy, "ann orders consume"));
+    let in_string = format!(r#"{MATCH} && r.sub != "\"{}""#, "(".repeat(300));
+    assert!(allows(&MODEL.replace(MATCH, &in_string), policy, "ann orders consume"));
+    for (matcher, said) in [
+        (nested(16, MATCH), "at most 16 levels"),
+        (nested(20_000, MATCH), "at most 16 levels"),
+        ("[".repeat(20_000), "at most 16 levels"),
+        ("!".repeat(20_000) + MATCH, "at most 200 operators"),
+        ([MATCH; 20_000].join(" || "), "at most 200 operators"),
+        (format!("r.sub{}", ".len".repeat(20_000)), "at most 200 operators"),
+    ] {
+        let rejected = run(&MODEL.replace(MATCH, &matcher), policy, "acl check ann orders consume");
+        assert!(rejected.exit == Some(2) && rejected.stderr.contains(said), "{}", rejected.stderr);
+    }
+
+    let evaluating = MODEL.replace(MATCH, "eval(p.obj)");
+    let rule = |depth| format!("p, ann, {}, consume", nested(depth, "true"));
+    assert!(allows(&evaluating, &rule(16), "ann orders consume"));
+    let rejected = run(&evaluating, &rule(20_000), "acl check ann orders consume").stderr;
+    assert!(
+        rejected.contains("policy:1: ") && rejected.contains("at most 16 levels"),
+        "{rejected}"
+    );
+}
