@@ -37,6 +37,9 @@ use crate::cli::reporting::failure::Failure;
 /// The subcommand that takes settings only from its command line, so that nothing points it at real data.
 const ISOLATED: &str = "dev";
 
+/// The most values in a list. Checking each takes a parse of a command line.
+const MAX_LIST_VALUES: usize = 1000;
+
 /// Whether the words name the subcommand that ignores the environment and reads no file.
 pub(crate) fn is_isolated(command: fn() -> Command, words: &[OsString]) -> bool {
     // Most command lines are spared a second parse.
@@ -128,6 +131,13 @@ impl ConfigReader<'_> {
             }
             _ => vec![value],
         };
+        if list.len() > MAX_LIST_VALUES {
+            let reason = format!(
+                "it has {} values, but a list may have at most {MAX_LIST_VALUES}",
+                list.len()
+            );
+            return Err(self.bad(value.span(), name, subcommands, &reason));
+        }
         let mut values = Vec::new();
         for value in list {
             let text = scalar(arg, value.get_ref()).and_then(|text| home::expanded(arg, text));
