@@ -64,6 +64,12 @@ impl Template {
         self.parts.contains(&Part::Position)
     }
 
+    /// Whether the template prints the size of the value, but not the value itself.
+    pub(crate) fn has_size_without_value(&self) -> bool {
+        let has = |part| self.parts.contains(&part);
+        has(Part::Size) && !has(Part::Value) && !has(Part::Base64)
+    }
+
     fn percent(&mut self, letter: Option<char>) -> Result<(), String> {
         self.parts.push(match letter {
             Some('o') => Part::Offset,

@@ -68,9 +68,12 @@ fn a_search_that_cannot_see_into_records_names_decode() {
         assert!(names_decode("--log orders~1 --grep PAID"));
         place.run_with(&format!("append --log orders~1{to}"), b"found\n").success();
         let piped = place.run(&format!("read --log orders~1 --grep found --cursor c{to} -- cat"));
-        assert!(!piped.stderr.contains("--decode"), "{}", piped.stderr);
+        assert!(piped.stderr.contains("--decode"), "{}", piped.stderr);
         assert_eq!(piped.success(), "found\n");
-        for flags in ["--grep plain", "--header a=b", "--key-hex 00000000020262"] {
+        // The text may be in the bytes of one record, and only in the JSON of others.
+        assert!(names_decode("--topic orders --grep plain"));
+        assert!(!names_decode("--log orders --grep plain"));
+        for flags in ["--header a=b", "--key-hex 00000000020262"] {
             assert!(!names_decode(&format!("--topic orders {flags}")), "{flags}");
         }
     });
@@ -94,6 +97,7 @@ fn a_typed_flag_without_effect_gets_a_note() {
         ("read --cursor c --chomp --batch-records 1", "--batch-records has no effect"),
         ("read -v --grep a", "-v means --verbose"),
         ("-v read --grep a", "--invert-match"),
+        (r"read --format %k:%s\n", "%s prints the size of the value, unlike in kcat; %v prints"),
         ("serve --check-config --bucket-keep 1d", "--bucket-keep has no effect without --bucket"),
         ("serve --check-config --wal-bytes 1GiB", "--wal-bytes has no effect"),
         ("serve --check-config --kafka-partitions 2", "no effect without --kafka-addr"),
@@ -112,6 +116,9 @@ fn a_typed_flag_without_effect_gets_a_note() {
     ] {
         let said = notes(&place, words);
         assert!(!said.contains("no effect") && !said.contains("-v means"), "{words}: {said}");
+    }
+    for template in ["%s:%v", "%s:%b", "%k:%%s"] {
+        assert_eq!(notes(&place, &format!("read --format {template}")), "");
     }
     let by_default = place.command(["read"]).env("PROGLOG_RETRY_FOR", "1s").output();
     assert_eq!(by_default.expect("proglog runs").stderr, b"");

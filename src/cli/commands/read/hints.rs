@@ -1,4 +1,4 @@
-//! Notes on why a read shows nothing: the records are in a topic, or a search needs `--decode`.
+//! Notes on why a read shows nothing, or too little: the records are in a topic, or a search needs `--decode`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,6 +23,8 @@ pub(super) struct Hints {
     /// The filter, if it sees the stored bytes.
     undecoded_filter: Option<RecordFilter>,
     has_written: Arc<AtomicBool>,
+    /// A command gets its records through a pipe of its own, which `has_written` doesn't see.
+    has_command: bool,
 }
 
 impl Hints {
@@ -32,8 +34,7 @@ impl Hints {
         context: &Context,
         has_written: Arc<AtomicBool>,
     ) -> Option<Hints> {
-        // A command gets its records through a pipe of its own, which `has_written` doesn't see.
-        if context.quiet || args.count == Some(0) || !args.command.is_empty() {
+        if context.quiet || args.count == Some(0) {
             return None;
         }
         let hints = Hints {
@@ -42,6 +43,7 @@ impl Hints {
             topic: args.topic.clone(),
             undecoded_filter: if args.decoder.is_none() { args.filter.to_filter() } else { None },
             has_written,
+            has_command: !args.command.is_empty(),
         };
         if !args.follow {
             return Some(hints);
@@ -55,16 +57,15 @@ impl Hints {
     }
 
     pub(super) fn give(self) {
-        // An inverted pattern that can't see into records lets them all pass, so its output proves nothing.
-        let is_inverted =
-            self.undecoded_filter.as_ref().is_some_and(|filter| filter.inverted_grep.is_some());
-        if self.has_written.load(Ordering::Relaxed) && !is_inverted {
+        let is_empty = !self.has_command && !self.has_written.load(Ordering::Relaxed);
+        if !is_empty && self.undecoded_filter.is_none() {
             return;
         }
         let Ok(target) = self.server.target(&self.context.root) else { return };
-        if self.topic.is_none() {
+        if is_empty && self.topic.is_none() {
             target.note_other_topics("read", &self.context);
         }
+        // Matches prove nothing: the stored bytes may have the text in only some of the records that have it as JSON.
         if let Some(filter) = &self.undecoded_filter {
             decoding::suggest(&target, self.topic.as_ref(), filter, &self.context);
         }

@@ -1,4 +1,4 @@
-//! Notes about typed flags of `read` that have no effect, or not the one that users of grep expect.
+//! Notes about typed flags of `read` that have no effect, or not the one that users of grep or kcat expect.
 
 use super::args::ReadArgs;
 use crate::cli::reporting::context::Context;
@@ -21,6 +21,9 @@ pub(super) fn note(args: &ReadArgs, context: &Context) {
             "with --chomp, unless a command is given",
             context,
         );
+    }
+    if matches!(&args.format, Some(RecordFormat::Template(it)) if it.has_size_without_value()) {
+        context.note("%s prints the size of the value, unlike in kcat; %v prints the value itself");
     }
     match &args.format {
         Some(RecordFormat::Raw | RecordFormat::Hex | RecordFormat::Base64)
