@@ -278,14 +278,15 @@ fn request(
     filter: Option<&RecordFilter>,
 ) -> extended::ConsumeBatchRequest {
     let header = |Header { name, value }| extended::Header { name, value: value.into() };
-    let filter = filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep }| {
-        extended::Filter {
-            key: key.map(Into::into),
-            headers: headers.into_iter().map(header).collect(),
-            grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
-            inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
-        }
-    });
+    let filter =
+        filter.cloned().map(|RecordFilter { key, headers, grep, inverted_grep, .. }| {
+            extended::Filter {
+                key: key.map(Into::into),
+                headers: headers.into_iter().map(header).collect(),
+                grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+                inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
+            }
+        });
     extended::ConsumeBatchRequest {
         filter,
         offset: from.0,

@@ -1,5 +1,7 @@
 //! Filters: which records a search returns.
 
+use std::ops::Range;
+
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::json_escapes;
@@ -30,6 +32,11 @@ pub struct RecordFilter {
     pub(crate) headers: Vec<Header>,
     pub(crate) grep: Option<Pattern>,
     pub(crate) inverted_grep: Option<Pattern>,
+    /// Whether a key or a header's value that is a decimal number also matches the eight bytes of Java's `Long`. Only
+    /// HTTP offers this and the next option.
+    pub(crate) matches_longs: bool,
+    /// Whether a search reports where `grep` has matched in each value.
+    pub(crate) locates_match: bool,
 }
 
 /// A compiled regular expression.
@@ -52,6 +59,15 @@ impl Pattern {
 
     fn is_match_without_escapes(&self, value: &[u8]) -> bool {
         json_escapes::resolve(value).is_some_and(|resolved| self.regex.is_match(&resolved))
+    }
+
+    /// The bytes of the value that the first match covers.
+    pub(crate) fn find(&self, value: &[u8]) -> Option<Range<usize>> {
+        self.regex.find(value).map(|found| found.range()).or_else(|| {
+            let found = self.regex.find(&json_escapes::resolve(value)?)?.range();
+            let stored = |position| json_escapes::stored_position(value, position);
+            Some(stored(found.start)..stored(found.end))
+        })
     }
 
     /// For a [`RecordFilter::prefilter`]: false only if no value within these bytes has a match.
@@ -106,10 +122,16 @@ impl RecordFilter {
     #[must_use]
     #[inline]
     pub fn matches(&self, record: &RecordRef<'_>) -> bool {
-        self.key.as_deref().is_none_or(|key| record.key == Some(key))
+        self.key.as_deref().is_none_or(|key| record.key.is_some_and(|it| self.equals(key, it)))
             && self.matches_headers(record)
             && self.grep.as_ref().is_none_or(|pattern| pattern.is_match(record.value))
             && !self.excludes(record.value)
+    }
+
+    /// Whether a stored key or value of a header is the wanted one.
+    #[inline]
+    fn equals(&self, wanted: &[u8], stored: &[u8]) -> bool {
+        wanted == stored || (self.matches_longs && is_long_of(wanted, stored))
     }
 
     /// Whether a value has a match of the inverted pattern.
@@ -131,7 +153,8 @@ impl RecordFilter {
 
     pub(crate) fn matches_headers(&self, record: &RecordRef<'_>) -> bool {
         self.headers.iter().all(|wanted| {
-            record.headers.iter().any(|header| header == (&*wanted.name, &*wanted.value))
+            let mut headers = record.headers.iter();
+            headers.any(|(name, value)| name == wanted.name && self.equals(&wanted.value, value))
         })
     }
 
@@ -144,6 +167,12 @@ impl RecordFilter {
     pub(crate) fn check_size(&self) -> Result<(), &'static str> {
         if self.headers.len() > 16 { Err("a filter may have at most 16 headers") } else { Ok(()) }
     }
+}
+
+/// Whether `stored` is the number that `digits` spell, as Java's `LongSerializer` writes it.
+fn is_long_of(digits: &[u8], stored: &[u8]) -> bool {
+    let Ok(bytes) = <[u8; 8]>::try_from(stored) else { return false };
+    str::from_utf8(digits).is_ok_and(|digits| digits.parse() == Ok(i64::from_be_bytes(bytes)))
 }
 
 /// The error is one line.

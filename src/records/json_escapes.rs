@@ -2,6 +2,8 @@
 //!
 //! Python escapes all that isn't ASCII. Go, Gson and .NET escape what has a meaning in HTML, and PHP the slash.
 
+use std::ops::Range;
+
 use memchr::{memchr, memmem};
 
 /// The length of `\u00fc`.
@@ -21,24 +23,43 @@ pub(super) fn may_be_in(bytes: &[u8]) -> bool {
 pub(super) fn resolve(text: &[u8]) -> Option<Vec<u8>> {
     let mut resolved = Vec::new();
     let mut copied_to = 0;
-    let mut at = 0;
-    while let Some(distance) = memchr(b'\\', &text[at..]) {
-        at += distance;
-        if let Some((character, n_bytes)) = first_escape(&text[at..]) {
-            resolved.extend_from_slice(&text[copied_to..at]);
-            resolved.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
-            at += n_bytes;
-            copied_to = at;
-        } else {
-            // The next byte may be an escaped backslash, which begins no escape.
-            at = text.len().min(at + 2);
-        }
+    for (place, character) in escapes(text) {
+        resolved.extend_from_slice(&text[copied_to..place.start]);
+        resolved.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+        copied_to = place.end;
     }
     if copied_to == 0 {
         return None;
     }
     resolved.extend_from_slice(&text[copied_to..]);
     Some(resolved)
+}
+
+/// The position in `text` that corresponds to a position in the result of [`resolve`].
+pub(super) fn stored_position(text: &[u8], mut position: usize) -> usize {
+    for (place, character) in escapes(text) {
+        if place.start >= position {
+            break;
+        }
+        position += place.len() - character.len_utf8();
+    }
+    position
+}
+
+/// The place of each such escape in a text, and its character.
+fn escapes(text: &[u8]) -> impl Iterator<Item = (Range<usize>, char)> {
+    let mut at = 0;
+    std::iter::from_fn(move || {
+        loop {
+            at += memchr(b'\\', &text[at..])?;
+            if let Some((character, n_bytes)) = first_escape(&text[at..]) {
+                at += n_bytes;
+                return Some((at - n_bytes..at, character));
+            }
+            // The next byte may be an escaped backslash, which begins no escape.
+            at = text.len().min(at + 2);
+        }
+    })
 }
 
 /// The character of such an escape at the start of a text, and the length of the escape.

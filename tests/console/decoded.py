@@ -56,6 +56,7 @@ def check_records_with_a_schema_are_shown_and_searched_as_json() -> None:
             expect(values(page)).to_have_text([LARGEST])
             search(page, value='"id": 4711')
             expect(values(page)).to_have_text([ORDER_4711])
+            expect(page.locator("mark")).to_have_text('"id":4711')
             with page.expect_download() as saved:
                 press(page, "Download as JSON lines")
             assert [json.loads(Path(saved.value.path()).read_text())] == exported(

@@ -6,6 +6,8 @@ from browser import CONSOLE, PHONE, TO, append, binary, look, offsets, opened, p
 from playwright.sync_api import Page, expect
 from programs import run, server
 
+WIDE = {"width": 2200, "height": 760}
+
 
 def search_anew(page: Page, **fields: str) -> None:
     """Removes the previous result, which could pass for that of this search."""
@@ -204,3 +206,67 @@ def check_the_value_comes_first_and_long_headers_are_folded() -> None:
                 details.locator("summary").click()
                 assert details.locator("details pre").inner_text() == trace
                 look(page, f"{name}-unfolded")
+
+
+def check_a_row_shows_the_marked_match_in_any_window() -> None:
+    schema = {"fields": [{"type": "string", "field": f"column_{number}"} for number in range(200)]}
+    payloads = [{"note": "ä" * 300, "email": f"{name}@example.com", "more": "y" * 900} for name in ("ann", "bob")]
+    texts = [json.dumps({"schema": schema, "payload": payload}) for payload in payloads]
+    is_in_sight = """mark => {
+        const [own, cell] = [mark, mark.closest(".value")].map((node) => node.getBoundingClientRect());
+        return own.left >= cell.left && own.right <= cell.right;
+    }"""
+    with server():
+        append("@default", *({"key": "k", "text": text} for text in texts))
+        append("@default", {"text": "😀 <b>Müller</b>"}, binary(b"\xff" * 500 + b"PNG\0"))
+        for name, options in ("match", {}), ("match-wide", {"viewport": WIDE}), ("match-phone", PHONE):
+            with visit(f"{CONSOLE}#/logs/@default?offset=start", **options) as page:
+                expect(values(page).first).to_contain_text('{…"payload": {"note"')
+                width = page.viewport_size["width"]
+                assert values(page).first.bounding_box()["width"] > width - 600
+                look(page, f"{name}-before")
+                for typed, marked in (
+                    ("<b>Mü", ["<b>Mü"]),
+                    ("PNG", ["50 4e 47"]),
+                    ('ää", "e', [r'\u00e4\u00e4", "e'] * 2),
+                    ("@example.com", ["@example.com"] * 2),
+                ):
+                    search_anew(page, value=typed)
+                    expect(page.locator("mark")).to_have_text(marked)
+                    assert page.locator("mark").first.evaluate(is_in_sight), (name, typed)
+                    expect(page.locator(".record b")).to_have_count(0)
+                look(page, name)
+                page.get_by_label("Regex").check()
+                search_anew(page, value=r"(?P<user>[[:alpha:]]+)@")
+                expect(page.locator("mark")).to_have_text(["bob@", "ann@"])
+
+
+def check_a_long_is_found_by_the_number_that_is_shown() -> None:
+    keys = [(4711).to_bytes(8), b"4711", (-2).to_bytes(8, signed=True)]
+    with server():
+        append("@default", *({"key": binary(it), "headers": [{"name": "n", **binary(it)}], "text": ""} for it in keys))
+        with visit(f"{CONSOLE}#/logs/@default?offset=start") as page:
+            shown = page.locator(".key").first.inner_text()
+            for typed, found in ("4711", ["0", "1"]), ("-2", ["2"]), (shown, ["0"]):
+                for fields in {"key": typed}, {"header": f"n={typed}"}:
+                    search_anew(page, offset="start", **fields)
+                    expect(offsets(page)).to_have_text(found)
+
+
+def check_an_option_without_effect_is_named() -> None:
+    with server():
+        append("@default", {"key": "a", "text": "tea"})
+        with visit(f"{CONSOLE}#/logs/@default") as page:
+            for option in "Ignore case", "Regex", "Invert":
+                page.get_by_label(option).check()
+                search(page, key="a")
+                expect(page.get_by_role("note")).to_contain_text(f"“{option}” applies only to “Value contains”, which")
+                expect(page.get_by_label(option)).to_be_checked()
+                search(page, key="a", value="t")
+                expect(page.get_by_role("note")).to_contain_text("“Value contains”. A key or a header has to match")
+                look(page, "unused-option")
+                search(page, value="t")
+                expect(page.get_by_role("note")).to_have_count(0)
+                page.get_by_label(option).uncheck()
+            page.goto(f"{CONSOLE}#/logs/@default?live=true&offset=1h")
+            expect(page.get_by_role("note")).to_contain_text("The starting point has no effect")

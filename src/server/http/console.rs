@@ -39,6 +39,7 @@ pub(super) fn resources() -> Vec<Resource> {
         "groups.js",
         "icon.svg",
         "input.js",
+        "line.js",
         "links.js",
         "list.js",
         "log.js",

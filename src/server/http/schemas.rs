@@ -32,6 +32,9 @@ pub(super) struct JsonRecord {
     value: Option<String>,
     /// With `tags=true`: a hash of the record, for the parameter `previous`. Ignored in an append.
     tag: Option<String>,
+    /// With `locate_match=true`: the start and the end of the first match, in bytes of the value, or of its JSON if it
+    /// was decoded. Ignored in an append.
+    r#match: Option<Vec<u64>>,
     decoded: Option<Decoded>,
 }
 

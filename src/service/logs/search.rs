@@ -23,7 +23,7 @@ const MAX_STEP_TIME: Duration = Duration::from_millis(250);
 /// The memory of the records that are matched between two looks at the clock.
 const CLOCK_BYTES: usize = 8 << 10;
 
-/// The field `decoded` of each record's JSON, after a comma, for the records that have one.
+/// The fields `decoded` and `match` of each record's JSON, each after a comma, for the records that have one.
 pub(crate) type DecodedFields = BTreeMap<Offset, Vec<u8>>;
 
 /// Records, and what was decoded of them.
@@ -129,7 +129,17 @@ async fn select_apart(
     spawn_blocking(run).await.map_err(|error| ServiceError::Internal { message: error.to_string() })
 }
 
-/// If a record matches: its field `decoded`, which may be empty. Adds to [`Found::undecoded`].
+/// A comma and the field that says where the pattern matches a value, if the filter asks for that.
+fn match_field(filter: &RecordFilter, value: &[u8]) -> Vec<u8> {
+    if filter.locates_match
+        && let Some(found) = filter.grep.as_ref().and_then(|pattern| pattern.find(value))
+    {
+        return format!(r#","match":[{},{}]"#, found.start, found.end).into_bytes();
+    }
+    Vec::new()
+}
+
+/// If a record matches: its [fields](DecodedFields), which may be empty. Adds to [`Found::undecoded`].
 fn matched(
     record: &Record,
     filter: &RecordFilter,
@@ -137,7 +147,9 @@ fn matched(
     undecoded: &mut Vec<Offset>,
 ) -> Option<Vec<u8>> {
     let stored = record.borrowed();
-    let Some(decoder) = decoder else { return filter.matches(&stored).then(Vec::new) };
+    let Some(decoder) = decoder else {
+        return filter.matches(&stored).then(|| match_field(filter, stored.value));
+    };
     let decoded = &decoder.decode(record);
     let shown = DecodedRecord { stored, decoded };
     if shown.is_undecoded_for(filter) {
@@ -146,7 +158,7 @@ fn matched(
     if !shown.matches(filter) {
         return None;
     }
-    let mut field = Vec::new();
+    let mut field = match_field(filter, decoded.value.json().unwrap_or(stored.value));
     decoded.write_field(decoder.embedding, &mut field);
     Some(field)
 }

@@ -97,6 +97,8 @@ pub(crate) struct RecordLine {
     _term: Option<IgnoredAny>,
     #[serde(rename = "tag")]
     _tag: Option<IgnoredAny>,
+    #[serde(rename = "match")]
+    _match: Option<IgnoredAny>,
     #[serde(rename = "decoded")]
     _decoded: Option<IgnoredAny>,
     partition: Option<i64>,

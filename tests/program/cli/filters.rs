@@ -355,6 +355,34 @@ fn an_inverted_pattern_leaves_its_matches_out() {
 }
 
 #[test]
+fn http_locates_a_match_and_finds_a_long_by_its_digits() {
+    let place = Place::new();
+    place.run("topics create app").success();
+    place.run_with("append --log app --key 4711", "ä Müller".as_bytes()).success();
+    place
+        .run_with("append --log app --key-hex 0000000000001267", br"\u00e4 M\u00fcller!")
+        .success();
+    let serving = place.serve();
+    for path in ["logs/app", "topics/app"] {
+        let get = |query: &str, status| {
+            call(serving.http, &format!("GET /v1/{path}/records?{query}"), &[], "", status)
+        };
+        let fields = |query: &str, name: &str| {
+            let page = get(query, 200);
+            Value::from_iter(
+                page["records"].as_array().expect("records").iter().map(|it| it[name].clone()),
+            )
+        };
+        assert_eq!(fields("grep=M%C3%BCl%2B&locate_match=true", "match"), json!([[3, 8], [7, 16]]));
+        assert_eq!(fields("grep=ller", "match"), json!([null, null]));
+        assert_eq!(fields("key=4711", "offset"), json!([0]));
+        assert_eq!(fields("key=4711&match_longs=true", "offset"), json!([0, 1]));
+        assert_eq!(fields("key=4712&match_longs=true", "offset"), json!([]));
+        assert!(get("locate_match=true", 400).to_string().contains("needs the parameter `grep`"));
+    }
+}
+
+#[test]
 fn a_character_also_matches_its_escape_in_json() {
     let place = Place::new();
     let values = [

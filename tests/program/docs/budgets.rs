@@ -28,7 +28,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,600 for how long a deleted key stays on disk.
     ("compaction.md", 1700),
     // Raised from 500 for the warning about text among records with a schema.
-    ("console.md", 560),
+    // Raised from 560 for what the options of a search apply to.
+    ("console.md", 590),
     ("embedding.md", 900),
     ("grpc.md", 900),
     ("http.md", 1600),
@@ -57,7 +58,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.
     ("reliability.md", 1950),
     // Raised from 700 for the room that a cluster's WAL takes.
-    ("retention.md", 800),
+    // Raised from 800 for the dry run of a new limit.
+    ("retention.md", 830),
     ("retries.md", 900),
     // Raised from 1,700 for JSON's escapes, and the warnings about bytes that can be read in two ways.
     ("search.md", 1850),

@@ -35,7 +35,8 @@ import { hex } from "./format.js";
  */
 /**
  * @typedef {Bytes & {offset: bigint, timestamp?: string, created_ms?: number, type?: number, tag: string,
- *   key?: string | Bytes, headers?: (Bytes & {name: string})[], decoded?: Decoded}} LogRecord
+ *   key?: string | Bytes, headers?: (Bytes & {name: string})[], decoded?: Decoded,
+ *   match?: [number, number]}} LogRecord
  */
 /** @typedef {{first_offset: bigint, end_offset: bigint, reason: string}} Missing */
 /**

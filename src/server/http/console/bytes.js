@@ -6,7 +6,9 @@ import { escaped, hex } from "./format.js";
 /** @typedef {import("./api.js").Bytes} Bytes */
 
 export const HEX_PREFIX = "hex:";
-const HEX = /^\s*hex:((?:\s*[0-9a-f]{2})+)\s*$/i;
+
+/** Binary data, maybe with the number that is shown after it. */
+const HEX = /^\s*hex:((?:\s*[0-9a-f]{2})+)\s*(?:=\s*-?\d+\s*)?$/i;
 
 /** Control characters that text doesn't have. Tabs, line ends and the escape of terminal colors aren't among them. */
 const BINARY = /[\0-\x08\v\f\x0e-\x1a\x1c-\x1f]/; // eslint-disable-line no-control-regex

@@ -6,8 +6,9 @@ import { isBinary, keyBytes, written, writtenName } from "./bytes.js";
 import { DECODE, hiddenKey, schemaText, shownRecord, typeText } from "./decoded.js";
 import { button, element, muted, row } from "./dom.js";
 import { count, time, visible } from "./format.js";
+import { valueLine } from "./line.js";
 import { chip, chipWithNumber } from "./parts.js";
-import { copyJsonButton, valueButtons, valueLine, valueView } from "./value.js";
+import { copyJsonButton, valueButtons, valueView } from "./value.js";
 
 /** @typedef {import("./api.js").LogRecord} LogRecord */
 /** @typedef {{log: import("./api.js").Partition, offset: bigint, tag: string}} Address */

@@ -87,7 +87,24 @@ export function filterOf({ text, grep, invert, ignore_case, key, header }) {
     invert_match: Boolean(invert && (text || grep)),
     key: key && rawOf(bytesOf(key)),
     header: header && headerFilter(header),
+    match_longs: Boolean(key || header),
   };
+}
+
+/**
+ * Says which options of a search have no effect, or less than people may expect.
+ * @param {import("./links.js").Parameters} parameters
+ */
+export function unusedOptions({ text, grep, regex, invert, ignore_case, key, header, offset, live }) {
+  const options = [ignore_case && "“Ignore case”", (grep || regex) && "“Regex”", invert && "“Invert”"];
+  const chosen = options.flatMap((option) => option || []);
+  const subject = `${new Intl.ListFormat("en").format(chosen)} ${chosen.length > 1 ? "apply" : "applies"}`;
+  const notes = [];
+  if (chosen.length && !text && !grep) notes.push(`${subject} only to “Value contains”, which is empty.`);
+  else if (chosen.length && (key || header)) notes.push(`${subject} only to “Value contains”.`);
+  if (chosen.length && (key || header)) notes.push("A key or a header has to match exactly.");
+  if (live && offset) notes.push("The starting point has no effect, since a live tail begins with the newest records.");
+  return notes.join(" ");
 }
 
 /** @param {string} typed */

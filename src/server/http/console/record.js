@@ -7,9 +7,9 @@ import { shortTypes, shownRecord } from "./decoded.js";
 import { detailsView } from "./details.js";
 import { element, muted } from "./dom.js";
 import { counted, time, visible } from "./format.js";
+import { valueLine } from "./line.js";
 import { logLink, titleOf } from "./links.js";
 import { chipWithNumber } from "./parts.js";
-import { valueLine } from "./value.js";
 
 /** @typedef {import("./api.js").Partition} Partition */
 

@@ -6,7 +6,7 @@ import { undecodedText } from "./decoded.js";
 import { button, card, element, empty, problem, show } from "./dom.js";
 import { Download } from "./download.js";
 import { count, counted } from "./format.js";
-import { filterOf, offsetOf } from "./input.js";
+import { filterOf, offsetOf, unusedOptions } from "./input.js";
 import { drain, failureViews, firstBatch, merge } from "./merge.js";
 import { heldBackView } from "./record.js";
 import { max, min, nUndecodedOf, rangeOf, Scan } from "./scan.js";
@@ -74,7 +74,10 @@ export class RecordsView {
     const parts = parameters.offset && !parameters.live ? [records, this.#heldBack] : [this.#heldBack, records];
     const bar = element("div", { class: "row status" }, this.#status, this.#download);
     this.#download.hidden = true;
-    this.element = card(searchForm(source, parameters), bar, this.#saved, ...parts, this.#notice, this.#paging);
+    const form = searchForm(source, parameters);
+    const unused = unusedOptions(parameters);
+    const note = unused && element("p", { class: "unused", role: "note" }, unused);
+    this.element = card(form, note, bar, this.#saved, ...parts, this.#notice, this.#paging);
     this.#run().catch((error) => {
       this.#notify(errorView(error));
       show(this.#status, parameters.live ? "Stopped" : "Not complete");
@@ -95,8 +98,8 @@ export class RecordsView {
 
   /** @param {Query} place */
   #href(place) {
-    const { text, grep, invert, ignore_case, key, header, partition, offset } = this.#parameters;
-    return this.#source.link({ text, grep, invert, ignore_case, key, header, partition, offset, ...place });
+    const { text, grep, regex, invert, ignore_case, key, header, partition, offset } = this.#parameters;
+    return this.#source.link({ text, grep, regex, invert, ignore_case, key, header, partition, offset, ...place });
   }
 
   /**

@@ -210,13 +210,15 @@ export class Scan {
    */
   async #read({ from, end }, limit) {
     const { filter, signal } = this.#options;
+    // The server finds the match, since a browser's regular expressions have another syntax, and can take hours.
+    const search = { ...filter, ...DECODE, locate_match: Boolean(filter?.grep && !filter.invert_match) };
     /** @type {Entry[]} */
     const entries = [];
     let next = from;
     let nUndecoded = 0;
     while (next < end && entries.length < limit) {
       const previous = next === this.previous?.offset && this.previous.tag;
-      const query = { ...filter, ...DECODE, offset: `${next}:${end}`, limit: limit - entries.length, previous };
+      const query = { ...search, offset: `${next}:${end}`, limit: limit - entries.length, previous };
       const page = await readPage(this.partition, query, signal);
       if (page.next_offset <= next) throw new ApiError(409, { detail: "the log has become shorter", hint: "reload" });
       entries.push(...this.#entriesOf(page, { from: next, end }));

@@ -9,10 +9,11 @@ import { go } from "./links.js";
  * @param {import("./links.js").Parameters} parameters
  */
 export function searchForm({ partitions, link }, parameters) {
-  const { text, grep, invert, ignore_case, key, header, partition, offset, live } = parameters;
+  const { text, grep, regex, invert, ignore_case, key, header, partition, offset, live } = parameters;
   const apply = (/** @type {import("./api.js").Query} */ more) => {
     const { value, regex, offset, ...others } = valuesOf(form);
-    go(link({ [regex ? "grep" : "text"]: value, ...others, offset: withZone(offset), ...more }));
+    const pattern = value ? { [regex ? "grep" : "text"]: value } : { regex };
+    go(link({ ...pattern, ...others, offset: withZone(offset), ...more }));
   };
   const tail = button("Live tail", () => apply({ offset: "", live: !live }));
   Object.assign(tail, { id: "live", ariaPressed: `${Boolean(live)}` });
@@ -31,11 +32,11 @@ export function searchForm({ partitions, link }, parameters) {
         "div",
         { class: "options" },
         checkbox("Ignore case", { name: "ignore_case", value: "true", checked: Boolean(ignore_case) }),
-        checkbox("Regex", { name: "regex", checked: Boolean(grep) }),
+        checkbox("Regex", { name: "regex", value: "true", checked: Boolean(grep || regex) }),
         checkbox("Invert", { name: "invert", value: "true", checked: Boolean(invert) }),
       ),
     ),
-    field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
+    field("Key", { id: "key", name: "key", value: key, placeholder: "text, 42 or hex:2a" }),
     field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
     partitions.length > 1 &&
       choice("Partition", { id: "partition", name: "partition", change }, [["", "All"], ...numbers], partition),

@@ -1,18 +1,11 @@
-// A record's value: its line in a list, its preview in an opened record, and the buttons that copy and download it.
+// A record's value: its preview in an opened record, and the buttons that copy and download it.
 
 import { ApiError, errorView, sleep } from "./api.js";
-import { base64Of, HEX_PREFIX, isBinary, rawOf } from "./bytes.js";
-import { button, element, muted, save } from "./dom.js";
-import { hex, hexBlocks, size, textBlocks, visible } from "./format.js";
+import { base64Of, isBinary, rawOf } from "./bytes.js";
+import { button, element, save } from "./dom.js";
+import { hexBlocks, size, textBlocks } from "./format.js";
 
 /** @typedef {import("./api.js").Bytes} Bytes */
-
-/** More than fits into a line of the list. */
-const LINE_CHARACTERS = 160;
-const LINE_BYTES = 48;
-
-/** How much of a value is looked at for its line. Base64 can be cut only at a multiple of four. */
-const START_CHARACTERS = 2048;
 
 /** What an opened record shows of a long value at first. */
 const PREVIEW = /^(?:.{0,2000}\r?\n){0,29}.{0,2000}/;
@@ -23,21 +16,8 @@ const COPIED_MS = 1500;
 const blocksOf = (bytes) => (isBinary(bytes) ? hexBlocks(rawOf(bytes)) : textBlocks(bytes.text ?? ""));
 
 /** @param {Bytes & {key?: unknown}} record or header */
-const absence = ({ key, value }) =>
+export const absence = ({ key, value }) =>
   element("i", { class: "muted" }, value !== null ? "empty" : key === undefined ? "null" : "null (delete marker)");
-
-/**
- * The start of the value, in one line.
- * @param {Bytes & {key?: unknown}} record or header
- */
-export function valueLine(record) {
-  const { text, value } = record;
-  if (!text && !value) return absence(record);
-  const start = { text: text?.slice(0, START_CHARACTERS), value: value?.slice(0, START_CHARACTERS) };
-  if (isBinary(record)) return element("span", {}, muted(HEX_PREFIX), hex(rawOf(start).subarray(0, LINE_BYTES), " "));
-  const line = (start.text ?? "").replace(/[ \t\r\n]+/g, " ").slice(0, LINE_CHARACTERS);
-  return visible(line.replace(/[\ud800-\udbff]$/, ""));
-}
 
 /**
  * JSON is indented, and binary data is a hex dump.

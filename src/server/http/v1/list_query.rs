@@ -32,6 +32,8 @@ const KNOWN: &[&str] = &[
     "header",
     "grep",
     "invert_match",
+    "locate_match",
+    "match_longs",
     "decode",
     "print_defaults",
     "debezium_types",
@@ -187,6 +189,8 @@ pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError
             .map_err(bad_header)?,
         grep: query.get("grep", parse_pattern)?,
         inverted_grep: None,
+        matches_longs: query.get("match_longs", truth)?.unwrap_or(false),
+        locates_match: query.get("locate_match", truth)?.unwrap_or(false),
     };
     if query.get("invert_match", truth)?.unwrap_or(false) {
         let Some(pattern) = filter.grep.take() else {
@@ -194,6 +198,10 @@ pub(super) fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError
             return Err(RequestError::BadParameter { name: "invert_match", reason });
         };
         filter.inverted_grep = Some(pattern);
+    }
+    if filter.locates_match && filter.grep.is_none() {
+        let reason = "needs the parameter `grep`, without `invert_match`".to_owned();
+        return Err(RequestError::BadParameter { name: "locate_match", reason });
     }
     filter.check_size().map_err(|reason| bad_header(reason.to_owned()))?;
     Ok(filter.if_any())
