@@ -118,6 +118,39 @@ fn a_restore_says_that_it_brings_back_truncated_records() {
 }
 
 #[test]
+fn a_restore_does_not_warn_of_records_that_its_limits_remove_again() {
+    let (scene, original) = with_original("topics create aged --retain-age 1d");
+    original.run("topics create sized --retain-bytes 8KiB --segment-bytes 1KiB").success();
+    let old = br#"{"text":"old","timestamp":"2020-01-01T00:00:00Z"}"#;
+    original.run_with("append --log aged --format json", old).success();
+    for _ in 0..20 {
+        original.run_with("append --log sized", &[b'x'; 900]).success();
+    }
+    assert_eq!(back_up(&original, &scene, ""), Some(0));
+    let restore_after = |truncation: &str, dir: &str| {
+        original.run(&format!("truncate {truncation}")).success();
+        assert_eq!(back_up(&original, &scene, ""), Some(0));
+        let restored = scene.source.run_bare(&format!("--dir {dir} restore log"));
+        assert_eq!(restored.exit, Some(0), "{}", restored.stderr);
+        restored.stderr
+    };
+    for (truncation, dir) in [("--log aged --before end", "a"), ("--log sized --before 10", "b")] {
+        let said = restore_after(truncation, dir);
+        assert!(!said.contains("brings back"), "{said}");
+    }
+    let said = restore_after("--log sized --before 15", "c");
+    assert!(said.contains("log sized: the restore brings back 3 offsets"), "{said}");
+
+    // The JSON still lists such records, and the warning is back if the restore lifts the limit.
+    let limited = scene.restore("sized --dry-run --accept-loss --retain-bytes 4KiB");
+    assert!(!limited.stderr.contains("brings back"), "{}", limited.stderr);
+    assert_eq!(document(limited)["revived_records"][0]["end_offset"], 15);
+    let lifted = scene.restore("aged --dry-run --retain-age unlimited");
+    assert!(lifted.stderr.contains("brings back 1 offset"), "{}", lifted.stderr);
+    assert_eq!(document(lifted)["revived_records"][0]["end_offset"], 1);
+}
+
+#[test]
 fn a_gap_still_fails_the_backup_and_could_bring_deleted_keys_back() {
     let (scene, original) = with_original("topics create t --compact");
     fill(&original, "t", 0..5);

@@ -10,7 +10,8 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::Target;
 use crate::log::copies::backup::source_starts::SourceStart;
-use crate::log::{CatalogReader, LogEntry, LogName, Offset};
+use crate::log::{CatalogReader, LogEntry, LogName, LogSettings, Offset};
+use crate::text::time::now_us;
 use crate::text::words::{counted, named, offset_range};
 
 /// The restored offsets of one log that lie below the start of its source.
@@ -18,6 +19,8 @@ pub(crate) struct Removed {
     log: LogName,
     offsets: Range<Offset>,
     may_revive_keys: bool,
+    /// The first of these offsets that the limits of the restored log don't remove again.
+    kept_from: Offset,
 }
 
 impl Removed {
@@ -29,7 +32,30 @@ impl Removed {
     ) -> Option<Removed> {
         let offsets = restored.start..restored.end.min(start.offset);
         let may_revive_keys = restored.start < start.gap_start;
-        (!offsets.is_empty()).then(|| Removed { log: log.clone(), offsets, may_revive_keys })
+        let kept_from = offsets.start;
+        (!offsets.is_empty()).then(|| Removed {
+            log: log.clone(),
+            offsets,
+            may_revive_keys,
+            kept_from,
+        })
+    }
+
+    /// Finds out which of the records a server removes again, if the log `stored` in `dir` is restored with `limits`.
+    pub(crate) fn under(
+        self,
+        limits: LogSettings,
+        dir: &CatalogReader,
+        stored: &LogEntry,
+    ) -> Removed {
+        // The restore itself reports a log that can't be read.
+        let retained = dir.first_retained(stored, limits, now_us()).unwrap_or_default();
+        Removed { kept_from: retained.clamp(self.offsets.start, self.offsets.end), ..self }
+    }
+
+    /// The offsets that come back to stay.
+    const fn staying(&self) -> Range<Offset> {
+        self.kept_from..self.offsets.end
     }
 
     pub(crate) fn to_json(&self) -> Value {
@@ -40,17 +66,18 @@ impl Removed {
 
 /// Like [`check`], for a restore of all logs. That replaces a lost directory, so it only warns.
 pub(super) fn warn_of_all(source: &Target, from: &Path) -> Result<(), Failure> {
-    let starts = CatalogReader::open(from)?.source_starts()?;
+    let dir = CatalogReader::open(from)?;
+    let starts = dir.source_starts()?;
     let find = |log: &LogEntry| {
         let start = starts.get(&log.id)?;
         // The restore itself reports a log that can't be opened.
         let restored = source.bounds_to_copy(log, Offset(0)).ok()?.offsets;
-        Removed::among(&log.name, restored, start)
+        Some(Removed::among(&log.name, restored, start)?.under(log.settings, &dir, log))
     };
     check(&Vec::from_iter(source.logs(None)?.iter().filter_map(find)), true)
 }
 
-/// Warns of removed records, and fails if deleted keys could return with them.
+/// Warns of the removed records that stay, and fails if deleted keys could return with them.
 pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failure> {
     let risky = removed.iter().filter(|it| it.may_revive_keys).map(|it| it.log.as_str());
     if let Some(logs) = named("log", &Vec::from_iter(risky)) {
@@ -63,14 +90,15 @@ pub(crate) fn check(removed: &[Removed], accepts_loss: bool) -> Result<(), Failu
         }
         tracing::warn!("{risk}");
     }
-    let names = Vec::from_iter(removed.iter().map(|it| it.log.as_str()));
-    if let Some((logs, first)) = named("log", &names).zip(removed.first()) {
-        let n_offsets = removed.iter().map(|it| it.offsets.end.since(it.offsets.start)).sum();
+    let staying = Vec::from_iter(removed.iter().filter(|it| !it.staying().is_empty()));
+    let names = Vec::from_iter(staying.iter().map(|it| it.log.as_str()));
+    if let Some((logs, first)) = named("log", &names).zip(staying.first()) {
+        let n_offsets = staying.iter().map(|it| it.offsets.end.since(it.kept_from)).sum();
         tracing::warn!(
             "{logs}: the restore brings back {} that the backup's source no longer had, beginning with {} of {}. \
-             Retention applies again by itself. If `truncate` had removed them on purpose, repeat it",
+             The restored limits keep them. If `truncate` had removed them on purpose, repeat it",
             counted(n_offsets, "offset"),
-            offset_range(&first.offsets),
+            offset_range(&first.staying()),
             first.log
         );
     }

@@ -50,7 +50,7 @@ pub(super) fn run(
     let server = args.server.connect(address, &LogName::default(), false, &[])?.0;
     let mut plan = Plan::check(&server, &sources, args)?;
     let left_out = plan.leave_out_expired(&backup, &mut sources)?;
-    let removed = find_removed(&backup, &sources)?;
+    let removed = find_removed(&backup, &sources, &plan)?;
     removed::check(&removed, args.accept_loss)?;
     plan.check_room(&sources, newer.as_ref().map_or(0, Newer::stored_bytes))?;
 
@@ -94,11 +94,21 @@ fn check(args: &RestoreArgs) -> Result<&str, Failure> {
 }
 
 /// The records that the restore brings back although the backup's source had removed them.
-fn find_removed(backup: &SourceDir, sources: &[SourceLog]) -> Result<Vec<Removed>, Failure> {
+fn find_removed(
+    backup: &SourceDir,
+    sources: &[SourceLog],
+    plan: &Plan<'_>,
+) -> Result<Vec<Removed>, Failure> {
     let starts = backup.read(|dir| dir.source_starts())?;
+    let dir = backup.read(Ok)?;
     let find = |log: &SourceLog| {
         let restored = log.restored.offsets.start..log.end;
-        Removed::among(&log.entry.name, restored, starts.get(&log.entry.id)?)
+        let removed = Removed::among(&log.entry.name, restored, starts.get(&log.entry.id)?)?;
+        let mut limits = log.restored.entry.settings;
+        let retention = plan.retention_of(&limits);
+        limits.retain_age = retention.max_age;
+        limits.retain_bytes = retention.max_bytes;
+        Some(removed.under(limits, dir, &log.entry))
     };
     Ok(sources.iter().filter_map(find).collect())
 }

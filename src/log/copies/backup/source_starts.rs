@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::BackupDir;
 use crate::log::base::system::fs::{self, Access};
 use crate::log::base::types::{LogError, LogId, Offset};
-use crate::log::catalog::LogsFolder;
+use crate::log::catalog::{LogEntry, LogSettings, LogsFolder};
 use crate::log::handles::catalog_reader::CatalogReader;
 
 const FILE: &str = "source-starts";
@@ -91,6 +91,43 @@ impl BackupDir {
 }
 
 impl CatalogReader {
+    /// The first offset of a log that a server keeps under these settings. In doubt, the result is too low.
+    pub(crate) fn first_retained(
+        &self,
+        log: &LogEntry,
+        settings: LogSettings,
+        now_us: u64,
+    ) -> Result<Offset, LogError> {
+        let Some(limits) = settings.retention_limits() else { return Ok(Offset(0)) };
+        let reader = self.read(log)?;
+        let mut first = Offset(0);
+        if let Some(age) = limits.retain_age {
+            let age_us = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
+            first = reader.offset_at_time(now_us.saturating_sub(age_us))?;
+        }
+
+        // Nobody knows how many records compaction is going to leave.
+        if let Some(limit) = limits.retain_bytes
+            && !settings.compact
+        {
+            let catalog = self.load()?;
+            let is_kafkas = catalog.has_kafka_size_limit(&log.name, &settings);
+            let floor = if is_kafkas { limit } else { limit - limit / 8 };
+            let compresses = settings.compress.unwrap_or_else(|| catalog.is_compressed(log, false));
+            let mut newer_bytes = 0_u64;
+            for segment in reader.segment_sizes().iter().rev() {
+                // Records that wait for compression count nothing.
+                let count = if compresses && !segment.is_compressed { 0 } else { segment.count };
+                if newer_bytes >= floor && newer_bytes.saturating_add(count) > limit {
+                    first = first.max(segment.offsets.end);
+                    break;
+                }
+                newer_bytes = newer_bytes.saturating_add(count);
+            }
+        }
+        Ok(log.hold().map_or(first, |hold| first.min(hold)))
+    }
+
     /// The notes of a backup, by the ids of its logs.
     pub(crate) fn source_starts(&self) -> Result<BTreeMap<LogId, SourceStart>, LogError> {
         load(&self.file.folder)

@@ -12,7 +12,7 @@ use crate::cli::system::blocking_client::BlockingClient;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::retained::ServerRetention;
 use crate::log::copies::restore::source::SourceLog;
-use crate::log::{CatalogError, LogError, LogName, Offset};
+use crate::log::{CatalogError, LogError, LogName, LogSettings, Offset};
 use crate::service::{Retention, ServiceError, UPGRADE_NEEDED};
 use crate::text::time::now_us;
 use crate::text::words::named;
@@ -91,6 +91,15 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// The retention that the server applies to a log with these settings, as far as it has told.
+    pub(super) fn retention_of(&self, settings: &LogSettings) -> Retention {
+        let of_server = self.checked.as_ref().map(|checked| Retention {
+            max_age: checked.retain_age_ms.map(Duration::from_millis),
+            max_bytes: checked.retain_bytes,
+        });
+        of_server.unwrap_or_default().with(settings)
+    }
+
     /// Lets each log begin after the records that the server would remove at once, if their loss is accepted.
     pub(super) fn leave_out_expired(
         &self,
@@ -102,12 +111,9 @@ impl<'a> Plan<'a> {
         if !self.loses_records {
             return Ok(left_out);
         }
-        let of_server = Retention {
-            max_age: checked.retain_age_ms.map(Duration::from_millis),
-            max_bytes: checked.retain_bytes,
-        };
         for source in sources {
-            let Retention { max_age, max_bytes } = of_server.with(&source.restored.entry.settings);
+            let Retention { max_age, max_bytes } =
+                self.retention_of(&source.restored.entry.settings);
             let retention = ServerRetention {
                 // A clock that is ahead on only one of the two machines costs no records.
                 now_us: checked.time_us.min(now_us()),
