@@ -14,7 +14,7 @@ mod deletion;
 mod history;
 mod notes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -340,7 +340,8 @@ impl<'a> BackupPass<'a> {
         outcome: &mut Outcome,
     ) -> Result<Vec<LogName>, BackupError> {
         let selected = catalog.logs().filter(|own| self.options.selects(&own.name));
-        let unlisted = selected.filter(|own| listed.iter().all(|log| log.id != own.id));
+        let listed_ids = BTreeSet::from_iter(listed.iter().map(|log| log.id));
+        let unlisted = selected.filter(|own| !listed_ids.contains(&own.id));
         let mut lacking = Vec::new();
         for own in unlisted {
             if source::has_deleted(self.source, own) {
@@ -367,7 +368,8 @@ impl<'a> BackupPass<'a> {
         }
         // A log that was deleted and created again doesn't count as deleted. Its old copy is set aside later, not
         // pruned.
-        lacking.retain(|name| listed.iter().all(|log| log.name != *name));
+        let listed_names = BTreeSet::from_iter(listed.iter().map(|log| &log.name));
+        lacking.retain(|name| !listed_names.contains(name));
         Ok(lacking)
     }
 
@@ -396,9 +398,11 @@ impl<'a> BackupPass<'a> {
         for of_topic in logs.chunk_by(|one, next| one.name.topic() == next.name.topic()) {
             self.session().set_aside(of_topic, RECREATED)?;
         }
+        let mut by_name =
+            BTreeMap::from_iter(checked.iter_mut().map(|new| (new.entry.name.clone(), new)));
         for old in logs {
             let set_aside = Some(self.backup.path_of(&old));
-            match checked.iter_mut().find(|new| new.entry.name == old.name) {
+            match by_name.get_mut(&old.name) {
                 Some(new) => new.set_aside = set_aside,
                 None => {
                     outcome.logs.push(Copied { name: old.name, set_aside, ..Copied::default() })

@@ -29,6 +29,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::cli::system::log_dir;
+use crate::cli::system::log_files::LogFiles;
 
 /// Appends all inputs and prints a summary.
 pub(crate) fn run(
@@ -44,8 +45,9 @@ pub(crate) fn run(
         None => failure,
     })?;
     let prints_offsets = args.print_offsets;
-    let dir = args.server.server.is_none().then_some(&*context.dir);
-    inputs.iter().try_for_each(|input| input.check_is_no_output(dir, prints_offsets))?;
+    let has_file = inputs.iter().any(|input| input.file().is_some());
+    let own = (has_file && args.server.server.is_none()).then(|| LogFiles::of(&[&context.dir]));
+    inputs.iter().try_for_each(|input| input.check_is_no_output(own.as_ref(), prints_offsets))?;
     let from_environment = environment::note(&args.from_environment);
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]

@@ -1,6 +1,7 @@
 //! Keeps a log's own files from being a command's input or output. As an input, a store grows as fast as it is read; as
 //! an output, it is damaged. Files are compared by device and inode, so links and redirections count.
 
+use std::collections::HashMap;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
@@ -31,23 +32,38 @@ impl UsedFile {
     }
 
     pub(crate) fn is(&self, other: &UsedFile) -> bool {
-        let id = |file: &UsedFile| (file.metadata.dev(), file.metadata.ino());
-        id(self) == id(other)
+        self.id() == other.id()
     }
 
-    /// The file's path in the log in `dir`, if it is one of that log's files.
-    pub(crate) fn in_log(&self, dir: &Path) -> Option<PathBuf> {
-        let paths =
-            |dir: &Path| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
-        let mut of_log =
-            paths(dir).filter(|path| is_of_segment(path)).chain(paths(&dir.join("raft")));
-        of_log.find(|path| UsedFile::at(path).is_some_and(|file| self.is(&file)))
+    /// The device and the inode.
+    fn id(&self) -> (u64, u64) {
+        (self.metadata.dev(), self.metadata.ino())
     }
 
     /// The file's path in any log that has a writer. A client doesn't know the directory of its server.
     pub(crate) fn in_running_log(&self) -> Option<PathBuf> {
         let path = fs::canonicalize(&self.path).ok().filter(|path| is_of_segment(path))?;
         LogReader::open(path.parent()?).is_ok_and(|log| log.has_writer()).then_some(path)
+    }
+}
+
+/// The files of some logs. They are listed once, since thousands of inputs may be compared with them.
+pub(crate) struct LogFiles(HashMap<(u64, u64), PathBuf>);
+
+impl LogFiles {
+    /// The files of the logs in these directories.
+    pub(crate) fn of(dirs: &[impl AsRef<Path>]) -> LogFiles {
+        let paths =
+            |dir: &Path| dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+        let of_logs = dirs.iter().map(AsRef::as_ref).flat_map(|dir: &Path| {
+            paths(dir).filter(|path| is_of_segment(path)).chain(paths(&dir.join("raft")))
+        });
+        LogFiles(of_logs.filter_map(|path| Some((UsedFile::at(&path)?.id(), path))).collect())
+    }
+
+    /// The path that a file has in one of the logs.
+    pub(crate) fn find(&self, file: &UsedFile) -> Option<PathBuf> {
+        self.0.get(&file.id()).cloned()
     }
 }
 
@@ -59,7 +75,7 @@ fn is_of_segment(path: &Path) -> bool {
 /// The file of the log in `dir`, or of a running one, that a stream writes to.
 pub(crate) fn written_by(stream: impl AsFd, dir: &Path) -> Option<PathBuf> {
     let file = UsedFile::behind(stream)?;
-    file.in_log(dir).or_else(|| file.in_running_log())
+    LogFiles::of(&[dir]).find(&file).or_else(|| file.in_running_log())
 }
 
 /// Fails if standard output would damage a log.

@@ -69,18 +69,17 @@ pub(crate) fn lock(context: &Context, config: &LogConfig) -> Result<Option<LogSe
     (!context.log.is_default()).then(|| LogSet::open(&context.root, config.clone())).transpose()
 }
 
-/// Opens a log for writing, with its own settings, and the lock to keep meanwhile. `get` opens a named one.
+/// Opens a log for writing, with its own settings, and the lock to keep meanwhile.
 pub(crate) fn open(
     root: &Path,
     name: &LogName,
     config: &LogConfig,
-    get: fn(&LogSet, &LogName) -> Result<Log, LogError>,
 ) -> Result<(Log, Option<LogSet>), LogError> {
     if name.is_default() {
         return Ok((Log::open(root, config.clone())?, None));
     }
     let logs = LogSet::open(root, config.clone())?;
-    Ok((get(&logs, name)?, Some(logs)))
+    Ok((logs.get(name)?, Some(logs)))
 }
 
 /// The number of named logs, for a command that is about the default one; otherwise 0.

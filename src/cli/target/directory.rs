@@ -7,11 +7,16 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::{log_dir, rescue, unfinished_copy};
 use crate::locks::Mutex;
-use crate::log::{Catalog, CatalogReader, LogEntry, LogError, LogId, LogName, LogReader, Offset};
+use crate::log::{
+    Catalog, CatalogReader, LogConfig, LogEntry, LogError, LogId, LogName, LogReader, LogSet,
+    Offset,
+};
 
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
     catalog: OnceLock<CatalogReader>,
+    /// The named logs, once a truncation has locked them.
+    locked: OnceLock<LogSet>,
     /// The readers that stay open between calls: up to `max_readers`.
     readers: Mutex<BTreeMap<LogId, Arc<LogReader>>>,
     pub(super) max_readers: usize,
@@ -26,6 +31,7 @@ impl Directory {
         Directory {
             root: root.to_owned(),
             catalog: OnceLock::new(),
+            locked: OnceLock::new(),
             readers: Mutex::default(),
             max_readers: 1,
             undeleted: BTreeMap::new(),
@@ -63,6 +69,15 @@ impl Directory {
             Some(catalog) => Ok(catalog),
             None => CatalogReader::open(&self.root).map(|new| self.catalog.get_or_init(|| new)),
         }
+    }
+
+    /// The named logs, for writing. They stay locked, so that the partitions of a topic don't each read the catalog.
+    pub(super) fn locked(&self) -> Result<&LogSet, LogError> {
+        if let Some(logs) = self.locked.get() {
+            return Ok(logs);
+        }
+        let logs = LogSet::open(&self.root, LogConfig::default())?;
+        Ok(self.locked.get_or_init(|| logs))
     }
 
     /// The catalog. Rejects a directory without a log, and that of a node, where groups and transactions may be stale.

@@ -7,10 +7,9 @@ use super::directory::Directory;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::recovery_notes;
-use crate::cli::system::named_log;
 use crate::log::node::replica::Ballast;
 use crate::log::{
-    Change, Eviction, LogConfig, LogEntry, LogError, LogName, LogSet, Offset, SegmentInfo,
+    Change, Eviction, Log, LogConfig, LogEntry, LogError, LogName, Offset, SegmentInfo,
     counted_for_hold, held_before,
 };
 use crate::text::offset_spec::OffsetSpec;
@@ -193,11 +192,15 @@ impl Truncation {
         LogEntry { name, id, .. }: &LogEntry,
         context: &Context,
     ) -> Result<Removal, Failure> {
-        let opened = named_log::open(&dir.root, name, &LogConfig::default(), LogSet::get_unsettled);
-        let (log, locked_set) = opened.map_err(|error| self.explain(error))?;
-        if let Some(set) = &locked_set {
+        let opened = if name.is_default() {
+            Log::open(&dir.root, LogConfig::default())
+        } else {
+            dir.locked().and_then(|logs| logs.get_unsettled(name))
+        };
+        let log = opened.map_err(|error| self.explain(error))?;
+        if !name.is_default() {
             // The log may have been replaced before the lock was taken.
-            set.list()?.find(name, Some(*id)).map_err(LogError::from)?;
+            dir.locked()?.list()?.find(name, Some(*id)).map_err(LogError::from)?;
         }
         recovery_notes::print(context, log.recovery());
         let segments = log.segments();

@@ -14,7 +14,7 @@ use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::files;
 use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::node::wal::{Boundary, EntryId, MemberLog, Seat};
-use crate::log::{self, CatalogReader, LogError, Offset};
+use crate::log::{CatalogReader, LogError, Offset};
 
 /// The cluster that a directory belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,7 +116,7 @@ impl StoppedServer {
         let server = StoppedServer::inspect(dir)?;
         let logs = CatalogReader::open(dir)?;
         for entry in logs.load()?.stored_logs() {
-            let findings = log::verify(&logs.path_of(entry), progress)?.findings;
+            let findings = logs.verify(entry, progress)?.findings;
             if let Some(damage) = findings.iter().find(|finding| finding.kind.is_damage()) {
                 let finding = format!("offset {}: {}", damage.offset, damage.message);
                 return Err(LogError::NodeDamaged { dir: dir.to_owned(), finding });

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 
+use super::cached::{Cached, read_cached};
 use super::change::{Change, Edit};
 use super::checkpoint::Checkpoint;
 use super::cursor::Cursor;
@@ -25,7 +26,7 @@ use super::version::Version;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::base::format::item::FileKind;
 use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::LogDir;
+use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::system::fs::{Access, DirLock, LockKind, StorageFile};
 use crate::log::base::types::{CatalogError, LogError, LogId};
 
@@ -46,6 +47,7 @@ pub(crate) struct CatalogFile {
     seen: Mutex<Seen>,
     /// The content of `seen`, for callers that must not block. `None` if the last read has failed.
     cached: ArcSwapOption<Catalog>,
+    checkpoint: Mutex<Option<Cached<Arc<Checkpoint>>>>,
     /// Whether the catalog gets no [id](Catalog::cluster_id) if this process creates it.
     pub(in crate::log) omits_id: AtomicBool,
     /// What [`CatalogFile::load`] returns in place of the file, for reading logs that a backup has set aside.
@@ -75,6 +77,7 @@ impl CatalogFile {
             changing: Mutex::default(),
             seen: Mutex::default(),
             cached: ArcSwapOption::empty(),
+            checkpoint: Mutex::default(),
             omits_id: AtomicBool::new(false),
             shown: None,
         }
@@ -127,7 +130,7 @@ impl CatalogFile {
         }
         let raft = RaftDir::of(&self.folder.root);
         if raft.has_checkpoint()? {
-            return Ok(Checkpoint::load(&raft)?.catalog);
+            return Ok(Arc::clone(&self.checkpoint()?.catalog));
         }
         let read = self.refresh(&mut self.seen.lock());
         // A node that has lost `raft/id` or its checkpoint has no catalog file either, and must not be told to make one.
@@ -141,9 +144,17 @@ impl CatalogFile {
             }
         };
         if is_node {
-            return Ok(Checkpoint::load(&raft)?.catalog);
+            return Ok(Arc::clone(&self.checkpoint()?.catalog));
         }
         Ok(read?.map(|version| version.catalog).unwrap_or_default())
+    }
+
+    /// The checkpoint of a node's directory, as it is now. The file is read only if it has been replaced.
+    pub(in crate::log) fn checkpoint(&self) -> Result<Arc<Checkpoint>, LogError> {
+        let root = &self.folder.root;
+        let path = root.path.join(RAFT_DIR).join(FileKind::Checkpoint.name());
+        let read = || Checkpoint::load(&RaftDir::of(root)).map(Arc::new);
+        read_cached(&mut self.checkpoint.lock(), root, &path, read)
     }
 
     /// Brings `seen` up to date, and returns its version.

@@ -11,7 +11,7 @@
 //! - `bucket`: the server's own manifests, and the evicted records of a log
 //! - `codec`, `tail`: the bytes of the whole catalog, and of the changes that a server appends
 //! - `folder`, `version`, `file`: the folder `logs/`, the file as it was last seen, and lookups and durable changes
-//! - `checkpoint`: the file in which a cluster node keeps it
+//! - `checkpoint`, `cached`: the file in which a cluster node keeps it, and how readers avoid parsing that again
 //! - `baseline`, `waiting`: the records that count less towards a size limit, or nothing yet
 //! - `hold`: how far a holding cursor keeps records
 //! - `rollback`: what the previous release can't read
@@ -22,6 +22,7 @@
 
 mod baseline;
 mod bucket;
+mod cached;
 mod change;
 mod checkpoint;
 pub(in crate::log) mod codec;

@@ -7,70 +7,42 @@
 //! it could be missed in both.
 
 use std::io::ErrorKind;
-use std::path::Path;
 use std::sync::Arc;
 
 use super::bucket::Eviction;
+use super::cached::{Cached, read_cached};
+use super::checkpoint::Checkpoint;
 use super::entry::LogEntry;
 use super::file::CatalogFile;
 use super::folder::LogsFolder;
 use super::state::Catalog;
-use crate::locks::Mutex;
 use crate::log::base::format::item::FileKind;
 use crate::log::base::raft::RaftDir;
-use crate::log::base::system::dir::{LogDir, RAFT_DIR};
-use crate::log::base::system::fs::{Access, FileId, StorageFile};
+use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, LogId, LogName, Offset};
 use crate::log::single::reading::outcome_sources::OutcomeSources;
 use crate::log::single::reading::view::LogStart;
 use crate::log::single::transactions::{Numbers, OUTCOMES_FILE};
 
-/// The content of a file that is only ever replaced as a whole. It is read again only after that.
-#[derive(Debug)]
-struct Cached<T> {
-    /// Stays open, so that no later file gets its inode number.
-    _file: Arc<dyn StorageFile>,
-    id: FileId,
-    content: T,
-}
-
-fn read_cached<T: Clone>(
-    cache: &mut Option<Cached<T>>,
-    dir: &LogDir,
-    path: &Path,
-    read: impl FnOnce() -> Result<T, LogError>,
-) -> Result<T, LogError> {
-    let file = dir.fs.open(path, Access::Read).ok();
-    let id = file.as_ref().and_then(|file| file.id().ok().flatten());
-    if let Some(cached) = cache.as_ref().filter(|cached| Some(cached.id) == id) {
-        return Ok(cached.content.clone());
-    }
-    let content = read()?;
-    *cache = file.zip(id).map(|(_file, id)| Cached { _file, id, content: content.clone() });
-    Ok(content)
-}
-
 /// The catalog of a directory, which the readers of all its logs share.
 #[derive(Debug)]
 pub(in crate::log) struct SharedCatalog {
     file: Arc<CatalogFile>,
-    checkpoint: Mutex<Option<Cached<Arc<Catalog>>>>,
 }
 
 impl SharedCatalog {
     pub(in crate::log) fn of(file: Arc<CatalogFile>) -> Arc<SharedCatalog> {
-        Arc::new(SharedCatalog { file, checkpoint: Mutex::default() })
+        Arc::new(SharedCatalog { file })
+    }
+
+    /// See [`CatalogFile::checkpoint`].
+    pub(in crate::log) fn checkpoint(&self) -> Result<Arc<Checkpoint>, LogError> {
+        self.file.checkpoint()
     }
 
     /// The catalog as it is now; `None` if it is damaged or forbidden. A log can be read without it.
     fn load(&self) -> Result<Option<Arc<Catalog>>, LogError> {
-        let root = &self.file.folder.root;
-        let loaded = if RaftDir::of(root).has_checkpoint()? {
-            let path = root.path.join(RAFT_DIR).join(FileKind::Checkpoint.name());
-            read_cached(&mut self.checkpoint.lock(), root, &path, || self.file.load())
-        } else {
-            self.file.load()
-        };
+        let loaded = self.file.load();
         match &loaded {
             Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied => {
                 loaded.map(Some)

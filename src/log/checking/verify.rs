@@ -139,7 +139,7 @@ pub(in crate::log) fn verify_in(
     findings.extend(of_node);
     let mut watch = OutcomeWatch::new(&dir, catalog);
     if let Some((root, id)) = &node {
-        compare_with_checkpoint(root, (&dir, *id), &mut findings)?;
+        compare_with_checkpoint(root, (&dir, *id), catalog, &mut findings)?;
     } else if let Some(lost) = lost_start::find(&dir, &mut watch)? {
         findings.push(damage(&lost_start_damage(&dir, &lost)));
     }
@@ -186,13 +186,15 @@ fn node_with_wal(dir: &LogDir) -> Result<Option<(LogDir, LogId)>, LogError> {
 fn compare_with_checkpoint(
     root: &LogDir,
     (dir, id): (&LogDir, LogId),
+    catalog: Option<&Arc<SharedCatalog>>,
     findings: &mut Vec<Finding>,
 ) -> Result<(), LogError> {
     let raft = RaftDir::of(root);
     let wal = root.wal();
     let mut compare = || {
         raft.has_wal()?;
-        let checkpoint = Checkpoint::load(&raft)?;
+        let load = || Checkpoint::load(&raft).map(Arc::new);
+        let checkpoint = catalog.map_or_else(load, |catalog| catalog.checkpoint())?;
         let runs = wal.has_writer().unwrap_or(false);
         if let Some(log) = checkpoint.logs.get(&id).filter(|_| !runs) {
             let offsets = log.extent.first_local..log.extent.append_offset;

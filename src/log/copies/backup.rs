@@ -97,7 +97,7 @@ impl BackupDir {
             dir.mark_incomplete()?;
         }
         let default = Arc::new(Log::recover(dir, lock, config(first_offset), Role::Standalone)?);
-        let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX);
+        let logs = LogSet::beside(&default)?.with_max_logs(u64::MAX).appending_changes();
         // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
         if default.append_offset() == Offset(0) && logs.list()?.n_named() == 0 {
             default.dir().mark_incomplete()?;
@@ -269,7 +269,8 @@ impl BackupDir {
         if entries.iter().all(|entry| catalog.get(&entry.name).is_ok_and(|own| own == entry))
             && ids.is_none_or(|ids| ids.are_in(&catalog))
         {
-            return Ok(());
+            // Logs may have been created or deleted, and a finished backup has no tail.
+            return self.logs.catalog().file.fold();
         }
         self.save_deletions(entries)?;
         self.logs.catalog().file.update(|catalog| {

@@ -13,9 +13,11 @@ use crate::log::catalog::{
     Catalog, CatalogFile, Change, Cursor, CursorUpdate, Expected, LogEntry, LogsFolder,
     SharedCatalog,
 };
+use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::handles::reader::LogReader;
 use crate::log::single::opening::bounds::Bounds;
+use crate::log::single::transactions::Outcomes;
 
 /// Finds the logs of a directory, and sets their cursors. It needs no writer's lock, so it works beside a server.
 ///
@@ -113,6 +115,22 @@ impl CatalogReader {
         LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared))
     }
 
+    /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.
+    pub(crate) fn read_at(&self, dir: &Path) -> Result<LogReader, LogError> {
+        let fs = Arc::clone(&self.file.folder.root.fs);
+        LogReader::open_in(&LogDir::open(fs, dir)?, self.shared_with(dir))
+    }
+
+    /// See [`dump_outcomes`].
+    pub(crate) fn dump_outcomes(&self, dir: &Path) -> Result<Option<Outcomes>, LogError> {
+        dump_outcomes(dir, self.shared_with(dir))
+    }
+
+    /// This catalog, if `dir` has one of its named logs. The directory itself may be a named log of another catalog.
+    fn shared_with(&self, dir: &Path) -> Option<&Arc<SharedCatalog>> {
+        dir.starts_with(&self.file.folder.dir.path).then_some(&self.shared)
+    }
+
     /// Like [`verify`](crate::log::verify), without reading the catalog again.
     pub(crate) fn verify(
         &self,
@@ -130,7 +148,7 @@ impl CatalogReader {
         if self.file.shows_other() || !raft.has_checkpoint()? {
             return Ok(Offset(0));
         }
-        let checkpoint = crate::log::catalog::Checkpoint::load(&raft)?;
+        let checkpoint = self.file.checkpoint()?;
         Ok(checkpoint.logs.get(&log.id).map_or(Offset(0), |stored| stored.extent.first_local))
     }
 

@@ -5,6 +5,7 @@ mod topics;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::slice;
 use std::sync::Arc;
 
 use crate::log::base::raft::RaftDir;
@@ -13,7 +14,7 @@ use crate::log::base::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::base::system::writer_lock::{self, WriterLock};
 use crate::log::base::types::{CatalogError, LogConfig, LogError, LogId, LogName, Offset};
 use crate::log::catalog::{
-    Catalog, CatalogFile, Change, DEFAULT_MAX_LOGS, LogEntry, LogSettings, LogsFolder,
+    Catalog, CatalogFile, Change, Changed, DEFAULT_MAX_LOGS, LogEntry, LogSettings, LogsFolder,
     SettingsChange,
 };
 use crate::log::handles::catalog_reader::{CatalogReader, existing_dir};
@@ -40,6 +41,8 @@ pub struct LogSet {
     reader: CatalogReader,
     config: LogConfig,
     max_logs: u64,
+    /// See [`LogSet::appending_changes`].
+    appends_changes: bool,
     /// Keeps a server out, which has to be the only one that writes its logs.
     _lock: DirLock,
 }
@@ -85,8 +88,14 @@ impl LogSet {
         let reader = CatalogReader::of(LogsFolder::of(root));
         // Records must not be acknowledged in a log that a power cut could take out of the catalog.
         reader.file.make_durable()?;
-        let logs = LogSet { reader, config, max_logs: DEFAULT_MAX_LOGS, _lock: lock };
-        match logs.remove_deleted() {
+        let logs = LogSet {
+            reader,
+            config,
+            max_logs: DEFAULT_MAX_LOGS,
+            appends_changes: false,
+            _lock: lock,
+        };
+        match logs.remove_deleted(&[]) {
             // Each call that needs the catalog reports these errors.
             Ok(()) | Err(LogError::Catalog(_) | LogError::NewerFormat { .. }) => {}
             Err(error) => tracing::warn!(%error, "the files of a deleted log are still there"),
@@ -100,6 +109,12 @@ impl LogSet {
         LogSet { max_logs, ..self }
     }
 
+    /// Lets creations and deletions be appended to the catalog's file. Writing the whole file for each of thousands of
+    /// logs would take quadratic time. The caller has to [fold](CatalogFile::fold) the tail afterwards.
+    pub(in crate::log) fn appending_changes(self) -> LogSet {
+        LogSet { appends_changes: true, ..self }
+    }
+
     /// The catalog, with the cursors of all logs.
     #[must_use]
     pub const fn catalog(&self) -> &CatalogReader {
@@ -108,6 +123,16 @@ impl LogSet {
 
     fn file(&self) -> &CatalogFile {
         &self.reader.file
+    }
+
+    /// Applies changes durably, with one write.
+    fn commit(&self, changes: &[Change]) -> Result<Vec<Changed>, LogError> {
+        let file = self.file();
+        if self.appends_changes { file.append_all(changes) } else { file.change_all(changes) }
+    }
+
+    fn commit_one(&self, change: &Change) -> Result<(), LogError> {
+        self.commit(slice::from_ref(change))?.into_iter().try_for_each(|changed| changed.map(drop))
     }
 
     /// All logs, as they are now.
@@ -139,7 +164,7 @@ impl LogSet {
         let is_new =
             dir.fs.is_dir(&dir.path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
         let prepared = self.prepare((name, id), settings, initial_offset);
-        let created = prepared.and_then(|change| self.file().change(change).map(drop));
+        let created = prepared.and_then(|change| self.commit_one(&change));
         if created.is_err() && is_new {
             self.abandon(name, id);
         }
@@ -214,10 +239,11 @@ impl LogSet {
     pub fn delete(&self, name: &LogName) -> Result<(), LogError> {
         let id = self.list()?.get(name)?.id;
         let lock = if name.is_default() { None } else { self.exclude_writer(name, id)? };
-        self.file().change(Change::Delete { name: name.clone(), id })?;
+        let change = Change::Delete { name: name.clone(), id };
+        self.commit_one(&change)?;
         // On NFS a locked file can't be removed for good.
         drop(lock);
-        self.remove_deleted()
+        self.remove_deleted(&[change])
     }
 
     /// Locks a named log that is to be deleted. `None` if its directory is gone.
@@ -229,9 +255,9 @@ impl LogSet {
     }
 
     /// Removes the directories of the logs that the catalog marks as deleted, and then the marks.
-    fn remove_deleted(&self) -> Result<(), LogError> {
-        let forget = self.remove_directories(&[])?;
-        if forget.is_empty() { Ok(()) } else { self.file().change_all(&forget).map(drop) }
+    fn remove_deleted(&self, committed: &[Change]) -> Result<(), LogError> {
+        let forget = self.remove_directories(committed)?;
+        if forget.is_empty() { Ok(()) } else { self.commit(&forget).map(drop) }
     }
 
     /// Removes the directories of the logs that the catalog marks as deleted. Returns the changes that drop the marks.

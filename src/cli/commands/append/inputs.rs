@@ -13,7 +13,7 @@ use bytes::Bytes;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::streams::stdin;
 use crate::cli::system::log_dir::is_log;
-use crate::cli::system::log_files::UsedFile;
+use crate::cli::system::log_files::{LogFiles, UsedFile};
 use crate::text::pieces::{BlockReader, Delimiter, PieceError};
 
 /// How many blocks may wait to be appended.
@@ -57,18 +57,23 @@ impl Input {
         }
     }
 
-    /// Fails if the input would grow as it is read. `dir` is the log's directory, unless a server has it.
-    pub(crate) fn check_is_no_output(
-        &self,
-        dir: Option<&Path>,
-        prints_offsets: bool,
-    ) -> Result<(), Failure> {
-        let file = match self {
+    /// `None` unless the input is a regular file.
+    pub(crate) fn file(&self) -> Option<UsedFile> {
+        match self {
             Input::Stdin => UsedFile::behind(io::stdin()),
             Input::File(path) => UsedFile::at(path),
-        };
-        let (Some(file), name) = (file, self.name()) else { return Ok(()) };
-        if let Some(path) = dir.map_or_else(|| file.in_running_log(), |dir| file.in_log(dir)) {
+        }
+    }
+
+    /// Fails if the input would grow as it is read. `own` are the log's files, unless a server has them.
+    pub(crate) fn check_is_no_output(
+        &self,
+        own: Option<&LogFiles>,
+        prints_offsets: bool,
+    ) -> Result<(), Failure> {
+        let Some(file) = self.file() else { return Ok(()) };
+        let name = self.name();
+        if let Some(path) = own.map_or_else(|| file.in_running_log(), |own| own.find(&file)) {
             let message = format!(
                 "{name}: the input is the log's own file {}; nothing was appended",
                 path.display()

@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use super::{BackupDir, LogCopy};
 use crate::log::base::raft::RaftDir;
 use crate::log::base::types::{LogError, LogName, Offset};
-use crate::log::catalog::{Checkpoint, LogEntry};
+use crate::log::catalog::LogEntry;
 use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::single::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
 
@@ -67,7 +67,7 @@ impl SourceOutcomes {
         let folder = &reader.file.folder;
         let raft = RaftDir::of(&folder.root);
         let has_checkpoint = !reader.file.shows_other() && raft.has_checkpoint()?;
-        let checkpoint = has_checkpoint.then(|| Checkpoint::load(&raft)).transpose()?;
+        let checkpoint = has_checkpoint.then(|| reader.file.checkpoint()).transpose()?;
         let catalog =
             checkpoint.as_ref().map_or_else(|| reader.load(), |it| Ok(it.catalog.clone()))?;
         let numbers = &catalog.find(&log.name, Some(log.id))?.numbers;

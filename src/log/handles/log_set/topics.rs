@@ -21,7 +21,7 @@ impl LogSet {
         // Locking creates the folder `logs/`, which a rejected change must not.
         self.plan(change)?;
         let changed = self.change_topic_locked(change);
-        changed.and(self.remove_deleted())
+        changed.and(self.remove_deleted(&[]))
     }
 
     /// Holds the catalog's lock throughout, so that no other process takes the marks for those of deleted logs.

@@ -75,10 +75,9 @@ impl Replica {
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
         for entry in catalog.stored_logs().filter(|entry| !entry.name.is_default()) {
             let dir = existing_dir(&folder, entry)?;
-            logs.insert(
-                entry.id,
-                close_intact(&Log::open_on(dir.fs, &dir.path, LogConfig::default())?)?,
-            );
+            let listed = Some((&reader.shared, entry));
+            let log = Log::open_listed(dir.fs, &dir.path, LogConfig::default(), listed)?;
+            logs.insert(entry.id, close_intact(&log)?);
         }
         let is_known =
             |id| logs.contains_key(&id) || catalog.deleted().any(|deleted| deleted == id);
