@@ -167,12 +167,24 @@ impl Client {
 
     /// Describes one log.
     pub(crate) async fn describe_log(&self, name: &LogName) -> Result<LogSummary, ClientError> {
+        self.summary(self.list_only(name).await?.logs.pop().unwrap_or_default())
+    }
+
+    /// The settings that the server's flags give this log unless it has its own. `None` before version 0.1.7.
+    pub(crate) async fn server_settings(
+        &self,
+        name: &LogName,
+    ) -> Result<Option<LogSettings>, ClientError> {
+        Ok(self.list_only(name).await?.server_settings.map(Into::into))
+    }
+
+    async fn list_only(&self, name: &LogName) -> Result<extended::ListLogsResponse, ClientError> {
         let call = |mut connection: Connection| {
             let request =
                 extended::ListLogsRequest { only: name.to_string(), ..Default::default() };
             async move { connection.logs.list_logs(request).await.map_err(Connection::explain) }
         };
-        self.summary(self.unbound().call_with_retries(call).await?.logs.pop().unwrap_or_default())
+        self.unbound().call_with_retries(call).await
     }
 
     fn summary(&self, log: extended::LogSummary) -> Result<LogSummary, ClientError> {

@@ -64,6 +64,14 @@ pub(crate) fn quoted(word: &OsStr) -> String {
     quoted.unwrap_or_default()
 }
 
+/// An age in milliseconds with its unit spelled out, so that nobody takes `6m` for six months.
+pub(crate) fn age_in_words(age_ms: u64) -> String {
+    let units = [(86_400_000, "day"), (3_600_000, "hour"), (60_000, "minute"), (1000, "second")];
+    let whole = units.into_iter().find(|(unit_ms, _)| age_ms.is_multiple_of(*unit_ms));
+    let (unit_ms, unit) = whole.unwrap_or((1, "millisecond"));
+    counted(age_ms / unit_ms, unit)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -55,8 +55,9 @@ pub(crate) fn run(args: InfoArgs, context: &Context, out: &mut impl Write) -> an
         Some(topic) => partitions(topic, &args.server, context)?,
         None => vec![context.clone()],
     };
+    let mut directory = None;
     for (position, context) in logs.iter().enumerate() {
-        let info = info(&args, context)?;
+        let info = info(&args, context, &mut directory)?;
         if context.is_json() {
             print_json(out, &info)?;
             continue;
@@ -83,7 +84,12 @@ fn partitions(
     Ok(logs.into_iter().map(|log| Context { log: log.name, ..context.clone() }).collect())
 }
 
-fn info(args: &InfoArgs, context: &Context) -> anyhow::Result<Info> {
+/// `directory` keeps what the partitions of a topic have in common, since that takes a pass over all logs to find.
+fn info(
+    args: &InfoArgs,
+    context: &Context,
+    directory: &mut Option<(CatalogReader, Option<RollbackStatus>)>,
+) -> anyhow::Result<Info> {
     let info = match args.server.server.clone() {
         #[cfg(feature = "program")]
         Some(address) if args.allow_unconfirmed => {
@@ -91,11 +97,16 @@ fn info(args: &InfoArgs, context: &Context) -> anyhow::Result<Info> {
         }
         #[cfg(feature = "program")]
         Some(address) => server::info(&address, &context.log, &args.server)?,
-        None => Info {
-            other_logs: n_others(context),
-            rollback: rollback(context),
-            ..Info::of(context)?
-        },
+        None => {
+            let (logs, rollback) = match directory {
+                Some(known) => &*known,
+                None => {
+                    &*directory.insert((CatalogReader::open(&context.root)?, rollback(context)))
+                }
+            };
+            let rollback = rollback.clone();
+            Info { other_logs: n_others(context), rollback, ..Info::of(context, logs)? }
+        }
     };
     Ok(Info { log: (!context.log.is_default()).then(|| context.log.to_string()), ..info })
 }

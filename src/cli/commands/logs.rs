@@ -1,6 +1,7 @@
 //! `proglog logs`: lists, creates, configures and deletes named logs, in a directory or on a server.
 
 mod args;
+pub(super) mod forecast;
 mod report;
 
 use std::io::Write;
@@ -9,11 +10,11 @@ use serde_json::json;
 
 pub(crate) use self::args::LogsArgs;
 use self::args::LogsCommand;
+use self::forecast::Forecast;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
-use crate::cli::reporting::retention_notes::note_end_of_compaction;
 use crate::cli::reporting::topic_notes::note_holes;
 use crate::cli::system::log_dir;
 use crate::cli::target::Target;
@@ -54,6 +55,9 @@ pub(crate) fn run(
             print_result(out, context.output, &sentence, &report::document(&log))?;
             note_holes(others.iter().map(|log| &log.name).chain([name]), context);
         }
+        LogsCommand::Set { name, settings, dry_run: true, .. } => {
+            Forecast::of(&target, name, settings.change())?.print(name, context, out)?
+        }
         LogsCommand::Set { name, settings, .. } => {
             set(&target, name, settings.change(), context, out)?
         }
@@ -79,18 +83,25 @@ fn set(
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
     let before = if name.is_default() { Vec::new() } else { target.logs_covered_by(name)? };
-    let was_compacted = before.iter().any(|log| log.settings.compact);
-    if before.iter().all(|log| log.name == *name) {
-        let logs = [target.configure_log(name, change)?];
-        note_end_of_compaction(was_compacted, &logs, context);
-        return Ok(report::print(&logs, context, out)?);
+    let forecast = Forecast::before(target, name, change)?;
+    let is_topic = before.iter().any(|log| log.name != *name);
+    let logs = if is_topic {
+        target.configure_topic(name, None, change, 0)?.logs
+    } else {
+        vec![target.configure_log(name, change)?]
+    };
+
+    if context.is_json() {
+        // Scripts expect one object.
+        forecast.print_json(report::document(&logs[0]), out)?;
+    } else {
+        report::print(&logs, context, out)?;
+        forecast.note(context);
     }
-    let logs = target.configure_topic(name, None, change, 0)?.logs;
-    note_end_of_compaction(was_compacted, &logs, context);
-    // Scripts expect one object.
-    report::print(if context.is_json() { &logs[..1] } else { &logs }, context, out)?;
-    context.note(&format!("this has changed all partitions of topic {name}"));
-    note_holes(logs.iter().map(|log| &log.name), context);
+    if is_topic {
+        context.note(&format!("this has changed all partitions of topic {name}"));
+        note_holes(logs.iter().map(|log| &log.name), context);
+    }
     Ok(())
 }
 

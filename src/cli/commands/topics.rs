@@ -13,12 +13,13 @@ use serde_json::json;
 
 pub(crate) use self::args::TopicsArgs;
 use self::args::{ShapeArgs, TopicOrder, TopicsCommand};
+use super::logs::forecast::Forecast;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, print_result};
-use crate::cli::reporting::retention_notes::note_end_of_compaction;
-use crate::log::{LogName, SettingKey, TopicSummary};
+use crate::cli::target::Target;
+use crate::log::{CatalogError, LogError, LogName, MAX_PARTITIONS, TopicSummary};
 
 const MOVED_KEYS: &str = "each partition is compacted on its own: a key that moves to another one keeps its old value, \
     also after it is deleted. See \"Settings\" in docs/compaction.md";
@@ -42,7 +43,9 @@ pub(crate) fn run(
         #[cfg(feature = "program")]
         TopicsCommand::Restore(args) => restore::run(args, context, out)?,
         TopicsCommand::Describe { name, .. } => {
-            report::describe(&target.topic_with_size_limits(name)?, context, out)?
+            let topic = target.topic_with_size_limits(name)?;
+            let flags = target.server_settings(topic.logs.first().map_or(name, |log| &log.name))?;
+            report::describe(&topic, flags, context, out)?
         }
         TopicsCommand::Create(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
             let n_partitions = partitions.unwrap_or(1);
@@ -53,22 +56,8 @@ pub(crate) fn run(
             let sentence = format!("created topic {name} with {partitions}");
             print_result(out, context.output, &sentence, &report::document(&topic))?;
         }
-        TopicsCommand::Set(ShapeArgs { name, partitions, settings, max_logs, .. }) => {
-            // The change reports a topic that can't be found.
-            let is_compared =
-                partitions.is_some() || settings.change()[SettingKey::Compact].is_some();
-            let before = if is_compared { target.topic(name).ok() } else { None };
-            let topic = target
-                .configure_topic(name, *partitions, settings.change(), *max_logs)
-                .map_err(|failure| advise(failure, name, context))?;
-            let was_compacted = before.as_ref().is_some_and(report::is_compacted);
-            note_end_of_compaction(was_compacted, &topic.logs, context);
-            let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
-            if has_grown && report::is_compacted(&topic) && topic.n_records() > 0 {
-                context.note(MOVED_KEYS);
-            }
-            report::print_list(&[topic], context, out)?;
-        }
+        TopicsCommand::Set { shape, dry_run: true } => preview(&target, shape, context, out)?,
+        TopicsCommand::Set { shape, dry_run: false } => set(&target, shape, context, out)?,
         TopicsCommand::Delete { name, .. } => {
             target.delete_topic(name)?;
             let document = json!({"name": name.as_str(), "deleted": true});
@@ -81,6 +70,50 @@ pub(crate) fn run(
         }
     }
     Ok(Exit::Done)
+}
+
+/// Changes a topic, and says what that is going to remove.
+fn set(
+    target: &Target,
+    ShapeArgs { name, partitions, settings, max_logs, .. }: &ShapeArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    let forecast = Forecast::before(target, name, settings.change())?;
+    // The change reports a topic that can't be found.
+    let before = if partitions.is_some() { target.topic(name).ok() } else { None };
+    let topic = target
+        .configure_topic(name, *partitions, settings.change(), *max_logs)
+        .map_err(|failure| advise(failure, name, context))?;
+
+    let has_grown = before.is_some_and(|it| it.logs.len() < topic.logs.len());
+    let is_compacted = topic.logs.iter().any(|log| log.settings.compact);
+    if has_grown && is_compacted && topic.n_records() > 0 {
+        context.note(MOVED_KEYS);
+    }
+    if context.is_json() {
+        return Ok(forecast.print_json(report::document(&topic), out)?);
+    }
+    report::print_list(&[topic], context, out)?;
+    forecast.note(context);
+    Ok(())
+}
+
+/// Says what a change would remove.
+fn preview(
+    target: &Target,
+    ShapeArgs { name, partitions, settings, .. }: &ShapeArgs,
+    context: &Context,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    if let Some(requested) = *partitions {
+        let min = (target.topic(name)?.partitions().len() as u32).max(1);
+        if !(min..=MAX_PARTITIONS).contains(&requested) {
+            let error = CatalogError::BadPartitions { requested, min, max: MAX_PARTITIONS };
+            return Err(LogError::from(error).into());
+        }
+    }
+    Ok(Forecast::of(target, name, settings.change())?.print(name, context, out)?)
 }
 
 /// The number by which a topic is sorted. Topics with the same number stay in the order of their names.
@@ -96,9 +129,9 @@ fn sort_key(topic: &TopicSummary, order: TopicOrder) -> u64 {
 /// Rejects a change that would do nothing, and a deletion without consent.
 fn check(command: &TopicsCommand) -> Result<(), Failure> {
     match command {
-        TopicsCommand::Set(ShapeArgs { name, partitions: None, settings, .. })
-            if settings.change() == Default::default() =>
-        {
+        TopicsCommand::Set {
+            shape: ShapeArgs { name, partitions: None, settings, .. }, ..
+        } if settings.change() == Default::default() => {
             let hint = format!("such as `proglog topics set {name} --retain-age 7d`");
             Err(Failure::usage("neither --partitions nor a setting is given").hint(hint))
         }

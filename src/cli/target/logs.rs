@@ -62,6 +62,20 @@ impl Target {
         }
     }
 
+    /// The settings that a server's flags give a log unless it has its own. `None` for a directory, and for a server
+    /// that is too old to say.
+    #[cfg_attr(
+        not(feature = "program"),
+        expect(unused_variables, reason = "only a server is asked")
+    )]
+    pub(crate) fn server_settings(&self, log: &LogName) -> Result<Option<LogSettings>, Failure> {
+        match self {
+            Target::Directory(_) => Ok(None),
+            #[cfg(feature = "program")]
+            Target::Server(server) => server.call(server.client.server_settings(log)),
+        }
+    }
+
     /// Creates a log. A server has its own `max_logs`.
     pub(crate) fn create_log(
         &self,

@@ -79,6 +79,10 @@ impl Backend for Frontend {
         }
     }
 
+    fn default_retain_deletes(&self) -> Option<Duration> {
+        self.packing.get()?.retain_deletes
+    }
+
     fn default_retention(&self) -> Retention {
         let own = self.state.retention.get().copied().unwrap_or_default();
         Retention { max_age: own.max_age_ms.map(Duration::from_millis), max_bytes: own.max_bytes }

@@ -2,8 +2,8 @@
 //! background threads.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
@@ -36,6 +36,8 @@ pub(in crate::cluster) struct Frontend {
     pub(super) coordinator: Arc<TransactionCoordinator>,
     /// The restored bytes that this node has submitted, and that the nodes' reports of their disks may not show yet.
     pub(super) restored_bytes: AtomicU64,
+    /// Set when the packer starts.
+    pub(super) packing: OnceLock<Packing>,
     read_index: ReadIndex,
     /// Ends when the last request has its outcome.
     router: Mutex<Option<JoinHandle<()>>>,
@@ -86,6 +88,7 @@ impl Frontend {
             table,
             coordinator,
             restored_bytes: AtomicU64::new(0),
+            packing: OnceLock::new(),
             read_index,
             router,
             tasks,
@@ -106,6 +109,7 @@ impl Frontend {
     }
 
     pub(super) fn pack(&self, packing: Packing) -> io::Result<()> {
+        let _ = self.packing.set(packing);
         self.member.consensus.replica().set_compression(packing.compress);
         let hold_bytes = self.state.limits.hold_bytes;
         let temporary = self.member.disk.temporary.clone();

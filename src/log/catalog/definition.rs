@@ -153,7 +153,7 @@ impl Definition {
     ///
     /// Under the policy `compact`, a retention limit is only a text. It applies once compaction is turned off, unless
     /// the change names that limit. Otherwise the server's retention would remove records that the topic's limit keeps.
-    pub(super) fn settings_after(
+    pub(crate) fn settings_after(
         &self,
         old: LogSettings,
         mut change: SettingsChange,

@@ -180,6 +180,7 @@ impl extended::logs_server::Logs for LogService {
             self.set()?.describe(&name, None).await.map(|log| (vec![log], None))
         };
         respond(page, |(logs, next_after)| extended::ListLogsResponse {
+            server_settings: self.logs.set().ok().map(|set| set.server_settings().into()),
             logs: logs.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
         })

@@ -2,6 +2,7 @@
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
@@ -43,6 +44,9 @@ pub(crate) trait Backend: Send + Sync {
 
     /// The retention of logs without settings of their own.
     fn default_retention(&self) -> Retention;
+
+    /// How long delete markers stay in logs without a setting of their own.
+    fn default_retain_deletes(&self) -> Option<Duration>;
 
     /// Whether other servers create and delete logs, too, so that the cached catalog may name the wrong ones.
     fn is_replicated(&self) -> bool {

@@ -89,6 +89,21 @@ impl Logs {
         .await
     }
 
+    /// The settings that this server's flags give a log without settings of its own.
+    pub(crate) fn server_settings(&self) -> LogSettings {
+        let retention = self.backend.default_retention();
+        let table = self.backend.table();
+        LogSettings {
+            retain_age: retention.max_age,
+            retain_bytes: retention.max_bytes,
+            segment_bytes: Some(table.segment_bytes(&LogSettings::default())),
+            max_record_bytes: Some(self.backend.limits().max_record_bytes),
+            compress: table.compresses().then_some(true),
+            retain_deletes: self.backend.default_retain_deletes(),
+            ..LogSettings::default()
+        }
+    }
+
     /// The bytes that packing saves in this server's copy of the default log. Needs no leader.
     pub(crate) async fn saved_in_default_log(&self) -> Result<u64, ServiceError> {
         let packs = self.query_table(|table| Ok(pack_status(table, &LogEntry::default()))).await?;

@@ -13,6 +13,8 @@
 //! - `server`: `--server`, the same words for a log elsewhere
 //! - `logs`, `cursors` and `retries`: named logs, consumers, and idempotent appends through kills
 //! - `topics`: all partitions of a topic, and the commands that mean one
+//! - `limits`: the settings that apply to a log, and what a change of them removes
+//! - `growth`: many partitions, many inputs, and long lists in a configuration
 //! - `topic_appends` and `topic_routes`: writing, reading and emptying topics, by commands and over HTTP
 //! - `groups`: resets, deletions and sorted lists
 //! - `group_reads`: `read --group` beside members, resets, retention, transactions and an ACL
@@ -56,8 +58,10 @@ mod exposure;
 mod filters;
 mod group_reads;
 mod groups;
+mod growth;
 mod http;
 mod kafka;
+mod limits;
 mod logs;
 mod messages;
 mod nonblocking_streams;

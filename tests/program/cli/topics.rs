@@ -105,7 +105,7 @@ fn the_offsets_of_a_topic_are_not_called_records() {
         ("describe prices", "1 partition, 2 offsets"),
         ("describe t", "3 partitions, 5 offsets"),
         ("list", " OFFSETS "),
-        ("list t", " RECORDS "),
+        ("list t", " OFFSETS "),
     ] {
         let output = place.run(&format!("topics {words}")).success();
         assert!(output.contains(said), "{output}");

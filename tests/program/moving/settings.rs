@@ -126,7 +126,7 @@ fn each_step_that_starts_a_copied_retention_names_it() {
     let hint = notes.split('`').find(|part| part.contains("topics set")).expect("a hint");
     assert_says(&run(hint.trim_start_matches("proglog")).success(), "--retain-age unlimited");
     for change in ["topics set prices --compact=false", "logs set users --compact=false"] {
-        assert_says(&notes_of(change), "retention removes the records beyond --retain-age 7d\n");
+        assert_says(&notes_of(change), " that are older than 7 days: at present");
         assert_eq!(notes_of(change), "");
     }
 }

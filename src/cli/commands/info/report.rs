@@ -4,11 +4,12 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
+use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, counted, exact_bytes, is_zero};
 use crate::cli::system::{log_dir, named_log};
 use crate::log::node::wal::MemberLog;
-use crate::log::{Checksums, LogError, LogReader, Offset, ReadStop, Recovery};
+use crate::log::{CatalogReader, Checksums, LogEntry, Offset, ReadStop, Recovery};
 use crate::text::catalog_json::SizeLimit;
 use crate::text::printable::printable;
 use crate::text::rollback_status::RollbackStatus;
@@ -55,6 +56,9 @@ pub(super) struct Info {
     /// How much waits for a server's packer and why, if that is much beside the log's size limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) backlog: Option<String>,
+    /// `None` for the default log of a directory, which has no settings of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) applied_settings: Option<AppliedSettings>,
     /// `null` for an empty log.
     pub(super) checksummed: Option<&'static str>,
     pub(super) state: &'static str,
@@ -95,13 +99,16 @@ pub(super) struct Serving {
 }
 
 impl Info {
-    pub(super) fn of(context: &Context) -> anyhow::Result<Info> {
+    /// The state of the context's log in the directory that `logs` reads.
+    pub(super) fn of(context: &Context, logs: &CatalogReader) -> anyhow::Result<Info> {
         let dir = &context.dir;
-        let log = LogReader::open(dir)?;
+        let log = logs.read_at(dir)?;
         log_dir::check(&log, dir)?;
         let stable = log.stable_offset();
         // A log can be shown without its catalog.
-        let start = start_in_cluster(context).unwrap_or_default().min(stable);
+        let entry = logs.load().ok().and_then(|catalog| catalog.get(&context.log).ok().cloned());
+        let start = entry.as_ref().map_or(Offset(0), |it| start_in_cluster(logs, it)).min(stable);
+        let settings = entry.filter(|it| !it.name.is_default()).map(|it| it.settings);
         let first_readable = log.first_readable();
         let lowest = log.log_start()?.max(start);
         let ends = log.ends()?;
@@ -135,6 +142,7 @@ impl Info {
             saved_bytes: packs.saved_bytes(),
             size_limit: None,
             backlog: None,
+            applied_settings: settings.map(|own| AppliedSettings::of(own, None)),
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if n_other_faults > 0 { "damaged" } else { state(&recovery, log.has_writer()) },
             damaged: recovery.damage.len() as u64 + recovery.damage_untold + n_other_faults,
@@ -166,7 +174,8 @@ impl Info {
         let rollback = self.rollback.as_ref().map(|status| ("rollback", status.to_string()));
         let limit = self.size_limit.as_ref().map(|limit| ("size limit", limit.to_string()));
         let backlog = self.backlog.clone().map(|text| ("backlog", text));
-        let rows = rows.into_iter().chain(limit).chain(backlog);
+        let settings = self.applied_settings.iter().flat_map(AppliedSettings::rows);
+        let rows = rows.into_iter().chain(settings).chain(limit).chain(backlog);
         let head = [place].into_iter().chain(log).chain(self.offset_rows());
         for (name, value) in head.chain(rows).chain(serving).chain(rollback).chain(others) {
             writeln!(out, "{:15}{}", format!("{name}:"), printable(&value))?;
@@ -215,9 +224,8 @@ impl Info {
 }
 
 /// The log start offset in a node's checkpoint, which may lie inside a segment. It is 0 in any other directory.
-fn start_in_cluster(context: &Context) -> Result<Offset, LogError> {
-    let (catalog, entry) = named_log::find(&context.root, &context.log)?;
-    Ok(entry.eviction.first_retained(catalog.trimmed_to(&entry)?))
+fn start_in_cluster(logs: &CatalogReader, log: &LogEntry) -> Offset {
+    logs.trimmed_to(log).map_or(Offset(0), |start| log.eviction.first_retained(start))
 }
 
 impl Serving {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
+use crate::cli::reporting::applied_settings::AppliedSettings;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::topic_notes::describe_restore;
 use crate::client::FullStatus;
@@ -30,9 +31,15 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
     // A server of version 0.1.0 lists none.
     let logs = log.is_default().then(|| server.block_on(server.client.list_logs()).ok()).flatten();
     let other_logs = logs.iter().flatten().filter(|log| !log.name.is_default()).count() as u64;
-    let summary = server.block_on(server.client.describe_log(log)).unwrap_or_default();
+    let summary = server.block_on(server.client.describe_log(log)).ok();
+    let applied_settings = summary.as_ref().map(|summary| {
+        let flags = server.block_on(server.client.server_settings(log)).unwrap_or_default();
+        AppliedSettings::of(summary.settings, flags)
+    });
+    let summary = summary.unwrap_or_default();
     let info = Info {
         other_logs,
+        applied_settings,
         first_local_offset: (summary.first_local > summary.lowest).then_some(summary.first_local.0),
         removed: summary.n_removed,
         is_compacted: summary.settings.compact,
@@ -116,6 +123,7 @@ impl Info {
             saved_bytes: 0,
             size_limit: None,
             backlog: None,
+            applied_settings: None,
             checksummed: log.ends.checksums.map(Checksums::as_str),
             state: if log.n_damaged > 0 { "damaged" } else { "open" },
             damaged: log.n_damaged,

@@ -61,6 +61,10 @@ pub(super) enum LogsCommand {
         #[command(flatten)]
         settings: SettingsArgs,
 
+        /// Only say which records the change would remove
+        #[arg(long)]
+        dry_run: bool,
+
         #[command(flatten)]
         server: ServerArgs,
     },

@@ -21,6 +21,7 @@ Examples:
   proglog topics list 'orders-*' --sort size
   proglog topics describe orders
   proglog topics set orders --partitions 12 --retain-bytes 10GiB
+  proglog topics set orders --retain-age 12h --dry-run
   proglog topics delete orders --yes";
 
 /// List, create, grow, configure and delete topics
@@ -33,8 +34,10 @@ pub(crate) struct TopicsArgs {
 
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum TopicsCommand {
-    /// Show topics with their partitions, records, sizes and settings
-    #[command(after_long_help = "Records are counted by offsets, so compacted ones count, too.")]
+    /// Show topics with their partitions, offsets, sizes and settings
+    #[command(
+        after_long_help = "OFFSETS also counts those without a readable record: compacted, aborted and lost ones."
+    )]
     List {
         /// Only topics whose name contains this; with * or ?, those whose whole name matches
         #[arg(value_parser = NamePattern::parse)]
@@ -59,7 +62,14 @@ pub(super) enum TopicsCommand {
     /// Create a topic with empty partitions
     Create(ShapeArgs),
     /// Add partitions to a topic, or change settings of all; the other settings stay
-    Set(ShapeArgs),
+    Set {
+        #[command(flatten)]
+        shape: ShapeArgs,
+
+        /// Only say which records the change would remove
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Delete all partitions of a topic with their records and cursors
     Delete {
         /// The name of the topic
@@ -114,7 +124,7 @@ impl TopicsArgs {
             TopicsCommand::List { server, .. }
             | TopicsCommand::Describe { server, .. }
             | TopicsCommand::Create(ShapeArgs { server, .. })
-            | TopicsCommand::Set(ShapeArgs { server, .. })
+            | TopicsCommand::Set { shape: ShapeArgs { server, .. }, .. }
             | TopicsCommand::Delete { server, .. } => server,
             #[cfg(feature = "program")]
             TopicsCommand::Restore(args) => &mut args.server,
@@ -130,7 +140,7 @@ impl TopicsArgs {
         {
             args.keep_only_given(matches);
         }
-        if let TopicsCommand::Create(shape) | TopicsCommand::Set(shape) = &mut self.command
+        if let TopicsCommand::Create(shape) | TopicsCommand::Set { shape, .. } = &mut self.command
             && let Some((_, matches)) = leaf
         {
             shape.settings.keep_only_given(matches);

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -49,6 +50,10 @@ impl Backend for Counting {
 
     fn is_replicated(&self) -> bool {
         true
+    }
+
+    fn default_retain_deletes(&self) -> Option<Duration> {
+        self.backend.default_retain_deletes()
     }
 
     fn default_retention(&self) -> Retention {

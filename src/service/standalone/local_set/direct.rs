@@ -4,6 +4,7 @@ mod restore;
 mod transactions;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{RwLock, Semaphore};
 
@@ -142,6 +143,10 @@ impl Backend for Direct {
             max_logs: directory.config.max_logs,
             hold_bytes: directory.config.hold_bytes,
         }
+    }
+
+    fn default_retain_deletes(&self) -> Option<Duration> {
+        self.slots.directory.config.packing.retain_deletes
     }
 
     fn default_retention(&self) -> Retention {

@@ -1,0 +1,139 @@
+//! The settings that apply to a log, and what a change of them is going to remove.
+
+use serde_json::{Value, json};
+
+use crate::cli::logs::{assert_fails, in_both_modes};
+use crate::cli::support::Place;
+
+#[track_caller]
+fn assert_says(text: &str, words: &str) {
+    assert!(text.contains(words), "`{words}` is missing in: {text}");
+}
+
+fn document(place: &Place, words: &str) -> Value {
+    serde_json::from_str(&place.run(&format!("{words} --output json")).success()).expect("JSON")
+}
+
+/// Creates the topic `t`, whose two partitions each have an old record and a new one.
+fn fill(place: &Place, to: &str) {
+    place.run(&format!("topics create t --partitions 2{to}")).success();
+    let lines = br#"{"text":"old","key":"a","timestamp":"2020-01-01T00:00:00Z"}
+{"text":"new","key":"a"}
+"#;
+    for log in ["t", "t~1"] {
+        place.run_with(&format!("append --log {log} --format json{to}"), lines).success();
+    }
+}
+
+#[test]
+fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
+    in_both_modes(|place, to| {
+        fill(place, to);
+        let described = || document(place, &format!("topics describe t{to}"));
+        let before = described();
+        for (change, said) in [
+            (
+                "topics set t --retain-age 6m",
+                "of topic t that are older than 6 minutes: at present 2 of 4 offsets",
+            ),
+            (
+                "logs set t~1 --retain-age 36h",
+                "log t~1 that are older than 36 hours: at present 1 of",
+            ),
+            ("logs set t --retain-bytes 1GiB", "beyond 1GiB in each partition: at present nothing"),
+            ("topics set t --retain-bytes 1", " B are beyond that"),
+            ("topics set t --compact", "compaction would remove each record of topic t whose key"),
+            (
+                "topics set t --compact --retain-deletes 1d",
+                "each delete marker of topic t 1 day after",
+            ),
+            ("topics set t --retain-age unlimited --partitions 3", "would remove no records"),
+        ] {
+            assert_says(&place.run(&format!("{change} --dry-run{to}")).success(), said);
+        }
+        let forecast = document(place, &format!("topics set t --retain-age 6m --dry-run{to}"));
+        assert_eq!(forecast["removals"][0]["offsets"], 2);
+        assert_eq!(described(), before);
+
+        assert_fails(
+            place.run(&format!("logs set t~2 --compact --dry-run{to}")),
+            5,
+            "no log `t~2`",
+        );
+        let shrunk = place.run(&format!("topics set t --partitions 1 --dry-run{to}"));
+        assert_eq!(
+            shrunk.stderr.lines().next(),
+            place.run(&format!("topics set t --partitions 1{to}")).stderr.lines().next()
+        );
+        assert_ne!(shrunk.exit, Some(0));
+    });
+}
+
+#[test]
+fn a_change_of_a_limit_says_what_it_will_remove_without_asking() {
+    in_both_modes(|place, to| {
+        fill(place, to);
+        let notes = |change: &str| {
+            let output = place.run(&format!("{change}{to}"));
+            assert_eq!(output.exit, Some(0), "{}", output.stderr);
+            output.stderr
+        };
+        let said = "retention will remove the records of topic t that are older than 6 minutes: at present 2 of 4";
+        assert_says(&notes("topics set t --retain-age 6m"), said);
+        assert_says(&notes("logs set t --retain-bytes 1MiB"), "will remove the oldest records");
+        for command in ["topics", "logs"] {
+            let changed = document(place, &format!("{command} set t --retain-age 5m{to}"));
+            assert_eq!(changed["removals"][0]["setting"], "retain_age");
+        }
+        assert_eq!(notes("topics set t --segment-bytes 1MiB"), "");
+        assert_eq!(notes("topics set t --retain-age unlimited"), "");
+    });
+}
+
+#[test]
+fn a_change_that_lets_the_servers_limit_apply_names_it() {
+    let place = Place::new();
+    place.run("topics create kept --retain-age unlimited").success();
+    place.run("topics create table --compact").success();
+    let changes = ["topics set kept --retain-age default", "logs set table --compact=false"];
+    for change in changes {
+        let said = place.run(&format!("{change} --dry-run")).success();
+        assert_says(&said, "beyond any --retain-age of the server");
+    }
+    let server = place.serve_with("--retain-age 36h");
+    for change in changes {
+        let said = place.run(&format!("{change} --server {}", server.grpc)).stderr;
+        assert_says(&said, "older than 36 hours (the server's limit)");
+    }
+}
+
+#[test]
+fn describe_and_info_show_each_setting_with_its_source() {
+    let place = Place::new();
+    place.run("topics create plain --retain-bytes 32MiB").success();
+    place.run("topics create table --compact").success();
+    let unknown = place.run("info --log plain").success();
+    assert_says(&unknown, "own settings:  --retain-bytes 32MiB\n");
+    assert_says(&unknown, "from server:   all other settings");
+
+    let server = place.serve_with("--retain-age 36h --retain-deletes 2d --compress");
+    let to = format!("--server {}", server.grpc);
+    assert_says(&place.run(&format!("info {to}")).success(), "from server:   --retain-age 36h");
+    for command in ["topics describe", "info --log"] {
+        let text = place.run(&format!("{command} plain {to}")).success();
+        let of_server = text.lines().find(|line| line.starts_with("from server:"));
+        assert_says(of_server.expect("a line"), "--retain-age 36h");
+        for (topic, setting, value, source) in [
+            ("plain", "retain_age", json!("36h"), "server"),
+            ("plain", "retain_bytes", json!(32 << 20), "own"),
+            ("plain", "segment_bytes", json!(2 << 20), "size_limit"),
+            ("plain", "compress", json!(true), "server"),
+            ("table", "retain_age", json!("unlimited"), "default"),
+            ("table", "retain_deletes", json!("2d"), "server"),
+            ("table", "compact_max_lag", json!("1d"), "default"),
+        ] {
+            let applied = &document(&place, &format!("{command} {topic} {to}"))["applied_settings"];
+            assert_eq!(applied[setting], json!({"value": value, "source": source}), "{applied}");
+        }
+    }
+}
