@@ -36,7 +36,7 @@ export function searchForm({ partitions, link }, parameters) {
         checkbox("Invert", { name: "invert", value: "true", checked: Boolean(invert) }),
       ),
     ),
-    field("Key", { id: "key", name: "key", value: key, placeholder: "text, 42 or hex:2a" }),
+    field("Key", { id: "key", name: "key", value: key, placeholder: "text or hex:2a" }),
     field("Header", { id: "header", name: "header", value: header, placeholder: "NAME=VALUE" }),
     partitions.length > 1 &&
       choice("Partition", { id: "partition", name: "partition", change }, [["", "All"], ...numbers], partition),
