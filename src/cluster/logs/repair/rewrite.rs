@@ -4,7 +4,7 @@
 //! The node first takes all that it can from its own file, so it fetches little more than the damaged records. If a peer
 //! has compacted further, the node starts again, and takes the whole segment from that peer.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use tonic::{Code, Status};
@@ -49,6 +49,15 @@ pub(in crate::cluster) async fn repair_segment(
         peers.rotate_left(1);
     }
     result.map(|()| rewriter.fetched_bytes)
+}
+
+/// Lets a peer change places with the first peer.
+fn prefer(order: &mut [Source], source: Source) {
+    let first = order.iter().position(|it| *it != Source::Own);
+    let chosen = order.iter().position(|it| *it != Source::Own && *it == source);
+    if let Some((first, chosen)) = first.zip(chosen) {
+        order.swap(first, chosen);
+    }
 }
 
 /// Rewrites segments of one log. Its clones go to the threads that may block.
@@ -107,8 +116,9 @@ impl Rewriter {
         self.catch_up().await?;
         let begin = move |it: &mut Rewriter| it.replica().begin_repair(&it.log, offset, now_us());
         let mut repair = self.blocking(begin).await?;
+        let mut sources = sources.to_vec();
         while !repair.missing().is_empty() {
-            repair = self.add_part(repair, sources).await?;
+            repair = self.add_part(repair, &mut sources).await?;
         }
         // A peer may have left out records for truncations and successors that this node hasn't applied yet.
         let caught_up = self.catch_up().await;
@@ -126,29 +136,34 @@ impl Rewriter {
         self.frontend.wait_for_read_index().await.map_err(|_| RepairError::NotCurrent)
     }
 
-    /// Adds the next part from the first source that has one which fits.
+    /// Adds the next part from the first source that has one which fits. If that is a peer, it becomes the first of the
+    /// peers, because a damaged one would search its damage again for each part.
     async fn add_part(
         &mut self,
         mut repair: SegmentRepair,
-        sources: &[Source],
+        order: &mut [Source],
     ) -> Result<SegmentRepair, RepairError> {
         let offset = repair.missing().start;
-        let mut sources = sources.to_vec();
+        let mut sources = order.to_vec();
         sources.sort_by_key(|source| self.unresponsive.contains(source));
         let mut causes = String::new();
         let mut misfit = None;
         for source in sources {
-            let of_peer = match self.fetch(source, &repair).await {
-                Ok(of_peer) => of_peer,
-                Err(status) => {
-                    causes += &format!(" ({}: {})", self.name_of(source), status.message());
-                    continue;
-                }
-            };
+            let of_peer =
+                match self.fetch(source, repair.missing(), repair.min_compacted_to()).await {
+                    Ok(of_peer) => of_peer,
+                    Err(status) => {
+                        causes += &format!(" ({}: {})", self.name_of(source), status.message());
+                        continue;
+                    }
+                };
             let added;
             (repair, added) = self.blocking(move |it| it.try_part(repair, of_peer)).await?;
             match added {
-                Ok(()) => return Ok(repair),
+                Ok(()) => {
+                    prefer(order, source);
+                    return Ok(repair);
+                }
                 Err(RepairError::Unreadable(_)) => {}
                 Err(RepairError::OtherRecord(offset)) => {
                     misfit = Some(RepairError::Diverged { peer: self.name_of(source), offset });
@@ -171,12 +186,11 @@ impl Rewriter {
     async fn fetch(
         &mut self,
         source: Source,
-        repair: &SegmentRepair,
+        range: Range<Offset>,
+        min_compacted_to: Offset,
     ) -> Result<Option<Frames>, Status> {
         let Source::Peer(peer) = source else { return Ok(None) };
         let member = &self.frontend.member;
-        let range = repair.missing();
-        let min_compacted_to = repair.min_compacted_to();
         let fetched =
             peer_copy::fetch_for_repair(member, peer, self.log.id, range, min_compacted_to).await;
         match &fetched {

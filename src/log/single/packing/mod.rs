@@ -145,6 +145,7 @@
 //! of a pack.
 
 pub(in crate::log) mod control;
+mod forward_scan;
 pub(in crate::log) mod frame_copy;
 mod key_map;
 pub(in crate::log) mod merge;

@@ -18,6 +18,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::control::PassControl;
+use super::forward_scan::ForwardScan;
 use super::frame_copy::copy_frames;
 use super::new_pack::{NewPack, verify};
 use super::repair_error::RepairError;
@@ -27,8 +28,7 @@ use crate::log::base::format::pack::{ONLY_GAPS, PackHead, split_frame};
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::types::{LogError, Offset};
-use crate::log::single::reading::frames::{Frames, tag_before};
-use crate::log::single::reading::scan::Scan;
+use crate::log::single::reading::frames::Frames;
 use crate::log::single::reading::view::View;
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::Pack;
@@ -80,6 +80,10 @@ pub(crate) struct SegmentRepair {
     last_timestamp_us: u64,
     /// The size up to which the file has been granted space.
     reserved_bytes: u64,
+    /// Reads the parts that come from the old segment.
+    copying: ForwardScan,
+    /// Reads the old segment's records for rule 2. Unlike a copy, it takes the intact sections of a damaged batch.
+    comparing: ForwardScan,
 }
 
 /// A pack that is complete and durable, and may take the place of the damaged segment.
@@ -119,6 +123,8 @@ impl SegmentRepair {
             clean_to: Offset(u64::MAX),
             last_timestamp_us: old.head.last_timestamp_us,
             reserved_bytes: 0,
+            copying: ForwardScan::default(),
+            comparing: ForwardScan::default(),
         })
     }
 
@@ -142,7 +148,7 @@ impl SegmentRepair {
         let missing = self.missing();
         let start = missing.start;
         let is_own = of_peer.is_none();
-        let frames = of_peer.or_else(|| Frames::read(view, missing.clone()).ok());
+        let frames = of_peer.or_else(|| self.copying.frames(view, start, missing.end));
         let mut frames = frames.ok_or(RepairError::Unreadable(start))?;
         let records = decode_all(&frames, &missing)?;
         let clean_to = self.check_compaction(&frames)?;
@@ -186,31 +192,18 @@ impl SegmentRepair {
         records: &[RecordRef<'_>],
     ) -> Result<(), RepairError> {
         let start = self.missing().start;
-        let previous_tags = tag_before(view, start).unwrap_or_default().zip(frames.previous_tag);
+        let previous_tags = self.comparing.begin_at(view, start).zip(frames.previous_tag);
         if previous_tags.is_some_and(|(own, theirs)| own != theirs) {
             return Err(RepairError::OtherRecord(Offset(start.0 - 1)));
         }
-        let Ok(mut scan) = Scan::uncached(view, start) else { return Ok(()) };
-        while scan.position() < frames.next {
-            match scan.next_record() {
-                Some(Ok(own)) if own.offset < frames.next => {
-                    let found = records.binary_search_by_key(&own.offset, |theirs| theirs.offset);
-                    if found.is_ok_and(|number| records[number].tag() != own.tag()) {
-                        return Err(RepairError::OtherRecord(own.offset));
-                    }
-                    let timestamp_us = own.timestamp_us.unwrap_or(0);
-                    self.last_timestamp_us = self.last_timestamp_us.max(timestamp_us);
-                }
-                Some(Err(LogError::Corrupt(_))) => {
-                    if !scan.skip_corrupt().is_ok_and(|skipped| !skipped.is_empty()) {
-                        break;
-                    }
-                }
-                // Nothing shows where a sector ends that can't be read.
-                Some(Ok(_) | Err(_)) | None => break,
+        self.comparing.read_to(frames.next, |own| {
+            let found = records.binary_search_by_key(&own.offset, |theirs| theirs.offset);
+            if found.is_ok_and(|number| records[number].tag() != own.tag()) {
+                return Err(RepairError::OtherRecord(own.offset));
             }
-        }
-        Ok(())
+            self.last_timestamp_us = self.last_timestamp_us.max(own.timestamp_us.unwrap_or(0));
+            Ok(())
+        })
     }
 
     /// Writes the finished blocks, if `control` has space for them.

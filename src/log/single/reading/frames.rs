@@ -80,19 +80,36 @@ impl Frames {
     ) -> Result<Frames, LogError> {
         let mut scan = Scan::with_tombstones(view, range.start)?;
         let previous_tag = tag_before(view, range.start)?;
-        let mut frames = Frames { next: range.start, previous_tag, ..Frames::default() };
+        Ok(Frames { previous_tag, ..Frames::collect(&mut scan, range, collector)? })
+    }
+
+    /// Reads with a scan that returns tombstones and is at the range's start. Leaves out [`Frames::previous_tag`].
+    pub(in crate::log) fn read_on(
+        scan: &mut Scan,
+        range: Range<Offset>,
+    ) -> Result<Frames, LogError> {
+        Frames::collect(scan, range, None)
+    }
+
+    fn collect(
+        scan: &mut Scan,
+        range: Range<Offset>,
+        collector: Option<&mut BlockCollector>,
+    ) -> Result<Frames, LogError> {
+        let mut frames = Frames { next: range.start, ..Frames::default() };
         if range.is_empty() {
             return Ok(frames);
         }
         // The numbers and the records have to come from the same file, so the scan stays in it.
-        let pinned = scan.pin_segment()?.ok_or_else(|| view.out_of_range(range.start))?;
+        let pinned = scan.pin_segment()?.ok_or_else(|| scan.view.out_of_range(range.start))?;
         frames.starts_segment = pinned.offsets.start == range.start;
         frames.compacted_to = pinned.compacted_to;
         frames.is_compressed = pinned.is_compressed;
         frames.purged_to =
             if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
-        let filled = frames.fill(&mut scan, range.end.min(pinned.offsets.end), collector);
+        let filled = frames.fill(scan, range.end.min(pinned.offsets.end), collector);
+        scan.unpin();
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
         let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 5 / 4;
         frames.needs_compression = !pinned.is_pack && frames.count.is_some_and(has_grown);
@@ -103,7 +120,7 @@ impl Frames {
         match filled {
             // The next call reports the error.
             _ if frames.next > range.start => Ok(frames),
-            Ok(()) => Err(view.out_of_range(range.start)),
+            Ok(()) => Err(scan.view.out_of_range(range.start)),
             Err(error) => Err(error),
         }
     }

@@ -21,12 +21,13 @@ pub(in crate::log::single::reading) struct Pinned {
 }
 
 impl Scan {
-    /// Opens the segment of the next offset, and lets the scan end with it. `None` at the end of the log.
+    /// Opens the segment of the next offset, unless the scan is in it, and lets the scan end with it. `None` at the end
+    /// of the log.
     pub(in crate::log::single::reading) fn pin_segment(
         &mut self,
     ) -> Result<Option<Pinned>, LogError> {
         let next = self.view.append_offset();
-        if self.at >= next || !self.open_segment(next)? {
+        if self.at >= next || (self.current.is_none() && !self.open_segment(next)?) {
             return Ok(None);
         }
         self.is_pinned = true;
@@ -41,6 +42,11 @@ impl Scan {
                 is_compressed: head.unwrap_or_default().is_compressed,
             }
         }))
+    }
+
+    /// Lets the scan open files again.
+    pub(in crate::log::single::reading) const fn unpin(&mut self) {
+        self.is_pinned = false;
     }
 
     /// If the scan is in a lost block that began before `offset` and covers it: the offset after that block.
