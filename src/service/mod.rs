@@ -49,7 +49,9 @@ pub(crate) use logs::deletion::Deletion;
 pub(crate) use logs::groups::GroupAccess;
 pub(crate) use logs::handle::LogHandle;
 pub use logs::packer::Packing;
-pub(crate) use logs::packer::{free_bytes_for_pack, limit_of_compaction, start_packer};
+pub(crate) use logs::packer::{
+    bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
+};
 pub(crate) use logs::read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
 pub(crate) use logs::reads;
 pub(crate) use logs::registry::LogRegistry;

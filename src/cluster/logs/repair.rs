@@ -1,8 +1,10 @@
 //! The task that repairs this node's damaged segments from its peers, one at a time.
 //!
 //! The task acts on the findings of the scrub and of reads. Only the scrub's check of the new file clears a finding.
-//! `rewrite` repairs one segment, and `service/vitals/repairs.rs` says which is due.
+//! `rewrite` repairs one segment, `obstacles` says why that has failed, and `service/vitals/repairs.rs` says which
+//! segment is due.
 
+mod obstacles;
 pub(in crate::cluster) mod rewrite;
 
 use std::sync::Arc;

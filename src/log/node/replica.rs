@@ -78,7 +78,7 @@ use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
 pub(crate) use crate::log::single::packing::repair::SegmentRepair;
-pub(crate) use crate::log::single::packing::repair_error::RepairError;
+pub(crate) use crate::log::single::packing::repair_error::{Protection, RepairError};
 use crate::log::single::writing::writer::WriteBuffer;
 
 /// The WAL and the logs of a running node.

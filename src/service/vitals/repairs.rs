@@ -109,14 +109,15 @@ impl Repairs {
         let Some(key) = key_of(finding) else { return LAST_RETRY };
         let mut segments = self.segments.lock();
         let failure = &mut segments.entry(key).or_default().failure;
-        let pause = match (&*failure, error) {
+        let pause = match &*failure {
+            Some(last) if !error.waits_for_cluster() => (2 * last.pause).min(LAST_RETRY),
             // An attempt without a quorum costs nothing, and should succeed soon after the quorum is back.
-            (None, _) | (_, RepairError::NotCurrent) => FIRST_RETRY,
-            (Some(last), _) => (2 * last.pause).min(LAST_RETRY),
+            _ => FIRST_RETRY,
         };
         let reason = format!("{error}; it tries again after {} s", pause.as_secs());
         // After a divergence, a new node might copy the wrong records.
-        let may_replace = !matches!(error, RepairError::NotCurrent | RepairError::Diverged { .. });
+        let may_replace =
+            !error.waits_for_cluster() && !matches!(error, RepairError::Diverged { .. });
         *failure = Some(Failure { reason, at: now, pause, may_replace });
         pause
     }

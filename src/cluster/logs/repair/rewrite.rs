@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 use tonic::{Code, Status};
 
+use super::obstacles::{self, find_protection};
 use crate::cluster::logs::frontend::Frontend;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
 use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
-use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack, limit_of_compaction};
+use crate::service::{LogTable, TemporaryBytes, free_bytes_for_pack};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
@@ -48,7 +49,8 @@ pub(in crate::cluster) async fn repair_segment(
         result = rewriter.rewrite_with_earlier(offset, &own_last).await;
         peers.rotate_left(1);
     }
-    result.map(|()| rewriter.fetched_bytes)
+    let Err(error) = result else { return Ok(rewriter.fetched_bytes) };
+    rewriter.blocking(move |it| Err(obstacles::explain(&it.frontend, &it.log, offset, error))).await
 }
 
 /// Lets a peer change places with the first peer.
@@ -125,15 +127,16 @@ impl Rewriter {
         self.blocking(move |it| {
             caught_up?;
             let repaired = repair.finish(&mut *it)?;
-            let may_compact =
-                |open: &Log, entry: &LogEntry, limit: Offset| it.may_compact(open, entry, limit);
-            it.replica().commit_repair(&it.log, repaired, now_us(), &may_compact)
+            let protection = |open: &Log, entry: &LogEntry, limit: Offset| {
+                find_protection(&it.frontend, open, entry, limit)
+            };
+            it.replica().commit_repair(&it.log, repaired, now_us(), &protection)
         })
         .await
     }
 
     async fn catch_up(&self) -> Result<(), RepairError> {
-        self.frontend.wait_for_read_index().await.map_err(|_| RepairError::NotCurrent)
+        self.frontend.wait_for_read_index().await.map_err(obstacles::of_read_index)
     }
 
     /// Adds the next part from the first source that has one which fits. If that is a peer, it becomes the first of the
@@ -209,7 +212,7 @@ impl Rewriter {
         of_peer: Option<Frames>,
     ) -> Result<(SegmentRepair, Result<(), RepairError>), RepairError> {
         if self.check(PackProgress::default()).is_break() {
-            return Err(RepairError::NotCurrent);
+            return Err(RepairError::ReceivingSnapshot);
         }
         let added = self.replica().extend_repair(&self.log, &mut repair, of_peer);
         match added {
@@ -223,13 +226,6 @@ impl Rewriter {
     fn name_of(&self, source: Source) -> String {
         let Source::Peer(peer) = source else { return self.frontend.state.config.name.clone() };
         self.frontend.member.consensus.peer(peer).unwrap_or_default().name
-    }
-
-    /// Whether a pass could compact the log up to `limit` now.
-    fn may_compact(&self, open: &Log, entry: &LogEntry, limit: Offset) -> Result<bool, LogError> {
-        let state = &self.frontend.state;
-        let is_paused = state.bucket.get().is_some_and(|served| served.is_compaction_paused());
-        Ok(!is_paused && limit_of_compaction(open, entry, limit, state.limits.hold_bytes)? >= limit)
     }
 
     async fn blocking<T: Send + 'static>(

@@ -19,11 +19,12 @@ use crate::log::base::types::{LogError, Offset};
 use crate::log::catalog::LogEntry;
 use crate::log::handles::log::Log;
 use crate::log::single::packing::repair::{RepairedSegment, SegmentRepair};
-use crate::log::single::packing::repair_error::RepairError;
+use crate::log::single::packing::repair_error::{Protection, RepairError};
 use crate::log::single::reading::frames::Frames;
 
-/// Says whether the server lets a pass compact an open log up to an offset.
-type MayCompact<'a> = &'a dyn Fn(&Log, &LogEntry, Offset) -> Result<bool, LogError>;
+/// Says what keeps the server from compacting an open log up to an offset, if anything does.
+type FindProtection<'a> =
+    &'a dyn Fn(&Log, &LogEntry, Offset) -> Result<Option<Protection>, LogError>;
 
 impl AppliedLog {
     /// Notes that a peer can use this node's records only once they are compacted further.
@@ -88,7 +89,7 @@ impl Replica {
         log: &Arc<AppliedLog>,
         repaired: RepairedSegment,
         now_us: u64,
-        may_compact: MayCompact<'_>,
+        find_protection: FindProtection<'_>,
     ) -> Result<(), RepairError> {
         if repaired.newly_compacted_to().is_some() {
             self.scan_producers(log)?;
@@ -100,10 +101,11 @@ impl Replica {
             self.check_covered(log, open, repaired, next_index)?;
             let catalog = self.catalog();
             let entry = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
-            if let Some(limit) = repaired.newly_compacted_to()
-                && (log.is_being_copied(now_us) || !may_compact(open, entry, limit)?)
-            {
-                return Err(RepairError::Protected);
+            if let Some(limit) = repaired.newly_compacted_to() {
+                let of_copy = log.is_being_copied(now_us).then_some(Protection::Copy);
+                if let Some(protection) = find_protection(open, entry, limit)?.or(of_copy) {
+                    return Err(RepairError::Protected(protection));
+                }
             }
             let size_limit = entry.settings.size_limit(self.size_limit.get().copied());
             if size_limit.is_some() && repaired.counts_more() {

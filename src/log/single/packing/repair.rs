@@ -13,7 +13,6 @@
 //!
 //! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
 
-use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -175,7 +174,7 @@ impl SegmentRepair {
             frames.compacted_to.max(self.missing().start).max(ONLY_GAPS)
         };
         if of_part < self.min_compacted_to() {
-            return Err(RepairError::PeersBehind);
+            return Err(RepairError::PeersBehind(self.min_compacted_to()));
         }
         let clean_to = self.clean_to.min(of_part);
         if clean_to < self.new.head().compacted_to.max(frames.compacted_to) {
@@ -207,25 +206,39 @@ impl SegmentRepair {
     }
 
     /// Writes the finished blocks, if `control` has space for them.
-    pub(crate) fn flush(&mut self, control: &mut dyn PassControl) -> Result<(), LogError> {
+    pub(crate) fn flush(&mut self, control: &mut dyn PassControl) -> Result<(), RepairError> {
         self.reserve(self.new.head().table_position, control)?;
-        self.new.writer.flush().map_err(|error| self.new.write_failed(error))
+        Ok(self.new.writer.flush().map_err(|error| self.new.write_failed(error))?)
     }
 
-    fn reserve(&mut self, file_bytes: u64, control: &mut dyn PassControl) -> Result<(), LogError> {
+    fn reserve(
+        &mut self,
+        file_bytes: u64,
+        control: &mut dyn PassControl,
+    ) -> Result<(), RepairError> {
         if file_bytes - self.reserved_bytes > control.free_bytes() {
-            return Err(self.new.write_failed(io::ErrorKind::StorageFull.into()));
+            return Err(RepairError::NoSpace(self.expected_bytes(file_bytes)));
         }
         self.reserved_bytes = file_bytes;
         control.set_temporary_bytes(file_bytes);
         Ok(())
     }
 
+    /// The size that the pack will probably reach, if the parts so far take `file_bytes`. Stored batches may take more
+    /// space than they did. The records of a compacted segment are spread too unevenly to extrapolate.
+    fn expected_bytes(&self, file_bytes: u64) -> u64 {
+        let n_covered = self.missing().start.since(self.old.base).max(1);
+        let n_offsets =
+            if self.old.head.has_gaps() { n_covered } else { self.old.extent.n_records };
+        let extrapolated = u128::from(file_bytes) * u128::from(n_offsets) / u128::from(n_covered);
+        self.old.extent.end.max(extrapolated.try_into().unwrap_or(u64::MAX))
+    }
+
     /// Completes the pack, syncs it, and reads it back from the disk, which has just lost data.
     pub(crate) fn finish(
         mut self,
         control: &mut dyn PassControl,
-    ) -> Result<RepairedSegment, LogError> {
+    ) -> Result<RepairedSegment, RepairError> {
         let file_bytes = self.new.writer.end_blocks();
         let file_bytes = file_bytes.map_err(|error| self.new.write_failed(error))?;
         self.reserve(file_bytes, control)?;
@@ -288,10 +301,10 @@ impl RepairedSegment {
     pub(in crate::log) fn find_input(&self, view: &View) -> Result<Arc<Segment>, RepairError> {
         let input = self.old.find_in(view)?;
         let segments = view.segments();
-        let mut later = segments.iter().filter(|it| it.base > input.base);
-        let purged_to = |it: &Arc<Segment>| it.pack.as_ref().map(|head| head.purged_to);
-        if later.any(|it| purged_to(it) > Some(self.pack.head.clean_to())) {
-            return Err(RepairError::PeersBehind);
+        let later = segments.iter().filter(|it| it.base > input.base);
+        let purged_to = later.filter_map(|it| Some(it.pack.as_ref()?.purged_to)).max();
+        if let Some(purged_to) = purged_to.filter(|it| *it > self.pack.head.clean_to()) {
+            return Err(RepairError::PeersBehind(purged_to));
         }
         let earlier = segments.iter().filter(|it| it.base < input.base);
         let clean_to = |it: &Arc<Segment>| it.pack.as_ref().map_or(it.base, |head| head.clean_to());

@@ -3,7 +3,7 @@
 
 use thiserror::Error;
 
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{LogError, LogName, Offset};
 
 #[derive(Debug, Error)]
 pub(crate) enum RepairError {
@@ -29,10 +29,22 @@ pub(crate) enum RepairError {
     #[error("record {0} has no checksum, so nothing shows which copy of it is intact")]
     NoChecksum(Offset),
 
+    /// Has the offset up to which a peer would have to compact.
     #[error(
-        "no peer has compacted the log as far as this node, so it waits for their next compaction"
+        "no peer that responds has compacted the log as far as this node, so it waits for their next compaction"
     )]
-    PeersBehind,
+    PeersBehind(Offset),
+
+    #[error(
+        "no peer that responds has compacted the log as far as this node, and they have to keep those records until {0}"
+    )]
+    PeersHeldBack(Protection),
+
+    #[error(
+        "no peer that responds has compacted the log as far as this node, and none will, because compaction is off; \
+         `proglog topics set {topic} --compact` turns it on, which removes the older values of each key"
+    )]
+    CompactionOff { topic: LogName },
 
     #[error("the nodes that have its intact parts have compacted them differently")]
     MixedCompaction,
@@ -41,10 +53,8 @@ pub(crate) enum RepairError {
     #[error("earlier segments may have values whose delete markers the peers have purged")]
     NeedsEarlierSegments(Vec<Offset>),
 
-    #[error(
-        "the peers have compacted records that this node has to keep, until a hold, the minimum lag or a copy ends"
-    )]
-    Protected,
+    #[error("the peers have compacted records that this node has to keep until {0}")]
+    Protected(Protection),
 
     #[error(
         "the new segment would count more towards the log's size limit, as long as a node has to stay compatible with \
@@ -58,18 +68,61 @@ pub(crate) enum RepairError {
     #[error("this node has to catch up with its cluster first")]
     NotCurrent,
 
+    #[error(
+        "this node has to catch up with its cluster first, but reaches no leader with a quorum"
+    )]
+    NoQuorum,
+
+    #[error("this node has to finish receiving a snapshot first")]
+    ReceivingSnapshot,
+
+    /// Has an estimate of the whole pack's size.
+    #[error("the disk has no space for a new segment of about {} MiB", .0.div_ceil(1 << 20))]
+    NoSpace(u64),
+
+    /// [`RepairError::NoSpace`], once the disk has been measured.
+    #[error(
+        "the disk has no space for a new segment beside the damaged one; free {} MiB on it",
+        .0.div_ceil(1 << 20)
+    )]
+    MustFree(u64),
+
     #[error(transparent)]
     Failed(#[from] LogError),
 }
 
+/// Why records may not be compacted yet. The message says when that ends.
+#[derive(Debug, Error)]
+pub(crate) enum Protection {
+    #[error("they are older than the log's minimum compaction lag")]
+    MinimumLag,
+
+    #[error("the cursors that hold them have moved past offset {0}")]
+    Hold(Offset),
+
+    #[error("another node has copied the log")]
+    Copy,
+
+    #[error("the current upload to the bucket has ended")]
+    Upload,
+}
+
 impl RepairError {
+    /// Whether the repair only waits for this node to be in step with its cluster.
+    pub(crate) const fn waits_for_cluster(&self) -> bool {
+        matches!(
+            self,
+            RepairError::NotCurrent | RepairError::NoQuorum | RepairError::ReceivingSnapshot
+        )
+    }
+
     /// Whether a part was rejected before it changed the pack.
     pub(crate) const fn is_about_source(&self) -> bool {
         matches!(
             self,
             RepairError::Unreadable(_)
                 | RepairError::OtherRecord(_)
-                | RepairError::PeersBehind
+                | RepairError::PeersBehind(_)
                 | RepairError::MixedCompaction
         )
     }

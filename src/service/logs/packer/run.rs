@@ -36,12 +36,19 @@ pub(in crate::service) fn lacks_space(table: &dyn LogTable, log: &dyn ServedLog)
 pub(crate) fn free_bytes_for_pack(table: &dyn LogTable, dir: &Path, lacks_space: bool) -> u64 {
     // If the disk can't be measured, only a failed write shows that it is full.
     let Ok(disk) = DiskUse::measure(dir) else { return u64::MAX };
-    let spare_bytes = if lacks_space {
-        MIN_SPARE_BYTES
-    } else {
-        table.min_free_bytes() + (disk.size_bytes / 100).clamp(MIN_SPARE_BYTES, MAX_SPARE_BYTES)
-    };
+    let spare_bytes = if lacks_space { MIN_SPARE_BYTES } else { usual_spare_bytes(table, &disk) };
     disk.available_bytes.saturating_sub(spare_bytes)
+}
+
+/// How many bytes have to be freed on the disk of `dir` for a pack of this size; 0 if the disk can't be measured.
+/// Freeing them may let appends resume, so this leaves the usual space for those.
+pub(crate) fn bytes_to_free_for_pack(table: &dyn LogTable, dir: &Path, pack_bytes: u64) -> u64 {
+    let Ok(disk) = DiskUse::measure(dir) else { return 0 };
+    pack_bytes.saturating_add(usual_spare_bytes(table, &disk)).saturating_sub(disk.available_bytes)
+}
+
+fn usual_spare_bytes(table: &dyn LogTable, disk: &DiskUse) -> u64 {
+    table.min_free_bytes() + (disk.size_bytes / 100).clamp(MIN_SPARE_BYTES, MAX_SPARE_BYTES)
 }
 
 /// One pass over one log.

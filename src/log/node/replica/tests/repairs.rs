@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use super::memory_disk::MemoryDisk;
 use super::packs::{HOUR_US, LOG, N_ROUNDS, Updates, pass};
-use crate::log::node::replica::{RepairError, Replica};
+use crate::log::node::replica::{Protection, RepairError, Replica};
 use crate::log::{Offset, PackProgress, PassControl};
 
 /// The space that a disk has for a pack.
@@ -51,7 +51,7 @@ fn repair([own, peer]: &[Replica; 2], now_us: u64, room: &mut Room) -> Result<()
         repair.flush(room)?;
     }
     let repaired = repair.finish(room)?;
-    own.commit_repair(&log, repaired, now_us, &|_, _, _| Ok(true))
+    own.commit_repair(&log, repaired, now_us, &|_, _, _| Ok(None))
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_repair_compacts_nothing_while_a_peer_copies_the_log() {
     let nodes = nodes(&updates);
     nodes[0].log(LOG).unwrap().note_copy(Offset(0), HOUR_US);
     let during = repair(&nodes, HOUR_US + 1, &mut Room::of(u64::MAX));
-    assert!(matches!(during, Err(RepairError::Protected)), "{during:?}");
+    assert!(matches!(during, Err(RepairError::Protected(Protection::Copy))), "{during:?}");
     repair(&nodes, 2 * HOUR_US, &mut Room::of(u64::MAX)).unwrap();
     updates.check(&nodes[0]);
 }
@@ -78,7 +78,8 @@ fn a_repair_reserves_the_space_of_its_pack_and_takes_no_more_than_is_free() {
     let segments = || short[0].log(LOG).unwrap().segments();
     let before = segments();
     let failed = repair(&short, HOUR_US, &mut Room::of(room.reserved_bytes - 1));
-    assert!(matches!(failed, Err(RepairError::Failed(_))), "{failed:?}");
+    let is_enough = |n_bytes| n_bytes >= room.reserved_bytes;
+    assert!(matches!(failed, Err(RepairError::NoSpace(it)) if is_enough(it)), "{failed:?}");
     assert_eq!(segments(), before);
     repair(&short, HOUR_US, &mut Room::of(room.reserved_bytes)).unwrap();
 }
