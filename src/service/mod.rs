@@ -58,7 +58,7 @@ pub(crate) use logs::registry::LogRegistry;
 pub(crate) use logs::retention::{kept_for_hold, start_retention};
 pub(crate) use logs::schemas::{Decoder, Schemas};
 pub(crate) use logs::scrub::ScrubThread;
-pub(crate) use logs::scrub::recheck::check_again;
+pub(crate) use logs::scrub::recheck::{check_again, disown_foreign_stores};
 pub(crate) use logs::search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
 pub(crate) use logs::service::Logs;
 pub use logs::starting::StartingLog;

@@ -222,6 +222,10 @@ impl ServedLog for NodeLog<'_> {
         self.table.meter(self.log.id)
     }
 
+    fn files(&self) -> &LogFiles {
+        AppliedLog::as_ref(&self.log)
+    }
+
     /// A node fails as a whole, never in one log.
     fn problem(&self) -> Option<ServiceError> {
         None

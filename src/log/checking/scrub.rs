@@ -7,11 +7,14 @@ use std::sync::Arc;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::direct::DirectFile;
 use crate::log::base::system::fs::{self, Access, OsFileSystem, attribute};
-use crate::log::base::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset};
+use crate::log::base::types::{
+    CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position,
+};
 use crate::log::catalog::{LogEntry, LogsFolder};
 use crate::log::single::opening::examine::{CheckDepth, examine_known};
 use crate::log::single::opening::segment_state::{SegmentReport, State};
 use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::segments::own_store::OwnStore;
 use crate::log::single::segments::segment::SegmentExtent;
 use crate::log::single::transactions::Outcomes;
 
@@ -32,6 +35,8 @@ pub(crate) struct FileDamage {
     /// From the first damaged record to the last one, if they are known.
     pub(crate) offsets: Option<Range<Offset>>,
     pub(crate) reason: String,
+    /// If the store is foreign: the checksum of its own first frame, and of the one that it has now.
+    pub(crate) foreign: Option<(u32, u32)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,13 +70,34 @@ impl ScrubbedDir {
         check_store(&self.folder.log_dir(&log.name, log.id), segment, depth, on_read)
     }
 
+    /// The damage of a segment whose store is foreign. An error proves nothing here.
+    pub(crate) fn check_own(
+        &self,
+        log: &LogEntry,
+        segment: &SegmentInfo,
+        own: OwnStore,
+    ) -> Option<FileDamage> {
+        let dir = self.folder.log_dir(&log.name, log.id);
+        let base = segment.base_offset;
+        let path = dir.store_path(base);
+        let reason = own.find_foreign(&*dir.open_file(&path, Access::Read).ok()?)?;
+        let found = Corruption { segment: base, offset: base, position: Position(0), reason, path };
+        let (_, _, damage) = self.locate(&LogError::Corrupt(found))?;
+        Some(FileDamage { offsets: Some(base..segment.next_offset), ..damage })
+    }
+
     /// Checks the file with the outcomes of a log's transactions, if there is one.
     pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<Option<FileDamage>, LogError> {
         match Outcomes::load(&self.folder.log_dir(&log.name, log.id)) {
             Err(error)
                 if matches!(error, LogError::OutcomesDamaged { .. }) || error.is_disk_fault() =>
             {
-                Ok(Some(FileDamage { segment: None, offsets: None, reason: error.to_string() }))
+                Ok(Some(FileDamage {
+                    segment: None,
+                    offsets: None,
+                    reason: error.to_string(),
+                    foreign: None,
+                }))
             }
             loaded => loaded.map(|_| None),
         }
@@ -98,7 +124,15 @@ impl ScrubbedDir {
             _ => return None,
         };
         let base = path.file_name()?.to_str()?.strip_suffix(".store")?.parse().ok()?;
-        let damage = FileDamage { segment: Some(Offset(base)), offsets, reason: error.to_string() };
+        let foreign = match error {
+            LogError::Corrupt(Corruption {
+                reason: CorruptReason::Foreign { expected, found },
+                ..
+            }) => Some((*expected, *found)),
+            _ => None,
+        };
+        let reason = error.to_string();
+        let damage = FileDamage { segment: Some(Offset(base)), offsets, reason, foreign };
         let dir = LogDir { path: path.parent()?.to_owned(), ..self.folder.root.clone() };
         if dir.path == self.folder.root.path {
             return Some((LogId::default(), LogName::default().to_string(), damage));
@@ -199,5 +233,5 @@ fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentV
 
 fn damaged(base: Offset, offsets: Range<Offset>, reason: String) -> SegmentVerdict {
     let offsets = (!offsets.is_empty()).then_some(offsets);
-    SegmentVerdict::Damaged(FileDamage { segment: Some(base), offsets, reason })
+    SegmentVerdict::Damaged(FileDamage { segment: Some(base), offsets, reason, foreign: None })
 }

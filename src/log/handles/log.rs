@@ -5,6 +5,7 @@ mod deletion;
 mod kept_bounds;
 mod open;
 mod outcomes;
+mod own_stores;
 mod packs;
 mod removal;
 mod repair;

@@ -4,14 +4,16 @@
 //! Invariant: the files of a log are opened and closed only while nobody uses them.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use crate::locks::{Mutex, RwLock, RwLockWriteGuard};
-use crate::log::base::types::{LogError, LogId};
+use crate::log::base::types::{LogError, LogId, Offset};
 use crate::log::handles::log::Log;
 use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::segments::own_store::{FirstFrame, FirstFrames, OwnStore};
 
 /// A log counts as busy if it is needed again this soon after its last use.
 const BUSY_WITHIN: Duration = Duration::from_secs(10);
@@ -40,7 +42,7 @@ impl Files {
     }
 
     /// Syncs and closes the files.
-    pub(crate) fn close(&mut self) -> Result<(), LogError> {
+    pub(in crate::log) fn close(&mut self) -> Result<(), LogError> {
         let Files::Open(log) = self else { return Ok(()) };
         let closed = log.close();
         *self = Files::Closed(log.segments());
@@ -56,11 +58,50 @@ pub(crate) struct LogFiles {
     pub(crate) lock: RwLock<Files>,
     /// Nanoseconds since the start of the server; 0 before the first use.
     last_use: AtomicU64,
+    /// While the log is closed: what its stores begin with. The segments of an open log know that themselves.
+    first_frames: Mutex<FirstFrames>,
 }
 
 impl LogFiles {
     pub(crate) const fn new(id: LogId, files: Files) -> LogFiles {
-        LogFiles { id, lock: RwLock::new(files), last_use: AtomicU64::new(0) }
+        let first_frames = Mutex::new(FirstFrames::new());
+        LogFiles { id, lock: RwLock::new(files), last_use: AtomicU64::new(0), first_frames }
+    }
+
+    /// Like [`Files::close`], for a log that may be opened again. It then notices a store that was replaced meanwhile.
+    pub(crate) fn close(&self, files: &mut Files) -> Result<(), LogError> {
+        if let Some(log) = files.log() {
+            self.set_first_frames(log.first_frames());
+        }
+        files.close()
+    }
+
+    /// Says which stores a closed log has to take for its own.
+    pub(crate) fn set_first_frames(&self, first_frames: FirstFrames) {
+        *self.first_frames.lock() = first_frames;
+    }
+
+    /// What the store of the segment at `base` has to begin with.
+    pub(crate) fn own_store(&self, base: Offset) -> OwnStore {
+        match self.lock.read().log() {
+            Some(log) => {
+                log.view().segments().holding(base).map(|it| it.own_store()).unwrap_or_default()
+            }
+            None => {
+                OwnStore { first: self.first_frames.lock().get(&base).copied(), successor: None }
+            }
+        }
+    }
+
+    /// Applies what an earlier run has found: the store at `base` is foreign if it begins with the checksum `found`.
+    pub(crate) fn disown_store(&self, base: Offset, expected: u32, found: u32) {
+        let disown = |frame: FirstFrame| frame.disowned(expected, found);
+        if let Some(log) = self.lock.read().log()
+            && let Some(segment) = log.view().segments().holding(base)
+        {
+            segment.first_frame.set(segment.first_frame.get().map(disown));
+        }
+        self.first_frames.lock().entry(base).and_modify(|frame| *frame = disown(*frame));
     }
 }
 
@@ -103,7 +144,10 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
             if self.make_room_for(log, close_idle) && last_use > 0 && idle_for < BUSY_WITHIN {
                 self.warn_of_thrashing();
             }
-            *exclusive = Files::Open(open().inspect_err(|_| self.remove(files.id))?);
+            let opened = open().inspect_err(|_| self.remove(files.id))?;
+            let known = mem::take(&mut *files.first_frames.lock());
+            opened.know_stores(&known);
+            *exclusive = Files::Open(opened);
         }
         RwLockWriteGuard::downgrade(exclusive).log().map_or(Err(LogError::Closed), work)
     }

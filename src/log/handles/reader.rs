@@ -36,6 +36,7 @@ use crate::log::single::reading::scan::Scan;
 use crate::log::single::reading::segment_size::SegmentSize;
 use crate::log::single::reading::time_search::stable_offset_at_time;
 use crate::log::single::reading::view::{SegmentInfo, View};
+use crate::log::single::segments::own_store::{FirstFrame, FirstFrames};
 
 /// The initial and the maximum interval of polling for another process's new records.
 const MIN_POLL: Duration = Duration::from_millis(1);
@@ -95,6 +96,11 @@ impl LogReader {
     /// `NoSuchLog`, `NotADirectory`, or an I/O error.
     pub fn open(dir: &Path) -> Result<LogReader, LogError> {
         LogReader::open_on(Arc::new(OsFileSystem), dir)
+    }
+
+    /// What the stores begin with now.
+    pub(crate) fn first_frames(&self) -> FirstFrames {
+        FirstFrame::of_all(&self.dir, self.segments().iter().map(|segment| segment.base_offset))
     }
 
     /// Like [`LogReader::open`], on a file system that the caller provides.

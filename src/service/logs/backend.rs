@@ -11,6 +11,7 @@ use super::broker_state::BrokerWatch;
 use super::bucket::served::{BucketAction, ServedBucket};
 use super::handle::LogHandle;
 use crate::log::copies::restore::RestoreStep;
+use crate::log::handles::open_logs::LogFiles;
 use crate::log::{
     Catalog, Change, CursorStatus, FileFault, Log, LogEntry, LogError, LogId, LogName, LogSettings,
     Offset, PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
@@ -258,6 +259,9 @@ pub(crate) trait ServedLog: RetainedLog + Sync {
     fn stable_offset(&self) -> Offset;
 
     fn meter(&self) -> Meter;
+
+    /// The log's files, which know what their stores have to begin with.
+    fn files(&self) -> &LogFiles;
 
     /// Why this log rejects appends while others accept them.
     fn problem(&self) -> Option<ServiceError>;

@@ -30,8 +30,8 @@ use crate::service::logs::service::warn_of_hole;
 use crate::service::meter::Meter;
 use crate::service::vitals::ScrubState;
 use crate::service::{
-    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError, export_logs,
-    start_packer, start_retention,
+    Backend, CommitLog, DiskWatch, LocalLog, LogRegistry, Logs, ServiceError,
+    disown_foreign_stores, export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
 
@@ -122,6 +122,7 @@ impl LocalLogSet {
     /// Says where to record the damage that reads find, and the segments that logs have lost.
     pub(crate) fn set_scrub(&self, scrub: Arc<ScrubState>) {
         let Slots { directory, default, .. } = &*self.direct.slots;
+        disown_foreign_stores(&*self.direct.slots, &scrub);
         let _ = directory.scrub.set(scrub);
         for slot in directory.open_logs().all().iter().chain([default]) {
             slot.if_open(|log| slot.note_lost_segments(log));

@@ -16,6 +16,9 @@ pub(crate) struct Finding {
     /// From the first damaged record to the last one, if they are known.
     pub(crate) offsets: Option<Range<u64>>,
     pub(crate) reason: String,
+    /// See [`FileDamage::foreign`]. After a restart, only this shows that the store is foreign.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) foreign: Option<(u32, u32)>,
 }
 
 impl Finding {
@@ -26,6 +29,7 @@ impl Finding {
             segment: damage.segment.map(|base| base.0),
             offsets: damage.offsets.map(|offsets| offsets.start.0..offsets.end.0),
             reason: damage.reason,
+            foreign: damage.foreign,
         }
     }
 

@@ -237,6 +237,7 @@ fn add(findings: &mut Vec<Finding>, found: Finding) {
     let Some(known) = findings.iter_mut().find(|known| known.is_in_same_file(&found)) else {
         return findings.push(found);
     };
+    known.foreign = found.foreign.or(known.foreign);
     let both = known.offsets.take().into_iter().chain(found.offsets);
     known.offsets = both.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
 }

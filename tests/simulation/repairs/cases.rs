@@ -204,18 +204,20 @@ pub(crate) fn obstacles(seed: u64) -> Outcome {
     Ok("each left the file as it was".to_owned())
 }
 
-/// The peers' segment has other records with valid checksums: those of the log before.
+/// The peers' segment has other records with valid checksums: those of the log before. They keep their first frame, or
+/// else they would know that the store isn't their own.
 fn diverged_peers(scene: &mut Scene) {
     let [_, source, _] = scene.begin_log(LogSettings::default());
     scene.append_segment("a b c");
     let store = scene.store(source, 0);
     let foreign = scene.bytes(source, &store);
+    let second = 8 + u64::from_be_bytes(*foreign.first_chunk().expect("a frame")) as usize;
     let [hurt, leader, other] = scene.begin_log(LogSettings::default());
     scene.append_segment("a b c");
     for node in [leader, other] {
         let store = scene.store(node, 0);
         assert_eq!(scene.bytes(node, &store).len(), foreign.len());
-        scene.write(node, &store, &foreign, 0);
+        scene.write(node, &store, &foreign[second..], second);
     }
     scene.damage(hurt, 0);
     scene.demand_refusal(hurt, 0, "has another record at offset 1, so the logs have diverged");

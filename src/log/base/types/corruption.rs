@@ -86,6 +86,15 @@ pub enum CorruptReason {
     /// There is an index, but no store.
     #[error("the store is missing")]
     NoStore,
+    /// The store isn't the one that a server has written or opened: it begins with another intact frame.
+    #[error("the file was replaced by another segment")]
+    #[non_exhaustive]
+    Foreign {
+        /// The checksum of the first frame that the store had.
+        expected: u32,
+        /// The checksum of the first frame that it has now.
+        found: u32,
+    },
     /// The checksum is right, but the record has a field that this version doesn't know.
     #[error("the record was written by a newer version of proglog")]
     Newer,

@@ -18,6 +18,7 @@ use crate::log::single::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackPr
 use crate::log::single::packing::pass::PackPass;
 use crate::log::single::packing::{merge, new_start, replacement};
 use crate::log::single::reading::pack_status::PackStatus;
+use crate::log::single::segments::own_store::FirstFrame;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::pack::writer::PackLayout;
 use crate::log::single::segments::segment::Segment;
@@ -104,6 +105,9 @@ impl Log {
         }
         replacement::check(inputs, &pack.head).map_err(|failure| new.rejected(failure))?;
         let reclaim = self.dir.fs.prepare_removal(&self.dir.store_path(pack.head.base));
+        // A reader that opens an input from now on may find the pack, which isn't foreign.
+        let head = FirstFrame::of(&pack.head.encode());
+        inputs.iter().for_each(|input| input.successor.set(head));
         self.commit_pack(new, &mut lock)?;
         // Retention must not remove the pack while inputs are left, so a failure stops all writing.
         let finished = self.replace_inputs(inputs, new, pack);
@@ -125,7 +129,7 @@ impl Log {
         pack: &Pack,
     ) -> Result<(), LogError> {
         self.dir.sync()?;
-        let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        let packed = self.view.segment_of(&self.dir, pack);
         let writer = self.writer();
         let previous = self.view.set_segments(self.view.segments().with_pack(packed));
         drop(writer);
@@ -237,7 +241,7 @@ impl Log {
         new.rename_store()?;
         self.dir.sync()?;
         new.rename_index()?;
-        let rest = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        let rest = self.view.segment_of(&self.dir, pack);
         let writer = self.writer();
         let mut segments = self.view.segments().with_pack(rest);
         segments.remove_first(1);

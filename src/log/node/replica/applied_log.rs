@@ -11,6 +11,7 @@ use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::{Files, LogFiles};
 use crate::log::handles::producers::{LogProducers, ProducerBudget};
 use crate::log::single::reading::view::SegmentInfo;
+use crate::log::single::segments::own_store::FirstFrame;
 use crate::log::single::transactions::Numbers;
 
 /// A log that the applier writes.
@@ -79,6 +80,12 @@ impl AppliedLog {
     #[cfg(test)]
     pub(crate) fn forget_producers(&self) {
         self.producers.forget();
+    }
+
+    /// Takes the stores of the closed log for its own, after a start or a snapshot has put them in place.
+    pub(super) fn adopt_stores(&self, segments: &[SegmentInfo]) {
+        let bases = segments.iter().map(|segment| segment.base_offset);
+        self.files.set_first_frames(FirstFrame::of_all(&self.dir, bases));
     }
 
     pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {

@@ -112,7 +112,7 @@ impl Replica {
         }
         files.log().inspect(|open| log.producers.note_close(open));
         self.open.remove(log.id);
-        files.close().map_err(|failure| self.fail(failure))
+        log.as_ref().close(files).map_err(|failure| self.fail(failure))
     }
 
     /// Closes a deleted log, whose records no longer matter.

@@ -155,6 +155,8 @@ impl Replica {
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
         replica.roll_back()?;
+        let logs = Vec::from_iter(replica.state().logs.values().cloned());
+        logs.iter().for_each(|log| log.adopt_stores(&log.segments()));
         replica.with_log(&replica.default, |_| Ok(()))?;
         replica.replay()?;
         Ok(replica)

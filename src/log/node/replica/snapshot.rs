@@ -237,16 +237,23 @@ impl Replica {
             let segments = check_log(&self.folder.root, &dir, &stored)?;
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
                 Some((log, files)) => {
-                    **files = Files::Closed(segments);
+                    **files = Files::Closed(segments.clone());
                     log.producers.forget();
                     log.set_extent(stored.extent);
                     Arc::clone(log)
                 }
                 None => {
                     let key = (entry.name.clone(), entry.id);
-                    AppliedLog::new(key, dir, stored.extent, segments, &self.producer_budget)
+                    AppliedLog::new(
+                        key,
+                        dir,
+                        stored.extent,
+                        segments.clone(),
+                        &self.producer_budget,
+                    )
                 }
             };
+            log.adopt_stores(&segments);
             logs.insert(entry.id, log);
         }
         let mut deleted =

@@ -22,8 +22,11 @@ use arc_swap::ArcSwap;
 use super::visibility::Visibility;
 use crate::log::base::format::record::{Record, RecordRef, TYPE_LOST};
 use crate::log::base::format::stored_batch::StoredBatch;
+use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::threading::AtomicU64;
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::single::segments::own_store::FirstFrame;
+use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::record_summary::RecordSummary;
 use crate::log::single::segments::segment::Segment;
 use crate::log::single::segments::segment_list::SegmentList;
@@ -103,6 +106,8 @@ struct Shared {
     /// Counts tail truncations. What a reader found before the last one may be gone.
     n_truncations: AtomicU64,
     visibility: Visibility,
+    /// Whether the segments remember their first frames, to recognize a foreign store.
+    knows_stores: AtomicBool,
 }
 
 impl View {
@@ -117,6 +122,7 @@ impl View {
             segments_start: AtomicU64::new(segments_start.0),
             n_truncations: AtomicU64::new(0),
             visibility: Visibility::new(),
+            knows_stores: AtomicBool::new(false),
         });
         View::of(dir, shared, append_offset)
     }
@@ -146,6 +152,23 @@ impl View {
 
     pub(in crate::log) fn visibility(&self) -> &Visibility {
         &self.shared.visibility
+    }
+
+    pub(in crate::log) fn knows_stores(&self) -> bool {
+        self.shared.knows_stores.load(Ordering::Acquire)
+    }
+
+    pub(in crate::log) fn set_knows_stores(&self) {
+        self.shared.knows_stores.store(true, Ordering::Release);
+    }
+
+    /// The segment for a pack that this log has written.
+    pub(in crate::log) fn segment_of(&self, dir: &LogDir, pack: &Pack) -> Arc<Segment> {
+        let segment = Segment::packed(Arc::new(dir.clone()), pack);
+        if self.knows_stores() {
+            segment.first_frame.set(FirstFrame::of(&pack.head.encode()));
+        }
+        Arc::new(segment)
     }
 
     /// The first local offset. Records count as removed once the log is trimmed past them or the file `outcomes` has

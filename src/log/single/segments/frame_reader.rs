@@ -12,6 +12,7 @@ use super::frame_summary::FrameSummary;
 use super::long_frame;
 use super::window::Window;
 use crate::log::base::format::frame::{self, PREFIX_BYTES};
+use crate::log::base::format::pack::PackHead;
 use crate::log::base::format::record::RecordRef;
 use crate::log::base::format::stored_batch::StoredFrame;
 use crate::log::base::system::fs::{StorageFile, read_full};
@@ -160,7 +161,8 @@ impl FrameReader {
         self.n_hashed += if is_checked { 0 } else { n_bytes };
         let (frame, rest) = self.window.held(position).split_at(n_bytes as usize);
         let rest = if position + n_bytes < end { rest } else { &[] };
-        let record = frame::decode_with(frame, is_checked)?;
+        let record =
+            frame::decode_with(frame, is_checked).map_err(|reason| unless_head(frame, reason))?;
         if record.checksum.is_none() && rest.first().is_some_and(|byte| *byte != 0) {
             return Err(CorruptReason::NoChecksum.into());
         }
@@ -294,4 +296,14 @@ impl FrameReader {
     ) -> Result<&[u8], FrameError> {
         self.window.view(position, n_bytes, end)
     }
+}
+
+/// The head of a pack looks like a record of a newer version. But this version knows it, and meets it here only if the
+/// pack has the name of another segment.
+#[cold]
+fn unless_head(frame: &[u8], reason: CorruptReason) -> CorruptReason {
+    if reason == CorruptReason::Newer && PackHead::decode(frame).is_ok() {
+        return CorruptReason::Malformed("the head of a pack that begins at another offset");
+    }
+    reason
 }

@@ -14,6 +14,7 @@ pub(in crate::log) mod frame_summary;
 pub(in crate::log) mod index;
 mod long_frame;
 pub(in crate::log) mod open_files;
+pub(in crate::log) mod own_store;
 pub(in crate::log) mod pack;
 mod plain_batch;
 pub(in crate::log) mod processor_slot;

@@ -42,7 +42,7 @@ impl Segment {
         &self,
         offset: Offset,
     ) -> Result<Option<RecordSummary>, LogError> {
-        let files = self.files()?;
+        let files = self.own_files(offset)?;
         let Some(Range { start, end }) = self.frame_range(&files, offset) else { return Ok(None) };
         if end - start <= MAX_WHOLE_FRAME_BYTES {
             let summary = self.read_indexed_in(&files, offset, &RecordSummary::of);

@@ -28,6 +28,7 @@ use super::frame_reader::FrameReader;
 use super::frame_summary::FrameSummary;
 use super::index::{ENTRY_BYTES, Index, MappedIndex, SparseIndex};
 use super::open_files::{FileSlot, OpenFiles};
+use super::own_store::{FirstFrameCell, OwnStore};
 use super::pack::Pack;
 use crate::log::base::format::frame;
 use crate::log::base::format::pack::PackHead;
@@ -56,6 +57,9 @@ pub(in crate::log) struct Segment {
     pub(in crate::log) first_visible: Offset,
     /// The head, if the store was a pack when the segment was listed. Its extent then counts offsets, and the file.
     pub(in crate::log) pack: Option<Arc<PackHead>>,
+    /// See [`OwnStore`]. Only a server sets these two.
+    pub(in crate::log) first_frame: FirstFrameCell,
+    pub(in crate::log) successor: FirstFrameCell,
     dir: Arc<LogDir>,
     lookup: Lookup,
     files: Arc<FileSlot>,
@@ -88,6 +92,8 @@ impl Segment {
             base,
             first_visible: base,
             pack: None,
+            first_frame: FirstFrameCell::default(),
+            successor: FirstFrameCell::default(),
             dir,
             lookup,
             files: Arc::default(),
@@ -130,6 +136,31 @@ impl Segment {
             Some(files) => Ok(Arc::clone(files)),
             None => self.open(),
         }
+    }
+
+    /// Like [`Segment::files`], but fails if the store is foreign. That takes a read each time, because a file can be
+    /// overwritten while it is open.
+    pub(in crate::log) fn own_files(&self, offset: Offset) -> Result<Arc<OpenFiles>, LogError> {
+        let files = self.files()?;
+        self.check_own(&files, offset)?;
+        Ok(files)
+    }
+
+    /// Fails if the store is foreign, as if the record at `offset` were damaged.
+    pub(in crate::log) fn check_own(
+        &self,
+        files: &OpenFiles,
+        offset: Offset,
+    ) -> Result<(), LogError> {
+        match self.own_store().find_foreign(&*files.store) {
+            Some(reason) => Err(self.explain(reason.into(), offset, Position(0))),
+            None => Ok(()),
+        }
+    }
+
+    /// Has to be called after the store was opened, since a pack is announced before it takes the store's place.
+    pub(in crate::log) fn own_store(&self) -> OwnStore {
+        OwnStore { first: self.first_frame.get(), successor: self.successor.get() }
     }
 
     /// The files, if they are open.
@@ -246,6 +277,9 @@ impl Segment {
         offset: Offset,
         then: &impl Fn(&RecordRef<'_>) -> T,
     ) -> Result<T, LogError> {
+        if self.first_frame.get().is_some() {
+            self.own_files(offset)?;
+        }
         if let Some(result) = self.read_indexed(offset, then)? {
             return Ok(result);
         }

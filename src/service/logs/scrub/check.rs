@@ -5,7 +5,9 @@ use std::time::Instant;
 
 use super::listing::Listing;
 use super::pacer::{LOOK_INTERVAL, Pacer};
-use crate::log::{CheckDepth, Log, LogEntry, LogError, Offset, SegmentInfo, SegmentVerdict};
+use crate::log::{
+    CheckDepth, Log, LogEntry, LogError, Offset, OwnStore, SegmentInfo, SegmentVerdict,
+};
 use crate::service::vitals::Finding;
 
 /// What a segment counts towards the rate besides its bytes. It bounds the CPU time for thousands of small logs.
@@ -46,7 +48,14 @@ pub(super) fn segment(
         // Decompressing everything would delay requests. But a read may have found what no checksum shows.
         let depth = if known.is_empty() { CheckDepth::Checksums } else { CheckDepth::Records };
         let n_repaired = pacer.state.repairs.n_repaired();
-        let found = match read(pacer, log, &segment, depth)? {
+        let own = own_store(pacer, log, base);
+        let verdict = match pacer.state.dir.check_own(log, &segment, own) {
+            // The server may have replaced the store itself meanwhile.
+            Some(_) if own_store(pacer, log, base) != own => continue,
+            Some(foreign) => SegmentVerdict::Damaged(foreign),
+            None => read(pacer, log, &segment, depth)?,
+        };
+        let found = match verdict {
             SegmentVerdict::Sound => None,
             SegmentVerdict::Cancelled => continue,
             // A repair may have replaced the file with one of the same size.
@@ -66,6 +75,10 @@ pub(super) fn segment(
         pacer.state.replace(&known, found);
         return Ok(Some(segment.next_offset));
     }
+}
+
+fn own_store(pacer: &Pacer<'_>, log: &LogEntry, base: Offset) -> OwnStore {
+    pacer.table.log(log).map(|log| log.files().own_store(base)).unwrap_or_default()
 }
 
 /// Reads at the pacer's rate. Cancels once the segment is removed, because an open file keeps its disk space.

@@ -121,8 +121,12 @@ impl Scrub<'_> {
     fn check_log(&mut self, log: &LogEntry, mut offset: Offset) -> Result<(), Halt> {
         let listed = Listing::of(self.pacer.table, log);
         if let Err(missing @ LogError::Catalog(CatalogError::LogMissing { .. })) = &listed {
-            let damage =
-                FileDamage { segment: Some(Offset(0)), offsets: None, reason: missing.to_string() };
+            let damage = FileDamage {
+                segment: Some(Offset(0)),
+                offsets: None,
+                reason: missing.to_string(),
+                foreign: None,
+            };
             self.pacer.state.replace(&[], Some(Finding::new(log.id, log.name.to_string(), damage)));
         }
         let Some(last) = listed?.segments.pop() else { return Ok(()) };

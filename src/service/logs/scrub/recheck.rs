@@ -1,4 +1,5 @@
-//! Checks a segment right after its repair. The scrub's own thread may be hours into another file.
+//! What can't wait for the scrub's own thread, which may be hours into another file: checking a segment right after its
+//! repair, and applying the findings of an earlier run.
 
 use std::slice;
 
@@ -21,5 +22,19 @@ pub(crate) fn check_again(
         Ok(_) => Ok(()),
         Err(Halt::Stopping) => Err(LogError::Closed),
         Err(Halt::Failed(error)) => Err(error),
+    }
+}
+
+/// Tells the logs which of their stores an earlier run has found foreign. They would otherwise take them for their own.
+pub(crate) fn disown_foreign_stores(table: &dyn LogTable, state: &ScrubState) {
+    let findings = state.findings();
+    // Without the catalog, no named log is served.
+    let logs = logs_of(table, &findings).unwrap_or_default();
+    for finding in &findings {
+        if let Some((base, (expected, found))) = finding.segment.zip(finding.foreign)
+            && let Some(Ok(log)) = logs.get(&finding.log_id).map(|entry| table.log(entry))
+        {
+            log.files().disown_store(Offset(base), expected, found);
+        }
     }
 }

@@ -174,6 +174,7 @@ impl Slot {
     ) -> Slot {
         let slot =
             Slot::new(Default::default(), Vec::new(), log.config(), meter, owner, producer_budget);
+        log.know_stores(&Default::default());
         *slot.files.lock.write() = Files::Open(slot.install(log));
         slot
     }
@@ -327,7 +328,7 @@ impl Slot {
         self.producers.save_before_close(log);
         self.save_outcomes_before_close(log);
         let lost_start = log.lost_start();
-        let closed = files.close();
+        let closed = self.files.close(files);
         self.owner.iter().for_each(|owner| owner.open_logs().remove(self.id));
         self.state.send_modify(|now| {
             now.files = files.clone();
@@ -415,6 +416,10 @@ impl ServedLog for Arc<Slot> {
 
     fn meter(&self) -> Meter {
         self.meter.clone()
+    }
+
+    fn files(&self) -> &LogFiles {
+        &self.files
     }
 
     fn problem(&self) -> Option<ServiceError> {

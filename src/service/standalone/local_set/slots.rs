@@ -83,6 +83,7 @@ impl Slots {
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
         let lost_start = peeked.as_ref().map_or(Ok(None), LogReader::lost_start);
+        let first_frames = peeked.as_ref().map(LogReader::first_frames).unwrap_or_default();
         let mut named = self.named.lock();
         // Under this lock, so that a later deletion, new setting or outcome finds the slot.
         let catalog = directory.catalog()?;
@@ -111,6 +112,7 @@ impl Slots {
             let needs_recovery = !log.recovery().is_clean() || lost_start.is_some();
             slot.needs_recovery.store(needs_recovery, Ordering::Relaxed);
             slot.set_lost_start(lost_start);
+            slot.as_ref().set_first_frames(first_frames);
             slot.follow_catalog();
             Arc::new(slot)
         });

@@ -79,6 +79,9 @@ impl Scan {
             ReadMode::Blocking => segment.files().ok()?,
             ReadMode::CachedOnly => segment.files_if_open()?,
         });
+        if !segment.own_store().is_confirmed(&*files.store, mode, segment.extent().end) {
+            return None;
+        }
         let (positions, end) = match &files.pack {
             Some(pack) => (pack.position_of(self.at, mode)?..pack.blocks_end(), pack.head.end),
             None => {

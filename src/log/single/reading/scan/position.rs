@@ -93,7 +93,7 @@ impl Scan {
         let Some(segment) = segments.holding(self.at) else {
             return Err(self.view.missing(&segments, self.at));
         };
-        let files = match segment.files() {
+        let files = match segment.own_files(self.at) {
             // A tail truncation removed the segment after the list was loaded.
             Err(_) if self.at >= self.view.append_offset() => return Ok(false),
             files => files.map_err(|error| self.view.unless_removed(self.at, error))?,

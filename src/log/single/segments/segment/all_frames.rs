@@ -42,6 +42,7 @@ impl Segment {
         takes_whole: impl Fn(&StoredBatch) -> bool,
         mut on_item: impl FnMut(Item<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
+        self.check_own(files, self.base)?;
         if let Some(pack) = &files.pack {
             return self.for_each_packed(pack, takes_whole, on_item);
         }

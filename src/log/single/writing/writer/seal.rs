@@ -32,7 +32,7 @@ impl Writer {
     pub(in crate::log) fn continue_after(&mut self, pack: &Pack) -> Result<(), LogError> {
         let end = pack.head.end;
         let segment = start_segment(&self.dir, &self.config, end)?;
-        let packed = Arc::new(Segment::packed(Arc::new(self.dir.clone()), pack));
+        let packed = self.view.segment_of(&self.dir, pack);
         self.view.set_segments(self.view.segments().with_pack(packed));
         self.next = end;
         self.append_to(segment)?;

@@ -8,6 +8,7 @@ use super::space_needed::SpaceNeeded;
 use super::{Role, Writer};
 use crate::log::base::system::fs;
 use crate::log::base::types::{Commit, LogError, Offset, SPANS, Stopwatch, SyncPolicy};
+use crate::log::single::segments::own_store::FirstFrame;
 use crate::log::single::segments::segment::SegmentExtent;
 
 impl Writer {
@@ -60,6 +61,9 @@ impl Writer {
 
     fn write_frames(&mut self) -> Result<(), LogError> {
         let n_bytes = self.buffer.bytes().len() as u64;
+        if self.position == 0 && self.view.knows_stores() {
+            self.active.first_frame.set(FirstFrame::of(self.buffer.bytes()));
+        }
         let store = &*self.files.store;
         self.preallocation.reserve(store, self.position, n_bytes, self.config.segment_bytes);
         let _writing = info_span!(target: SPANS, "write", n_bytes).entered();

@@ -1,0 +1,22 @@
+//! Lets a server's log recognize its own stores. `single/segments/own_store.rs` says how.
+
+use crate::log::handles::log::Log;
+use crate::log::single::segments::own_store::{FirstFrame, FirstFrames};
+
+impl Log {
+    /// Makes reads fail in a store that is replaced from now on, or that no longer has its `known` first frame. Has to
+    /// be called before the log is shared.
+    pub(crate) fn know_stores(&self, known: &FirstFrames) {
+        self.view.set_knows_stores();
+        for segment in self.view.segments().iter().filter(|it| it.base < it.next()) {
+            let read = || FirstFrame::in_dir(&self.dir, segment.base);
+            segment.first_frame.set(known.get(&segment.base).copied().or_else(read));
+        }
+    }
+
+    pub(in crate::log) fn first_frames(&self) -> FirstFrames {
+        let segments = self.view.segments();
+        let frames = segments.iter().map(|it| Some((it.base, it.first_frame.get()?)));
+        frames.flatten().collect()
+    }
+}
