@@ -120,6 +120,9 @@ impl ScrubbedDir {
                 (&found.path, None)
             }
             LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
+            LogError::StoreLost { path, offsets } => {
+                (path, Some(offsets.clone()).filter(|it| !it.is_empty()))
+            }
             LogError::Io { action: "read", path, .. } if error.is_disk_fault() => (path, None),
             _ => return None,
         };

@@ -431,7 +431,11 @@ impl Log {
         drop(background_sync);
         let result = self.group_commit.writer().close();
         self.tailing_readers.close();
-        result.inspect(|()| self.save_bounds())
+        // The bounds keep the offsets of a lost store from being used again.
+        if matches!(result, Ok(()) | Err(LogError::StoreLost { .. })) {
+            self.save_bounds();
+        }
+        result
     }
 }
 

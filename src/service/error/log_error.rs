@@ -51,7 +51,7 @@ impl From<LogError> for ServiceError {
             | LogError::DiskHangs { .. }
             | LogError::CatchingUp => ServiceError::Failed(error),
             LogError::Closed => ServiceError::Closed,
-            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => {
+            LogError::Damaged { .. } | LogError::StoreLost { .. } | LogError::OutcomesDamaged { .. } => {
                 ServiceError::Damaged(error)
             }
             LogError::DiskFull { .. } => ServiceError::DiskFull(error),

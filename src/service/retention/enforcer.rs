@@ -129,6 +129,7 @@ impl RetentionEnforcer {
                 LogError::Closed
                 | LogError::NoLeader
                 | LogError::Damaged { .. }
+                | LogError::StoreLost { .. }
                 | LogError::Failed { .. }
                 | LogError::Catalog(CatalogError::NoSuchLog { .. }),
             ) => {}

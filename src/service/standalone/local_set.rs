@@ -14,6 +14,7 @@ mod tests;
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 pub use self::config::LocalLogSetConfig;
 use self::direct::Direct;
@@ -34,6 +35,9 @@ use crate::service::{
     disown_foreign_stores, export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
+
+/// How often the open logs look whether their active stores still exist.
+const STORE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
 ///
@@ -81,6 +85,10 @@ impl LocalLogSet {
             let slots = Arc::clone(&slots);
             storage.background.start("proglog-sync", pause, move || slots.sync_all())?;
         }
+        let checked = Arc::clone(&slots);
+        storage
+            .background
+            .start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
         let set = LocalLogSet { direct: Arc::new(Direct::new(slots, storage)) };
         if let Some(metrics) = metrics {
             export_logs(&set.direct.slots, set.direct.coordinator(), metrics);

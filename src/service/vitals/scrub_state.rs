@@ -13,7 +13,13 @@ use super::finding::Finding;
 use super::repairs::Repairs;
 use crate::locks::{Condvar, Mutex};
 use crate::log::{CorruptReason, FileDamage, LogError, LogId, LogName, ScrubbedDir};
-use crate::text::remedy::RESTORE_FIRST;
+
+/// A stop closes the server's files, and a deleted one is gone then. A backup never reads again what it has copied, so
+/// one more run completes it although its source is damaged.
+const STANDALONE_ADVICE: &str = "run `proglog backup --server ADDR DEST` (for a bucket, `proglog bucket flush`) after \
+    the last append and before you stop the server, which may have the only copy of a deleted file. If that backup has \
+    these records, `proglog restore` it into an empty directory, even if the run reports this damage. Otherwise stop \
+    the server, and run `proglog repair` for this log";
 
 #[derive(Debug)]
 pub(crate) struct ScrubState {
@@ -23,7 +29,7 @@ pub(crate) struct ScrubState {
     pub(crate) file_faults: FileFaults,
     pub(crate) repairs: Repairs,
     /// What an operator should do about damage.
-    advice: String,
+    advice: &'static str,
     shared: Mutex<Shared>,
     woken: Condvar,
     /// What the disk holds.
@@ -87,13 +93,8 @@ impl ScrubState {
         interval: Option<Duration>,
         is_node: bool,
     ) -> ScrubState {
-        let advice = if is_node {
-            "`proglog cluster status` says what to do".to_owned()
-        } else {
-            format!(
-                "{RESTORE_FIRST}. Otherwise stop the server, and run `proglog repair` for this log"
-            )
-        };
+        let advice =
+            if is_node { "`proglog cluster status` says what to do" } else { STANDALONE_ADVICE };
         let saved = Mutex::new(stored.clone());
         let shared = Mutex::new(Shared { stored, ..Shared::default() });
         ScrubState {

@@ -7,6 +7,8 @@
 //! - `lost_segments`: a standalone log without its first or last segment
 //! - `remedies`: what `verify` and `repair` say about copies of a damaged log
 //! - `repair`: nodes that repair damage from their peers, and the advice if they can't
+//! - `repair_obstacles`: the work that a repair takes, and what it says when it has to wait
+//! - `replaced_stores`: a store that is deleted or replaced while its server runs
 //! - `scrub`: damage that no client reads, and what a restart remembers of it
 //! - `server_files`: damage in the WAL, the catalog and the other files that the next start needs
 //! - `status`: waiting clients, a bad peer certificate, and a node without the safeguards of the others
@@ -19,6 +21,8 @@ mod logging;
 mod lost_segments;
 mod remedies;
 mod repair;
+mod repair_obstacles;
+mod replaced_stores;
 pub(crate) mod scrub;
 mod server_files;
 mod status;

@@ -7,6 +7,7 @@ mod codes;
 mod io_kind;
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -233,6 +234,19 @@ pub enum LogError {
         n_findings: u64,
         /// The first damaged place.
         first: Box<Corruption>,
+    },
+    /// The store that takes a server's appends was deleted or replaced. The open file may be the only copy of its
+    /// records, and stays readable until the log is closed.
+    #[error(
+        "{} was deleted or replaced while the log was open, so appends are rejected",
+        path.display()
+    )]
+    #[non_exhaustive]
+    StoreLost {
+        /// The path of the store.
+        path: PathBuf,
+        /// The offsets of its records.
+        offsets: Range<Offset>,
     },
     /// A file with a node's persistent Raft state is missing or damaged. That state exists nowhere else, so the node
     /// can't continue under the same ID.

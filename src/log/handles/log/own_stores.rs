@@ -2,6 +2,7 @@
 
 use crate::log::handles::log::Log;
 use crate::log::single::segments::own_store::{FirstFrame, FirstFrames};
+use crate::log::single::segments::segment::Segment;
 
 impl Log {
     /// Makes reads fail in a store that is replaced from now on, or that no longer has its `known` first frame. Has to
@@ -12,6 +13,13 @@ impl Log {
             let read = || FirstFrame::in_dir(&self.dir, segment.base);
             segment.first_frame.set(known.get(&segment.base).copied().or_else(read));
         }
+    }
+
+    /// Makes a standalone log reject appends if its active store was deleted or replaced, and returns whether this call
+    /// has done so. Waits for the writer only then.
+    pub(crate) fn reject_if_store_is_lost(&self) -> bool {
+        self.view.lost_active(Segment::is_removed_or_replaced).is_some()
+            && self.writer().check_store().is_err()
     }
 
     pub(in crate::log) fn first_frames(&self) -> FirstFrames {

@@ -2,7 +2,6 @@
 //! would if they were missing when it starts.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use crate::log::base::raft::RaftDir;
 use crate::log::base::types::{CorruptReason, Corruption, LogError, Position};
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
+use crate::log::single::segments::segment::Segment;
 
 impl Replica {
     /// Tells the observer of the error of an operation on a log, which may show damage. The log's files may be locked.
@@ -101,11 +101,5 @@ impl Replica {
 
 /// The path of an open log's active store, if that has vanished.
 fn lost_store(log: &Log) -> Option<PathBuf> {
-    let active = || Some(log.dir().store_path(log.segments().last()?.base_offset));
-    let path = active()?;
-    let is_missing =
-        || log.dir().fs.is_dir(&path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    // Raft may have just truncated or purged the WAL, which removes stores on purpose. So check that the missing store
-    // is still the active one, and that it is still missing.
-    (is_missing() && active()? == path && is_missing()).then_some(path)
+    log.view().lost_active(Segment::is_removed).map(|active| active.store_path())
 }

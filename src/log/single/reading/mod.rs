@@ -5,6 +5,7 @@ pub(in crate::log) mod ends;
 mod fingerprint;
 pub(in crate::log) mod frames;
 mod gate;
+mod lost_store;
 pub(in crate::log) mod outcome_sources;
 pub(in crate::log) mod pack_status;
 mod patch;

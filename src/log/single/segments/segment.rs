@@ -217,6 +217,18 @@ impl Segment {
         found.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     }
 
+    /// Whether the open store has been removed, has lost its name to another file, or is foreign. `false` if the file
+    /// system can't tell.
+    pub(in crate::log) fn is_removed_or_replaced(&self) -> bool {
+        let is_replaced = |files: Arc<OpenFiles>| {
+            let named = self.dir.fs.identify(&self.store_path()).ok().and_then(|(id, _)| id);
+            let ids = named.zip(files.store.id().ok().flatten());
+            ids.is_some_and(|(named, open)| named != open)
+                || self.own_store().find_foreign(&*files.store).is_some()
+        };
+        self.is_removed() || self.files_if_open().is_some_and(is_replaced)
+    }
+
     /// The base offset of the oldest segment in the log's directory, if that can be listed and holds any.
     pub(in crate::log) fn oldest_in_directory(&self) -> Option<Offset> {
         self.dir.list().ok()?.segments.first().map(|files| files.base)

@@ -173,7 +173,7 @@ impl Writer {
     /// Why appends are rejected, if they are.
     pub(in crate::log) fn rejection(&self) -> Option<LogError> {
         match &self.failure {
-            Some(LogError::Damaged { .. }) => self.failure.clone(),
+            Some(LogError::Damaged { .. } | LogError::StoreLost { .. }) => self.failure.clone(),
             Some(cause) => Some(LogError::Failed { cause: Box::new(cause.clone()) }),
             None if self.closed => Some(LogError::Closed),
             None => self.view.outcomes_damage(),

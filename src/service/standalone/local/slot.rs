@@ -260,6 +260,13 @@ impl Slot {
         }
     }
 
+    /// Makes the open log reject appends if its active store was deleted or replaced.
+    pub(in crate::service) fn check_store(&self, log: &Log) {
+        if log.reject_if_store_is_lost() {
+            self.publish(log);
+        }
+    }
+
     /// Publishes the state of the open log. Waits for the write or sync in flight.
     pub(in crate::service) fn publish(&self, log: &Log) {
         let _publishing = self.publishing.lock();
@@ -270,6 +277,9 @@ impl Slot {
             let log = self.label();
             let code = refusal.code();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
+            if let (Some(owner), ServiceError::Damaged(damage)) = (&self.owner, refusal) {
+                owner.note_damage(damage);
+            }
         }
         self.state.send_modify(|now| {
             now.append_offset = next;
@@ -306,6 +316,7 @@ impl Slot {
 
     /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
     fn close_idle(&self, files: &mut Files) {
+        files.log().inspect(|log| self.check_store(log));
         if self.state.borrow().refusal.is_none() {
             // The failure is logged, and the next use recovers the log.
             let _ = self.close_files(files);
@@ -317,7 +328,10 @@ impl Slot {
         let mut files = self.files.lock.write();
         self.state.send_modify(|now| now.max_record_bytes = config.max_record_bytes);
         let limits = |config: &LogConfig| (config.segment_bytes, config.max_record_bytes);
+        files.log().inspect(|log| self.check_store(log));
         match files.log() {
+            // The open file may be the only copy of its records.
+            Some(log) if matches!(log.refusal(), Some(LogError::StoreLost { .. })) => Ok(()),
             Some(log) if limits(log.config()) != limits(config) => self.close_files(&mut files),
             _ => Ok(()),
         }

@@ -227,6 +227,13 @@ impl Slots {
         }
     }
 
+    /// Makes the open logs reject appends whose active store was deleted or replaced.
+    pub(super) fn check_stores(&self) {
+        for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
+            slot.if_open(|log| slot.check_store(log));
+        }
+    }
+
     /// Saves the bounds of the logs that this run hasn't opened, if a kill, an older version or a restore has left none.
     fn save_missing_bounds(&self) {
         let Some(catalog) = self.directory.cached() else { return };

@@ -37,7 +37,9 @@ impl LogError {
                 "takes_no_part"
             }
             LogError::Closed => "closed",
-            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => "damaged",
+            LogError::Damaged { .. }
+            | LogError::StoreLost { .. }
+            | LogError::OutcomesDamaged { .. } => "damaged",
             LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
             LogError::ClusterMember { .. } | LogError::Migrated { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",
@@ -113,6 +115,7 @@ impl LogError {
             | LogError::BucketRejected { .. }
             | LogError::UpgradeNeeded
             | LogError::OutcomesDamaged { .. }
+            | LogError::StoreLost { .. }
             | LogError::EmptyBatch
             | LogError::Failed { .. }
             | LogError::Panicked

@@ -8,7 +8,7 @@ use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
 use super::space_needed::SpaceNeeded;
 use crate::log::base::system::fs::StorageFile;
-use crate::log::base::types::{LogError, Stopwatch};
+use crate::log::base::types::{CommitPolicy, LogError, Stopwatch};
 use crate::log::single::segments::index::ENTRY_BYTES;
 use crate::log::single::segments::pack::Pack;
 use crate::log::single::segments::segment::Segment;
@@ -21,11 +21,32 @@ impl Writer {
             return Err(rejection);
         }
         debug_assert!(self.buffer.bytes().is_empty(), "staged records would miss their segment");
+        // A sealed segment's files may be closed, and a deleted one's records would be gone then.
+        self.check_store()?;
         self.seal().map_err(|failure| self.latch_once(failure))?;
         let started = start_segment(&self.dir, &self.config, self.next);
         let segment =
             started.map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Segment))?;
         self.append_to(segment)
+    }
+
+    /// In a standalone server, rejects all further appends if the active store was deleted or replaced. A node has its
+    /// own way to report that. There must be no staged batches.
+    pub(in crate::log) fn check_store(&mut self) -> Result<(), LogError> {
+        let is_standalone =
+            self.view.knows_stores() && self.config.commit == CommitPolicy::OnAppend;
+        if !is_standalone
+            || self.rejection().is_some()
+            || self.view.lost_active(Segment::is_removed_or_replaced).is_none()
+        {
+            return Ok(());
+        }
+        // A backup copies only durable records.
+        if self.files.sync(|store| store.sync_data()).is_ok() {
+            self.set_synced(self.next);
+        }
+        let offsets = self.active.base..self.next;
+        Err(self.latch(LogError::StoreLost { path: self.active.store_path(), offsets }))
     }
 
     /// Starts a segment after a pack that has taken the place of the empty active one.
