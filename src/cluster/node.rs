@@ -95,9 +95,6 @@ impl Node {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
         let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
-        if let Some(scrub) = &state.vitals.scrub {
-            crate::service::disown_foreign_stores(&*frontend.table, scrub);
-        }
         let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
         if let Some(scrub) = state.vitals.scrub.clone().filter(|scrub| scrub.repairs.is_on()) {
             tasks.spawn(repair::run(Arc::clone(&frontend), scrub));

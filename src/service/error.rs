@@ -226,8 +226,9 @@ impl ServiceError {
             ServiceError::Failed(error) => failure_hint(error),
             ServiceError::Closed => "the server is stopping; retry once it runs again",
             ServiceError::Damaged(LogError::StoreLost { .. }) => {
-                "run `proglog backup --server ADDR DEST` before you stop the server, which may have the only copy of \
-                 these records; then stop it, and `proglog restore` that backup into an empty directory"
+                "run `proglog backup --server ADDR DEST` after the last append to any log and before you stop the \
+                 server, which may have the only copy of these records; then `proglog restore` that backup into an \
+                 empty directory"
             }
             ServiceError::Damaged(_) => {
                 "records can still be read; stop the server, run `proglog verify`, then `proglog repair`, and start it \

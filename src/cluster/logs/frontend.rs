@@ -21,7 +21,8 @@ use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
 use crate::service::{
     Background, BrokerState, BrokerWatch, LocalLogConfig, Meter, Packing, Queue, Retention,
-    ServiceError, TransactionCoordinator, export_logs, start_packer, start_retention,
+    ServiceError, TransactionCoordinator, disown_foreign_stores, export_logs, start_packer,
+    start_retention,
 };
 use crate::telemetry::Metrics;
 use crate::wire::peers;
@@ -72,6 +73,9 @@ impl Frontend {
             Meter::new(metrics),
             state.bucket.get().cloned(),
         ));
+        if let Some(scrub) = &state.vitals.scrub {
+            disown_foreign_stores(&*table, scrub);
+        }
         let coordinator = Arc::default();
         if let Some(metrics) = metrics {
             export_logs(&table, &coordinator, metrics);

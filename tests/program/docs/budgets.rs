@@ -52,7 +52,8 @@ const BUDGETS: &[(&str, usize)] = &[
     // Raised from 2,600 for the size limits that keep more after a move.
     ("moving.md", 2650),
     // Raised from 1,900 for lost segments, the files that a start needs, and the restore that loses nothing.
-    ("operations.md", 2250),
+    // Raised from 2,250 for the warning not to stop a server that has the only copy of a deleted file.
+    ("operations.md", 2400),
     ("performance.md", 800),
     // Raised from 1,400 for the tables of limits, which tests check.
     // Raised from 1,900 for the allocator's arenas, which an operator may have to set.

@@ -66,7 +66,8 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     servers.leader().await;
     servers.run(0, "topics create users --compact").await.expect("a topic");
     for value in ["old", "new"] {
-        let response = servers.call(0, "POST /v1/logs/users/records?key=ann", "", value).await;
+        let response =
+            servers.call(0, "POST /v1/logs/users/records", "X-Proglog-Key: ann\r\n", value).await;
         assert_eq!(response.expect("a response").0, 201);
     }
     servers.wait_for_status(1, "/v1/logs/users/records/1", 200).await;
@@ -88,6 +89,6 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     start(&mut servers, 1).await;
     servers.wait_for_problem(0, "older than the log's minimum compaction lag").await;
 
-    servers.run(0, "topics set users --compact-min-lag 0s").await.expect("a setting");
+    servers.run(0, "topics set users --compact-min-lag default").await.expect("a setting");
     wait_for_repair(&servers, 1).await;
 }
