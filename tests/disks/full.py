@@ -1,7 +1,9 @@
 """Deleting or truncating frees a cluster whose disks are full, and all nodes resume."""
 
 import os
+import re
 import shutil
+from pathlib import Path
 
 from nodes import NAMES, wait_until
 from small_disks import MIB, small_disks
@@ -106,3 +108,21 @@ def check_nodes_start_on_completely_full_disks_and_are_freed() -> None:
         nodes.start("a")
         assert nodes.processes["a"].wait(60) != 0
         assert "disk full" in (nodes.folder / "a.log").read_text().splitlines()[-2].lower()
+
+
+def check_a_repair_that_lacks_space_says_how_much_to_free() -> None:
+    with small_disks(64, 64, 64) as nodes:
+        nodes.store("large", 3)
+        name = NAMES.replace(nodes.leader(), "")[0]
+        nodes.take_bytes(name, shutil.disk_usage(name).free - MIB // 2)
+        with open(next(Path(name, "logs").glob("large@*")) / "0.store", "r+b") as store:
+            store.seek(100)
+            store.write(b"damage")
+        nodes.call(name, "GET", "/v1/logs/large/records/0")
+        advice = re.compile(r"beside the damaged one; free (\d+) MiB")
+        wait_until("the status says how much to free", lambda: advice.search(nodes.problems()))
+        n_mib = int(advice.findall(nodes.problems())[0])
+        assert n_mib < 16, f"{n_mib} MiB for a segment of 2 MiB"
+        other = Path(name, "other-data")
+        os.truncate(other, other.stat().st_size - n_mib * MIB)
+        wait_until("the segment is repaired", lambda: "repaired a damaged" in Path(f"{name}.log").read_text())
