@@ -175,7 +175,12 @@ impl ScrubState {
             other => matches!(other, LogError::OutcomesDamaged { .. }),
         };
         let damage = if is_about_outcomes {
-            Some(FileDamage { segment: None, offsets: None, reason: error.to_string() })
+            Some(FileDamage {
+                segment: None,
+                offsets: None,
+                reason: error.to_string(),
+                foreign: None,
+            })
         } else {
             self.dir.locate(error).map(|(_, _, damage)| damage)
         };
