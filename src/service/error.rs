@@ -111,7 +111,7 @@ pub enum ServiceError {
     /// The log is closed, or is being closed.
     #[error("{}", self.message_of_log())]
     Closed,
-    /// Damage was found when the log was opened, or its active store is lost, so appends are rejected.
+    /// Damage was found when the log was opened, so appends are rejected.
     #[error(transparent)]
     Damaged(LogError),
     /// There is no space left on the disk, or there was none when an earlier append failed.
@@ -225,11 +225,6 @@ impl ServiceError {
             ServiceError::Busy { .. } => "retry shortly, with backoff",
             ServiceError::Failed(error) => failure_hint(error),
             ServiceError::Closed => "the server is stopping; retry once it runs again",
-            ServiceError::Damaged(LogError::StoreLost { .. }) => {
-                "run `proglog backup --server ADDR DEST` after the last append to any log and before you stop the \
-                 server, which may have the only copy of these records; then `proglog restore` that backup into an \
-                 empty directory"
-            }
             ServiceError::Damaged(_) => {
                 "records can still be read; stop the server, run `proglog verify`, then `proglog repair`, and start it \
                  again"

@@ -17,6 +17,10 @@ pub(super) const fn failure_hint(error: &LogError) -> &'static str {
             "use another node; this one resumes once its disk accepts writes again: if it is full, free some \
                  space"
         }
+        LogError::StoreLost { .. } => {
+            "run `proglog backup --server ADDR DEST` after the last append to any log and before you stop the server, \
+             which may have the only copy of these records; then `proglog restore` that backup into an empty directory"
+        }
         LogError::Catalog(error) => catalog_hint(error),
         LogError::Producer(error) => producer_hint(error),
         LogError::Compacted { .. } | LogError::Aborted { .. } => {

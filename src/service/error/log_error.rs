@@ -27,6 +27,8 @@ impl From<LogError> for ServiceError {
             }
             // All of these stop appends until an operator has acted.
             LogError::Failed { .. }
+            // This one isn't `Damaged`, because a backup would then take its complete copy for an incomplete one.
+            | LogError::StoreLost { .. }
             | LogError::NoOffsetsLeft { .. }
             | LogError::MemberDamaged { .. }
             | LogError::NodeDamaged { .. }
@@ -51,7 +53,7 @@ impl From<LogError> for ServiceError {
             | LogError::DiskHangs { .. }
             | LogError::CatchingUp => ServiceError::Failed(error),
             LogError::Closed => ServiceError::Closed,
-            LogError::Damaged { .. } | LogError::StoreLost { .. } | LogError::OutcomesDamaged { .. } => {
+            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => {
                 ServiceError::Damaged(error)
             }
             LogError::DiskFull { .. } => ServiceError::DiskFull(error),

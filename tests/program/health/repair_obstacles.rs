@@ -89,6 +89,9 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     start(&mut servers, 1).await;
     servers.wait_for_problem(0, "older than the log's minimum compaction lag").await;
 
+    assert!(servers.end(0, Signal::TERM));
+    servers.flags[0].push("--compact-delay=1s".to_owned());
+    start(&mut servers, 0).await;
     servers.run(0, "topics set users --compact-min-lag default").await.expect("a setting");
     wait_for_repair(&servers, 1).await;
 }

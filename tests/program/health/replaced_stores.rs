@@ -157,9 +157,10 @@ async fn a_node_repairs_a_misplaced_pack_and_another_logs_segment() {
     packs.iter().for_each(|store| flip(store, 100));
     wait_for_repairs(&servers, 2.0).await;
 
-    // A node that has just started has opened none of these logs.
+    // After a start, the node opens a log only when it needs it.
     assert!(servers.end(hurt, Signal::TERM));
     start(&mut servers, hurt).await;
+    servers.wait_for_status(hurt, "/v1/logs/packed/records/4", 200).await;
     move_copy(&packs[1], &packs[0]);
     move_copy(&store(&servers, hurt, "source", 0), &store(&servers, hurt, "orders", 0));
     let (_, body) = read(&servers, hurt, "orders", 0).await;

@@ -113,7 +113,7 @@ pub(crate) fn unequal_compaction(seed: u64) -> Outcome {
     scene.append_segment("-k b c");
     scene.purge(hurt);
     scene.damage(hurt, 1);
-    scene.demand_refusal(hurt, 1, "no peer has compacted");
+    scene.demand_refusal(hurt, 1, "no peer that responds has compacted");
     scene.purge(other);
     scene.demand_repair(hurt, 1);
 
@@ -123,7 +123,7 @@ pub(crate) fn unequal_compaction(seed: u64) -> Outcome {
     scene.append_segment("k k k");
     [leader, other].into_iter().for_each(|node| scene.purge(node));
     scene.damage(hurt, 0);
-    scene.demand_refusal(hurt, 0, "minimum lag");
+    scene.demand_refusal(hurt, 0, "minimum compaction lag");
 
     hold_is_moved_back(&mut scene);
     peers_compact_on_request(&mut scene);

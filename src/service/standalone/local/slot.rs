@@ -277,8 +277,10 @@ impl Slot {
             let log = self.label();
             let code = refusal.code();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
-            if let (Some(owner), ServiceError::Damaged(damage)) = (&self.owner, refusal) {
-                owner.note_damage(damage);
+            if let Some(owner) = &self.owner
+                && let ServiceError::Failed(lost @ LogError::StoreLost { .. }) = refusal
+            {
+                owner.note_damage(lost);
             }
         }
         self.state.send_modify(|now| {

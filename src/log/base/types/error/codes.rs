@@ -28,7 +28,7 @@ impl LogError {
             LogError::GapTooWide { .. } => "gap_too_wide",
             LogError::NoOffsetsLeft { .. } => "no_offsets_left",
             LogError::Busy { .. } => "busy",
-            LogError::Failed { .. } => "failed",
+            LogError::Failed { .. } | LogError::StoreLost { .. } => "failed",
             LogError::Panicked => "panicked",
             LogError::WaitsForCluster { .. } => "starting",
             LogError::NoLeader => "no_leader",
@@ -37,9 +37,7 @@ impl LogError {
                 "takes_no_part"
             }
             LogError::Closed => "closed",
-            LogError::Damaged { .. }
-            | LogError::StoreLost { .. }
-            | LogError::OutcomesDamaged { .. } => "damaged",
+            LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => "damaged",
             LogError::MemberDamaged { .. } | LogError::NodeDamaged { .. } => "member_damaged",
             LogError::ClusterMember { .. } | LogError::Migrated { .. } => "cluster_member",
             LogError::NewerFormat { .. } => "newer_format",

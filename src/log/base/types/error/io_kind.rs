@@ -22,10 +22,9 @@ fn kind_of(error: &LogError) -> ErrorKind {
         | LogError::Evicted { .. }
         | LogError::NoSuchLog { .. }
         | LogError::NoSuchSegment { .. } => ErrorKind::NotFound,
-        LogError::Corrupt(_)
-        | LogError::Damaged { .. }
-        | LogError::StoreLost { .. }
-        | LogError::OutcomesDamaged { .. } => ErrorKind::InvalidData,
+        LogError::Corrupt(_) | LogError::Damaged { .. } | LogError::OutcomesDamaged { .. } => {
+            ErrorKind::InvalidData
+        }
         LogError::RecordTooLarge { .. }
         | LogError::BatchTooLarge { .. }
         | LogError::ReservedType { .. }
