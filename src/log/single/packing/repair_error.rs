@@ -97,7 +97,7 @@ pub(crate) enum Protection {
     #[error("they are older than the log's minimum compaction lag")]
     MinimumLag,
 
-    #[error("the cursors that hold them have moved past offset {0}")]
+    #[error("the cursors with a hold have moved past offset {0}")]
     Hold(Offset),
 
     #[error("another node has copied the log")]
