@@ -96,9 +96,7 @@ impl Node {
         }
         let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
         let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
-        if let Some(scrub) = state.vitals.scrub.clone().filter(|scrub| scrub.repairs.is_on()) {
-            tasks.spawn(repair::run(Arc::clone(&frontend), scrub));
-        }
+        tasks.spawn(repair::run(Arc::clone(&frontend)));
         let log = Arc::new(ClusterLog::new(
             Arc::clone(&frontend),
             &LogName::default(),

@@ -87,7 +87,11 @@ impl PeersService {
         let read = spawn_blocking(move || replica.with_log(&log, read)).await;
         read.unwrap_or(Err(LogError::Panicked)).map_err(|error| match error {
             LogError::Aborted { .. } => Status::aborted(error.to_string()),
-            _ => Status::data_loss(error.to_string()),
+            LogError::OutOfRange { .. } => Status::out_of_range(error.to_string()),
+            // Only this code tells the peer that this node has lost the record.
+            LogError::Corrupt(_) => Status::data_loss(error.to_string()),
+            _ if error.is_disk_fault() => Status::data_loss(error.to_string()),
+            _ => Status::unavailable(error.to_string()),
         })
     }
 }
@@ -111,6 +115,26 @@ async fn reserve_entries(member: &Member, entries: &[peers::Entry]) -> Result<()
         member.disk.reserve_entry(id.index, WalEntry { kind, bytes }.growth().into()).await?;
     }
     Ok(())
+}
+
+/// The response to a request for frames whose read has failed, perhaps in a segment that isn't confirmed yet.
+async fn withheld_frames(
+    member: &Member,
+    request: &peers::FramesRequest,
+    failure: Status,
+) -> Result<peers::Frames, Status> {
+    let replica = Arc::clone(member.consensus.replica());
+    let log = LogId(request.log);
+    let start = Offset(request.start);
+    if request.wants_confirmation {
+        let tag = spawn_blocking(move || replica.unconfirmed_tag(log, start)).await.ok().flatten();
+        let frames = peers::Frames { unconfirmed_tag: tag, ..peers::Frames::default() };
+        if tag.is_some() { Ok(frames) } else { Err(failure) }
+    } else if replica.awaits_confirmation(log, start) {
+        Err(Status::unavailable("it waits for a peer to confirm its segment"))
+    } else {
+        Err(failure)
+    }
 }
 
 type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::ProposalResponse, Status>> + Send>>;
@@ -250,7 +274,10 @@ impl Peers for PeersService {
             }
             Ok(frames) => frames,
             // The records may have been removed during the read.
-            Err(status) => member.removed_frames(&request).ok_or(status)?,
+            Err(status) => match member.removed_frames(&request) {
+                Some(removed) => removed,
+                None => return withheld_frames(member, &request, status).await.map(Response::new),
+            },
         };
         if frames.compacted_to.max(request.start) < request.min_compacted_to
             && let Some(log) = member.consensus.replica().log(LogId(request.log))

@@ -17,7 +17,7 @@ pub(crate) type Outcome = Result<String, String>;
 type Simulation = fn(u64) -> Outcome;
 
 /// All simulations by name.
-const SIMULATIONS: [(&str, Simulation); 32] = [
+const SIMULATIONS: [(&str, Simulation); 35] = [
     ("random faults", random_faults::live),
     ("cut-off leader", cases::cut_off_leader),
     ("bridge", cases::bridge),
@@ -39,6 +39,9 @@ const SIMULATIONS: [(&str, Simulation); 32] = [
     ("repairs of compacted logs", repairs::cases::unequal_compaction),
     ("prevented repairs", repairs::cases::obstacles),
     ("repairs and power cuts", repairs::cases::power_cuts),
+    ("damage of a stopped node", repairs::stopped::kinds_of_damage),
+    ("segments that all nodes have lost", repairs::stopped::lost_everywhere),
+    ("lost packs", repairs::stopped::lost_packs),
     ("random repairs", repairs::random::live),
     ("bursts", size_limits::cases::bursts),
     ("replaced leader", size_limits::cases::replaced_leader),

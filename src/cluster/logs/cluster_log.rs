@@ -220,9 +220,10 @@ impl LocalCopy for ClusterLog {
             let own = (&packs, &*outcomes);
             return peer_copy::scan_from_peer(member, self.log.id, rest, own, limits).await;
         }
-        // A damaged stored batch has thousands of records, which would take a call each.
+        // A damaged stored batch or a lost part of a file has thousands of records, which would take a call each.
         let catalog = member.consensus.replica().catalog();
-        if (catalog.has_compressed_batches || catalog.has_plain_batches)
+        let is_part_lost = matches!(error, ServiceError::Corrupt(found) if found.reason.is_loss());
+        if (catalog.has_compressed_batches || catalog.has_plain_batches || is_part_lost)
             && let Some((packs, outcomes)) = &own
             && let Some(chunk) =
                 peer_copy::scan_from_peer(member, self.log.id, rest, (packs, outcomes), limits)

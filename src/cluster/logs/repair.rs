@@ -3,6 +3,7 @@
 //! The task acts on the findings of the scrub and of reads. Only the scrub's check of the new file clears a finding.
 //! `rewrite` repairs one segment, and `service/vitals/repairs.rs` says which is due.
 
+mod confirmation;
 pub(in crate::cluster) mod rewrite;
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
+use self::confirmation::confirm_all;
 use self::rewrite::repair_segment;
 use super::frontend::Frontend;
 use crate::cluster::runtime::machine::spawn_blocking;
@@ -20,14 +22,22 @@ use crate::service::vitals::{Finding, ScrubState};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs until the node stops.
-pub(in crate::cluster) async fn run(frontend: Arc<Frontend>, scrub: Arc<ScrubState>) {
+/// Runs until the node stops. A `confirmation` changes no file, so a node asks for those even if it repairs nothing.
+pub(in crate::cluster) async fn run(frontend: Arc<Frontend>) {
+    let repairing = frontend.state.vitals.scrub.clone().filter(|scrub| scrub.repairs.is_on());
     while !is_stopping(&frontend) {
-        let Some((finding, base)) = scrub.repairs.next_due(scrub.findings(), Instant::now()) else {
+        confirm_all(&frontend).await;
+        let due =
+            repairing.as_ref().and_then(|it| it.repairs.next_due(it.findings(), Instant::now()));
+        let Some((scrub, (finding, base))) = repairing.as_ref().zip(due) else {
             sleep(INTERVAL).await;
             continue;
         };
-        match repair_and_check(&frontend, &scrub, &finding, base).await {
+        confirm_before_repair(&frontend, LogId(finding.log_id)).await;
+        if !scrub.findings().iter().any(|it| it.is_in_same_file(&finding)) {
+            continue;
+        }
+        match repair_and_check(&frontend, scrub, &finding, base).await {
             Ok(()) => scrub.repairs.note_success(&finding),
             Err(_) if is_stopping(&frontend) => {}
             Err(error) => {
@@ -44,13 +54,29 @@ fn is_stopping(frontend: &Frontend) -> bool {
     *frontend.state.is_stopping.borrow()
 }
 
+/// A confirmed segment may need no repair, and otherwise has records that the peers needn't have. The repair reports
+/// any failure of these steps.
+async fn confirm_before_repair(frontend: &Arc<Frontend>, id: LogId) {
+    // Just after a start, no peer is known yet. And only opening a closed log shows which segments end too early.
+    let _ = frontend.wait_for_read_index().await;
+    let replica = Arc::clone(frontend.member.consensus.replica());
+    let _ =
+        spawn_blocking(move || replica.log(id).map(|log| replica.with_log(&log, |_| Ok(())))).await;
+    confirm_all(frontend).await;
+}
+
 async fn repair_and_check(
     frontend: &Arc<Frontend>,
     scrub: &Arc<ScrubState>,
     finding: &Finding,
     base: Offset,
 ) -> Result<(), RepairError> {
-    let fetched_bytes = repair_segment(frontend, LogId(finding.log_id), base).await?;
+    let repaired = repair_segment(frontend, LogId(finding.log_id), base).await;
+    if let Err(RepairError::Changed) = repaired {
+        // The damage may be gone, as when opening the log has replaced a lost empty segment.
+        check(frontend, scrub, finding).await?;
+    }
+    let fetched_bytes = repaired?;
     scrub.repairs.count_repair();
     tracing::warn!(
         log = finding.log.as_str(),
@@ -58,6 +84,14 @@ async fn repair_and_check(
         fetched_bytes,
         "repaired a damaged segment; check this node's disk, which may be failing"
     );
+    check(frontend, scrub, finding).await
+}
+
+async fn check(
+    frontend: &Frontend,
+    scrub: &Arc<ScrubState>,
+    finding: &Finding,
+) -> Result<(), RepairError> {
     let table = Arc::clone(&frontend.table);
     let scrub = Arc::clone(scrub);
     let finding = finding.clone();

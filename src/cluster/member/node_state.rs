@@ -21,7 +21,7 @@ use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
-use crate::cluster::raft::{Consensus, Links, RaftStatus};
+use crate::cluster::raft::{Consensus, Links, RaftStatus, read_list};
 use crate::cluster::runtime::directory::{failed, random_id};
 use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
@@ -120,6 +120,7 @@ impl NodeState {
             max_open_logs: self.limits.max_open_logs,
             dedup_bytes: self.limits.dedup_bytes,
             damage_observer: Some(Arc::<Damage>::clone(&self.damage)),
+            lists_peers: |members| read_list(members).is_ok_and(|members| members.len() > 1),
             ..ReplicaConfig::default()
         }
     }

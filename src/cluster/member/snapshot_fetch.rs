@@ -60,6 +60,7 @@ impl From<Frames> for peers::Frames {
             compressed: frames.is_compressed || frames.needs_compression,
             counted_bytes: frames.count,
             producers: Default::default(),
+            unconfirmed_tag: None,
         }
     }
 }

@@ -101,10 +101,30 @@ pub(crate) async fn fetch_for_repair(
         min_compacted_to: min_compacted_to.0,
         ..FramesRequest::default()
     };
+    fetch_frames(member, peer, request).await.map(Frames::from)
+}
+
+pub(crate) async fn fetch_frames(
+    member: &Member,
+    peer: u64,
+    request: FramesRequest,
+) -> Result<crate::wire::peers::Frames, Status> {
     let call = move |mut client: PeersClient<Channel>, route| async move {
         client.get_frames(FramesRequest { route, ..request }).await
     };
-    member.fetch_from(peer, call).await.map(Frames::from)
+    member.fetch_from(peer, call).await
+}
+
+/// Whether a peer's failure says that it doesn't have a record, and won't get it. A learner that hasn't got that far
+/// could only copy it from another node.
+pub(crate) fn lacks_record(member: &Member, peer: u64, failure: &Status) -> bool {
+    let is_learner =
+        || member.consensus.status().members.iter().any(|it| it.id == peer && !it.is_voter);
+    match failure.code() {
+        Code::DataLoss => true,
+        Code::OutOfRange | Code::NotFound => is_learner(),
+        _ => false,
+    }
 }
 
 /// Skips aborted records. `None` if a frame within the limits has no record, or an undecided one.

@@ -24,6 +24,17 @@ impl StoredLog {
         let is_followed = files.next_base.is_some_and(|next| next <= self.extent.first_local);
         files.base < self.segment && is_followed
     }
+
+    pub(in crate::log) fn last_segment(&self) -> SegmentInfo {
+        info(self.segment, self.extent.append_offset, self.position)
+    }
+
+    /// Whether the last store in `dir` ends at this position, and with an intact record.
+    pub(in crate::log) fn has_intact_end(&self, dir: &LogDir) -> bool {
+        let identified = dir.fs.identify(&dir.store_path(self.segment));
+        identified.is_ok_and(|(_, len)| len == self.position)
+            && reaches_its_end(dir, self).unwrap_or(false)
+    }
 }
 
 fn damaged(root: &LogDir, finding: String) -> LogError {
@@ -89,7 +100,7 @@ pub(in crate::log) fn check_log(
     } else if !has_last || !reaches_its_end(dir, log)? {
         return Err(missing(log.segment, log.extent.append_offset));
     }
-    segments.push(info(log.segment, log.extent.append_offset, log.position));
+    segments.push(log.last_segment());
     Ok(segments)
 }
 

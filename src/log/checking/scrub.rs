@@ -154,6 +154,13 @@ pub(in crate::log) fn check_store(
     let extent =
         SegmentExtent { n_records: segment.next_offset.since(base), end: segment.store_bytes };
     let checked = DirectFile::open(&path).map(Arc::new).and_then(|store| {
+        if segment.is_withheld() {
+            let reason = format!(
+                "{} doesn't end where it should, so none of its records is used",
+                path.display()
+            );
+            return Ok(damaged(base, base..segment.next_offset, reason));
+        }
         let file = Arc::clone(&store);
         let report = examine_known(dir, base, extent, file, depth, &mut || {
             let n_bytes = store.take_read_bytes();

@@ -14,6 +14,7 @@ mod reset;
 mod scrub;
 mod server_access;
 mod tailing_readers;
+mod withholding;
 
 use std::path::Path;
 use std::sync::Arc;

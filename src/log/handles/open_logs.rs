@@ -83,11 +83,12 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         }
     }
 
-    /// Calls `work` with the open log. If it is closed, `close_idle` first makes room, and `open` opens it.
+    /// Calls `work` with the open log. If it is closed, `close_idle` first makes room, and `open` opens
+    /// its closed files.
     pub(crate) fn with_log<T>(
         &self,
         log: &Arc<L>,
-        open: impl FnOnce() -> Result<Arc<Log>, LogError>,
+        open: impl FnOnce(&Files) -> Result<Arc<Log>, LogError>,
         close_idle: impl Fn(&L, &mut Files),
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
@@ -103,7 +104,7 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
             if self.make_room_for(log, close_idle) && last_use > 0 && idle_for < BUSY_WITHIN {
                 self.warn_of_thrashing();
             }
-            *exclusive = Files::Open(open().inspect_err(|_| self.remove(files.id))?);
+            *exclusive = Files::Open(open(&exclusive).inspect_err(|_| self.remove(files.id))?);
         }
         RwLockWriteGuard::downgrade(exclusive).log().map_or(Err(LogError::Closed), work)
     }

@@ -15,6 +15,7 @@
 //! - `scrub`: damage in the WAL, and in the other files that the next start needs
 //! - `ballast`: disk space that is reserved, so that the node can still work on a full disk
 //! - `packing`: compressing and compacting the segments that the checkpoint covers
+//! - `damaged_log`, `candidates`, `claim`: opening a damaged log, and the segments that peers have to confirm
 //! - `repair`: writing a damaged segment anew, with the help of peers
 //! - `snapshot`, `replacing`: copying records from a peer, and installing them
 //! - `config`, `open`, `migrate`, `create`, `inspect`: creating and starting a node, and operations on a stopped one
@@ -31,11 +32,14 @@
 mod applied_log;
 mod apply;
 mod ballast;
+mod candidates;
 mod checkpointing;
+mod claim;
 mod compressed_round;
 mod config;
 mod create;
 mod cut_back;
+mod damaged_log;
 mod deletion;
 mod fingerprint;
 mod inspect;
@@ -62,6 +66,8 @@ use std::sync::{Arc, OnceLock};
 
 pub(crate) use self::applied_log::AppliedLog;
 pub(crate) use self::ballast::Ballast;
+use self::claim::Candidates;
+pub(crate) use self::claim::{Claim, Confirmation};
 pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, DamageObserver, ReplicaConfig};
 pub(crate) use self::create::MAX_FRAME_BYTES;
@@ -100,6 +106,8 @@ pub(crate) struct Replica {
     /// Held briefly, never across a system call.
     state: Mutex<State>,
     open: OpenLogs<AppliedLog>,
+    /// Held briefly, never across a system call.
+    candidates: Mutex<Candidates>,
     /// The failure that has stopped the applier and checkpoints, or `Closed` after [`Replica::close`].
     failure: OnceLock<LogError>,
     /// The WAL's lock keeps other processes out of all logs, so it is dropped last.

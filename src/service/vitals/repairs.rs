@@ -115,8 +115,11 @@ impl Repairs {
             (Some(last), _) => (2 * last.pause).min(LAST_RETRY),
         };
         let reason = format!("{error}; it tries again after {} s", pause.as_secs());
-        // After a divergence, a new node might copy the wrong records.
-        let may_replace = !matches!(error, RepairError::NotCurrent | RepairError::Diverged { .. });
+        // After a divergence, a new node might copy the wrong records. After a loss, it could copy none.
+        let may_replace = !matches!(
+            error,
+            RepairError::NotCurrent | RepairError::Diverged { .. } | RepairError::Lost { .. }
+        );
         *failure = Some(Failure { reason, at: now, pause, may_replace });
         pause
     }

@@ -60,11 +60,13 @@ async fn a_directory_that_vanishes_stops_its_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow; .ci/run runs it"]
-async fn an_open_store_that_vanishes_stops_an_idle_node() {
-    let (servers, hurt, _) = with_orders().await;
-    fs::remove_file(servers.log_dir(hurt).join("0.store")).expect("removed");
-    assert_is_damaged(&servers, hurt, "0.store is missing").await;
-    servers.wait_for_status(hurt, "/readyz", 503).await;
+async fn an_active_store_that_vanishes_comes_back_even_if_it_is_empty() {
+    let (servers, hurt, dir) = with_orders().await;
+    let stores = [servers.log_dir(hurt).join("0.store"), dir.join("1.store")];
+    stores.iter().for_each(|store| fs::remove_file(store).expect("removed"));
+    wait_until_repaired(&servers, hurt).await;
+    assert!(stores.iter().all(|store| store.exists()));
+    append(&servers, hurt).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

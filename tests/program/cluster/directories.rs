@@ -28,7 +28,7 @@ fn stores(dir: &Path) -> Vec<PathBuf> {
 
 /// Without the check, the two followers would elect the one that lags, and hand out acknowledged offsets again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
+async fn a_node_that_has_lost_its_wal_or_its_checkpoint_does_not_start_and_is_replaced() {
     let mut nodes = Nodes::bootstrap(&["a", "b", "c"]).await;
     let leader = nodes.leader().await;
     let hurt = (leader + 1) % 3;
@@ -48,9 +48,8 @@ async fn a_node_that_has_lost_a_segment_does_not_start_and_is_replaced() {
     nodes.wait_for_ends(0..3).await;
 
     let dir = nodes.dir(hurt);
-    let all = stores(&dir);
     let wal = stores(&dir.join("wal"));
-    for store in [&all[0], &all[1], &wal[0], &dir.join("raft/checkpoint")] {
+    for store in [&wal[0], &dir.join("raft/checkpoint")] {
         let lost = [store.clone(), store.with_extension("index")].into_iter();
         let lost = Vec::from_iter(lost.filter_map(|path| Some((fs::read(&path).ok()?, path))));
         lost.iter().for_each(|(_, path)| fs::remove_file(path).expect("a file"));

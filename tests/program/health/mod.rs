@@ -10,6 +10,7 @@
 //! - `scrub`: damage that no client reads, and what a restart remembers of it
 //! - `server_files`: damage in the WAL, the catalog and the other files that the next start needs
 //! - `status`: waiting clients, a bad peer certificate, and a node without the safeguards of the others
+//! - `stopped_nodes`: segments that were damaged while their node was stopped
 
 #[cfg(target_env = "gnu")]
 mod arenas;
@@ -22,4 +23,5 @@ mod repair;
 pub(crate) mod scrub;
 mod server_files;
 mod status;
+mod stopped_nodes;
 mod support;

@@ -1,9 +1,11 @@
-//! Nodes that repair damaged segments from their peers, in `cases` of their own and amid `random` steps. The test
-//! decides when each node seals, compacts and repairs, and the `oracle` checks each node's own files.
+//! Nodes that repair damaged segments from their peers, in `cases` of their own, after they were `stopped`, and amid
+//! `random` steps. The test decides when each node seals, compacts and repairs, and the `oracle` checks each node's own
+//! files.
 
 pub(crate) mod cases;
 mod oracle;
 pub(crate) mod random;
+pub(crate) mod stopped;
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
@@ -17,7 +19,7 @@ use proglog::service::{Batch, CommitLog, NewRecord, Offset};
 use self::oracle::{History, OwnCopy, Update};
 use crate::cases::THREE;
 use crate::cluster::Cluster;
-use crate::memory_disk::MemoryDisk;
+use crate::memory_disk::{End, MemoryDisk};
 use crate::server::DIR;
 
 /// A position in the first block of a pack, which follows its head.
@@ -151,6 +153,19 @@ impl Scene {
         let value = self.history.updates[offset as usize].1.as_bytes();
         let position = memchr::memmem::find(&bytes, value).unwrap_or(IN_FIRST_BLOCK);
         self.write(node, &store, &[bytes[position] ^ 1], position);
+    }
+
+    /// Stops nodes, lets `damage` change the disk of each, and starts them again.
+    fn restart_with(&mut self, nodes: &[Node], damage: impl Fn(&MemoryDisk)) {
+        for node in nodes {
+            self.cluster.crash(node, End::PowerCut);
+            damage(&self.disk(node));
+        }
+        nodes.iter().for_each(|node| self.cluster.sim.bounce(*node));
+        for node in nodes {
+            self.cluster.run_until("LOST: the node starts", |it| it.log(node).is_some());
+        }
+        nodes.iter().for_each(|node| self.catch_up(node));
     }
 
     fn begin_repair(&self, node: Node, offset: u64) -> Receiver<Result<(), String>> {

@@ -7,9 +7,9 @@ use std::time::Duration;
 use proglog::log::{LogName, LogSettings, PackOptions};
 use proglog::service::{Batch, CommitLog, NewRecord, Offset};
 
+use super::stopped::Harm;
 use super::{Node, Scene};
 use crate::cases::{THREE, run};
-use crate::memory_disk::End;
 use crate::runs::Outcome;
 
 const N_STEPS: usize = 70;
@@ -20,7 +20,7 @@ const VICTIMS: [Node; 2] = ["a", "b"];
 struct Steps {
     scene: Scene,
     compacts: bool,
-    /// The offsets that may be damaged. A node doesn't start if the last record of a plain segment is.
+    /// The offsets that may be damaged.
     targets: Vec<u64>,
     repairs: BTreeMap<Node, Receiver<Result<(), String>>>,
     n_repairs: u64,
@@ -59,10 +59,11 @@ impl Steps {
             0..25 => self.append(),
             25..35 => self.scene.pack(node, PackOptions::default()),
             35..55 => self.pack(node),
-            55..70 => self.damage(victim),
+            55..65 => self.damage(victim),
+            65..70 => self.damage_stopped(victim),
             70..93 => self.begin_repair(victim),
             93..96 => self.truncate(node),
-            _ => self.restart(node),
+            _ => self.scene.restart_with(&[node], |_| {}),
         }
         for node in THREE {
             self.scene.check(node);
@@ -75,7 +76,7 @@ impl Steps {
         let mut words = String::new();
         for offset in first..first + n_records {
             let is_marker = self.within(3) == 0;
-            if !is_marker && offset + 1 < first + n_records {
+            if !is_marker {
                 self.targets.push(offset);
             }
             words += &format!("{}key{} ", if is_marker { "-" } else { "" }, self.within(7));
@@ -101,7 +102,20 @@ impl Steps {
         self.targets.retain(|offset| *offset >= self.scene.history.truncated_to);
         let Some(last) = self.targets.len().checked_sub(1) else { return };
         let number = self.within(last as u64) as usize;
-        self.scene.damage(node, self.targets.swap_remove(number));
+        let offset = self.targets.swap_remove(number);
+        if !self.scene.check(node).damaged.iter().any(|damaged| damaged.contains(&offset)) {
+            self.scene.damage(node, offset);
+        }
+    }
+
+    fn damage_stopped(&mut self, node: Node) {
+        THREE.into_iter().for_each(|node| self.scene.catch_up(node));
+        let offsets = self.scene.check(node).offsets;
+        let offset = offsets.start + self.within(offsets.end - offsets.start);
+        let store = self.scene.store(node, offset);
+        let harms = [Harm::Delete, Harm::DeleteStore, Harm::Cut(self.within(9)), Harm::Zero];
+        let harm = &harms[self.within(3) as usize];
+        self.scene.restart_with(&[node], |disk| harm.apply(disk, &store));
     }
 
     /// The repair runs beside the next steps.
@@ -126,18 +140,12 @@ impl Steps {
         });
     }
 
-    fn restart(&mut self, node: Node) {
-        self.scene.cluster.crash(node, End::PowerCut);
-        self.scene.cluster.sim.bounce(node);
-        self.scene.cluster.run_until("LOST: the node starts", |it| it.log(node).is_some());
-        self.scene.catch_up(node);
-    }
-
     /// A damaged follower gets no entries until its peers have purged them, so a snapshot arrives during its repair.
     fn fall_behind(&mut self) {
         let leader = self.scene.cluster.wait_for_leader();
         let node = if leader == VICTIMS[0] { VICTIMS[1] } else { VICTIMS[0] };
         self.damage(node);
+        self.damage_stopped(node);
         let others = Vec::from_iter(THREE.into_iter().filter(|other| *other != node));
         others.iter().for_each(|other| self.scene.cluster.filter(other, node, 0));
         for _ in 0..12 {

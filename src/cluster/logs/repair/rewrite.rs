@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tonic::{Code, Status};
 
 use crate::cluster::logs::frontend::Frontend;
-use crate::cluster::requests::peer_copy;
+use crate::cluster::requests::peer_copy::{self, lacks_record};
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{AppliedLog, RepairError, Replica, SegmentRepair};
 use crate::log::{Frames, Log, LogEntry, LogError, LogId, Offset, PackProgress, PassControl};
@@ -137,14 +137,17 @@ impl Rewriter {
         sources.sort_by_key(|source| self.unresponsive.contains(source));
         let mut causes = String::new();
         let mut misfit = None;
+        let mut is_lost = !self.replica().awaits_confirmation(self.log.id, offset);
         for source in sources {
             let of_peer = match self.fetch(source, &repair).await {
                 Ok(of_peer) => of_peer,
                 Err(status) => {
+                    is_lost &= matches!(source, Source::Peer(peer) if lacks_record(&self.frontend.member, peer, &status));
                     causes += &format!(" ({}: {})", self.name_of(source), status.message());
                     continue;
                 }
             };
+            is_lost &= source == Source::Own;
             let added;
             (repair, added) = self.blocking(move |it| it.try_part(repair, of_peer)).await?;
             match added {
@@ -159,12 +162,28 @@ impl Rewriter {
                 Err(error) => misfit = Some(error),
             }
         }
+        let failure =
+            if is_lost { self.loss(&repair) } else { RepairError::NoSource { offset, causes } };
         // Deleting the file may block.
         self.blocking(move |_| {
             drop(repair);
-            Err(misfit.unwrap_or(RepairError::NoSource { offset, causes }))
+            Err(misfit.unwrap_or(failure))
         })
         .await
+    }
+
+    /// The failure if every member has answered that it lacks the next part.
+    fn loss(&self, repair: &SegmentRepair) -> RepairError {
+        let missing = repair.missing();
+        let server = self.frontend.state.config.grpc_address.as_deref().unwrap_or("ADDRESS");
+        RepairError::Lost {
+            offset: missing.start,
+            truncation: format!(
+                "proglog --log {} truncate --before {} --server {server}",
+                self.log.name, missing.end
+            ),
+            is_compacted: self.replica().settings(&self.log.name).compact,
+        }
     }
 
     /// A peer's frames for the next part; `None` for this node's own.

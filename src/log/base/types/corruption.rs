@@ -104,3 +104,16 @@ pub enum CorruptReason {
         bytes: u64,
     },
 }
+
+impl CorruptReason {
+    /// Whether bytes are gone rather than changed, which usually affects many records.
+    pub(crate) const fn is_loss(&self) -> bool {
+        matches!(
+            self,
+            CorruptReason::Truncated { .. }
+                | CorruptReason::Zeros
+                | CorruptReason::Missing { .. }
+                | CorruptReason::NoStore
+        )
+    }
+}

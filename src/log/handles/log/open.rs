@@ -97,9 +97,25 @@ impl Log {
     /// Opens a log that is locked already. It knows only its own file `outcomes`, until [`Log::follow_catalog`].
     pub(in crate::log) fn recover(
         dir: LogDir,
+        lock: WriterLock,
+        config: LogConfig,
+        role: Role,
+    ) -> Result<Log, LogError> {
+        Log::recover_by(dir, lock, config, role, recover_all)
+    }
+
+    /// Like [`Log::recover`], but `recover_segments` examines the segments, and makes the harmless changes.
+    pub(super) fn recover_by(
+        dir: LogDir,
         mut lock: WriterLock,
         config: LogConfig,
         role: Role,
+        recover_segments: impl FnOnce(
+            &LogDir,
+            Listing,
+            &KeptBounds,
+            &LogConfig,
+        ) -> Result<RecoveryPlan, LogError>,
     ) -> Result<Log, LogError> {
         let mut stopwatch = Stopwatch::start(config.observer.as_ref());
         let listing = dir.list()?;
@@ -107,7 +123,7 @@ impl Log {
         let may_lose_lock = lock.is_on_linked_store(&dir);
         let bounds = KeptBounds::load(&dir, &listing, &config)?;
         let listing = bounds.ensure_segment(&dir, listing)?;
-        let plan = recover_all(&dir, listing, &bounds, &config)?;
+        let plan = recover_segments(&dir, listing, &bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
         }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::batch::{BatchFinder, ProducerBatch};
 use super::file::{SavedTable, discard};
 use super::table::ProducerTable;
-use crate::log::base::types::{LogError, Offset};
+use crate::log::base::types::{CommitPolicy, LogError, Offset};
 use crate::log::handles::log::Log;
 use crate::log::single::reading::frames::tag_before;
 use crate::log::single::reading::scan::ScanItem;
@@ -32,7 +32,7 @@ pub(super) fn read_saved(
         "records after it were removed"
     } else if saved.end < log.view().segments().compacted_to() {
         "records after it were compacted"
-    } else if saved.end > lowest && tag_before(log.view(), saved.end)? != saved.tag {
+    } else if saved.end > lowest && !ends_with_own_record(log, &saved)? {
         "it ends with another record than the log has there"
     } else {
         let n_bytes = frame_bytes(log, saved.end..end)?;
@@ -42,6 +42,14 @@ pub(super) fn read_saved(
         "too many records follow it"
     };
     discard(log.dir(), reason).map(|()| None)
+}
+
+/// Whether a saved table ends with the record that the log has there. A node's log never gets other records at the same
+/// offsets, so there a damaged record doesn't speak against the table, neither before its repair nor after it.
+fn ends_with_own_record(log: &Log, saved: &SavedTable) -> Result<bool, LogError> {
+    let own = tag_before(log.view(), saved.end)?;
+    let is_replicated = log.config().commit == CommitPolicy::Explicit;
+    Ok(own == saved.tag || is_replicated && (own.is_none() || saved.tag.is_none()))
 }
 
 /// Reads the producers of the records before `end`.

@@ -156,8 +156,13 @@ impl AppliedLog {
     /// The log's offsets, last segment and end position, as a checkpoint records them. The result is consistent only
     /// while the applier is paused.
     pub(super) fn stored(&self) -> StoredLog {
+        self.stored_in(&self.files())
+    }
+
+    /// Like [`AppliedLog::stored`], for a caller that has locked the `files`.
+    pub(super) fn stored_in(&self, files: &Files) -> StoredLog {
         let extent = self.extent();
-        let last = self.files().segments().pop();
+        let last = files.segments().pop();
         let (segment, position) =
             last.map_or((extent.append_offset, 0), |last| (last.base_offset, last.store_bytes));
         StoredLog { extent, segment, position }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::log::base::types::{
-    Commit, LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer, ObserverHandle,
-    Recovery, RecoveryProgress,
+    Commit, CommitPolicy, LogConfig, LogError, LogId, LogName, MAX_RECORD_BYTES_LIMIT, Observer,
+    ObserverHandle, Recovery, RecoveryProgress, SyncPolicy,
 };
 use crate::log::handles::producers::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES};
 
@@ -37,6 +37,8 @@ pub(crate) struct ReplicaConfig {
     /// The memory for the producer tables of all closed logs.
     pub(crate) producer_bytes: u64,
     pub(crate) damage_observer: Option<Arc<dyn DamageObserver>>,
+    /// Whether an encoded membership lists more than one node. Only then does a damaged log open.
+    pub(crate) lists_peers: fn(&[u8]) -> bool,
 }
 
 impl Default for ReplicaConfig {
@@ -48,6 +50,7 @@ impl Default for ReplicaConfig {
             dedup_bytes: DEFAULT_DEDUP_BYTES,
             producer_bytes: MAX_TABLES_BYTES,
             damage_observer: None,
+            lists_peers: |_| false,
         }
     }
 }
@@ -62,6 +65,12 @@ impl ReplicaConfig {
             ..LogConfig::default()
         }
     }
+}
+
+/// The configuration of a log that is synced only on request, and whose records are visible only once they are
+/// committed.
+pub(super) fn unsynced(config: LogConfig) -> LogConfig {
+    LogConfig { sync: SyncPolicy::Never, commit: CommitPolicy::Explicit, ..config }
 }
 
 /// Passes the WAL's recovery and syncs on to the default log's observer. It leaves out the WAL's appends, because those

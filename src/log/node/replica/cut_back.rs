@@ -20,7 +20,8 @@ pub(super) fn roll_back(dir: &LogDir, log: &StoredLog) -> Result<(), LogError> {
     let index_len = log.extent.append_offset.since(log.segment) * ENTRY_BYTES;
     let was_open = shorten(dir, &dir.index_path(log.segment), index_len)?;
     let store = dir.store_path(log.segment);
-    if !shorten(dir, &store, log.position)? && was_open {
+    let has_store = segments.iter().any(|files| files.base == log.segment && files.has_store);
+    if !shorten(dir, &store, log.position)? && was_open && has_store {
         // The segment looks closed now, but a node that shares it by a hard link may still be appending to it.
         dir.unshare(&store, dir.open_file(&store, Access::ReadWrite)?, log.position)?;
     }

@@ -4,18 +4,21 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use super::config::unsynced;
+use super::damaged_log::has_peers;
 use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::writer_lock::WriterLock;
-use crate::log::base::types::{CommitPolicy, LogConfig, LogError, LogName, Offset, SyncPolicy};
+use crate::log::base::types::{LogConfig, LogError, LogName, Offset};
+use crate::log::catalog::Extent;
 use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
 use crate::log::single::opening::bounds::lost_start_damage;
+use crate::log::single::reading::view::SegmentInfo;
 use crate::log::single::writing::writer::Role;
 
 /// Opens a log that is synced only on request, and whose records are visible only once they are committed.
 pub(super) fn open_unsynced(dir: &LogDir, config: LogConfig) -> Result<Log, LogError> {
-    let config = LogConfig { sync: SyncPolicy::Never, commit: CommitPolicy::Explicit, ..config };
-    Log::recover(dir.clone(), WriterLock::take(dir)?, config, Role::Standalone)
+    Log::recover(dir.clone(), WriterLock::take(dir)?, unsynced(config), Role::Standalone)
 }
 
 impl Replica {
@@ -32,7 +35,7 @@ impl Replica {
         // If closing an idle log fails, `close_log` records the failure, and the next entry or checkpoint reports it.
         let close_idle = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));
-        let done = self.open.with_log(log, || self.open_log(log), close_idle, work);
+        let done = self.open.with_log(log, |closed| self.open_log(log, closed), close_idle, work);
         let done = done.map_err(|error| self.explain_loss(log, error));
         done.inspect_err(|error| self.note_damage(log, error))
     }
@@ -46,36 +49,59 @@ impl Replica {
         });
     }
 
-    fn open_log(&self, log: &AppliedLog) -> Result<Arc<Log>, LogError> {
+    fn open_log(&self, log: &AppliedLog, closed: &Files) -> Result<Arc<Log>, LogError> {
         log.check_exists()?;
         self.check_working()?;
-        let extent = log.extent();
-        let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.append_offset))?;
+        let as_damage = |error: LogError| {
+            self.note_damage(log, &error);
+            match error {
+                LogError::Damaged { .. }
+                | LogError::Corrupt(_)
+                | LogError::OutcomesDamaged { .. } => self.damaged(error.to_string()),
+                other => other,
+            }
+        };
+        let opened = self.open_files(log, closed).map_err(as_damage)?;
         // The log follows the catalog before the check for damage, since only the catalog reveals a missing `outcomes`.
         log.follow(Some(&opened), &self.numbers(&log.name));
-        let next = opened.append_offset();
-        if let Some(refusal) = opened.refusal() {
-            self.note_damage(log, &refusal);
-            return Err(self.damaged(refusal.to_string()));
-        } else if next != extent.append_offset
-            || opened.view().segments_start() > extent.first_local
-        {
-            let start = opened.view().segments_start();
-            let lost = if start > extent.first_local {
-                extent.first_local..start
-            } else {
-                next.min(extent.append_offset)..next.max(extent.append_offset)
-            };
-            self.note_damage(log, &LogError::Corrupt(lost_start_damage(&log.dir, &lost)));
-            let dir = log.dir.path.display();
-            return Err(self.damaged(format!(
-                "the segments in {dir} were changed by something else while the node was running"
-            )));
-        }
-        opened.commit(next);
-        opened.raise_trimmed_to(extent.first_local);
+        opened.refusal().map(as_damage).map_or(Ok(()), Err)?;
+        opened.commit(opened.append_offset());
+        opened.raise_trimmed_to(log.extent().first_local);
         opened.hide_before(self.catalog().deleted_to(&log.name));
         Ok(Arc::new(opened))
+    }
+
+    /// Opens the files of a closed log. If they are damaged, that takes a node with peers.
+    pub(super) fn open_files(&self, log: &AppliedLog, closed: &Files) -> Result<Log, LogError> {
+        let stored = log.stored_in(closed);
+        let has_peers = || has_peers(&self.folder.root, &self.config);
+        // An ordinary recovery might take a damaged end for a torn tail, and cut it off.
+        let is_known_damaged = closed.segments().iter().any(SegmentInfo::is_withheld)
+            || !stored.has_intact_end(&log.dir);
+        if is_known_damaged && has_peers() {
+            return self.open_damaged(log, stored);
+        }
+        match self.open_intact(log, stored.extent) {
+            Err(error) if !error.is_full_disk() && has_peers() => self.open_damaged(log, stored),
+            opened => opened,
+        }
+    }
+
+    /// Fails unless the segments have all offsets of `extent`, and no damage at their ends.
+    fn open_intact(&self, log: &AppliedLog, extent: Extent) -> Result<Log, LogError> {
+        let opened = open_unsynced(&log.dir, self.config_of(&log.name, extent.append_offset))?;
+        let start = opened.view().segments_start();
+        let next = opened.append_offset();
+        let missing = |offsets| Err(LogError::Corrupt(lost_start_damage(&log.dir, &offsets)));
+        if let Some(damage @ LogError::Damaged { .. }) = opened.refusal() {
+            Err(damage)
+        } else if start > extent.first_local {
+            missing(extent.first_local..start)
+        } else if next != extent.append_offset {
+            missing(next.min(extent.append_offset)..next.max(extent.append_offset))
+        } else {
+            Ok(opened)
+        }
     }
 
     pub(super) fn config_of(&self, name: &LogName, initial_offset: Offset) -> LogConfig {

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use super::Replica;
 use super::applied_log::AppliedLog;
+use super::damaged_log::has_peers;
 use crate::log::base::raft::RaftDir;
-use crate::log::base::types::{CorruptReason, Corruption, LogError, Position};
+use crate::log::base::types::{CorruptReason, Corruption, LogError, Offset, Position};
 use crate::log::handles::log::Log;
-use crate::log::handles::open_logs::Files;
 
 impl Replica {
     /// Tells the observer of the error of an operation on a log, which may show damage. The log's files may be locked.
@@ -38,21 +38,15 @@ impl Replica {
         }
         let damage =
             || match error.store_base().filter(|_| log.dir.fs.is_dir(&log.dir.path).is_ok()) {
-                Some(base) => LogError::Corrupt(Corruption {
-                    segment: base,
-                    offset: base,
-                    position: Position(0),
-                    reason: CorruptReason::NoStore,
-                    path: log.dir.store_path(base),
-                }),
+                Some(base) => no_store(log, base),
                 None => self.damaged(format!("log {} has lost files: {error}", log.name)),
             };
         log.check_exists().err().unwrap_or_else(damage)
     }
 
-    /// Stops the applier if one of the node's directories or active stores is missing. This check is needed because
-    /// writes to an open file that was deleted still succeed, and their data is lost. Returns the damage that has
-    /// stopped the applier, whether this call found it or an earlier operation did.
+    /// Stops the applier if one of the node's directories is missing, or an active store that no peer can replace. This
+    /// check is needed because writes to an open file that was deleted still succeed, and their data is lost. Returns
+    /// the damage that has stopped the applier, whether this call found it or an earlier operation did.
     pub(crate) fn find_damage(&self) -> Option<LogError> {
         if let Some(LogError::Closed) = self.failure.get() {
             return None;
@@ -90,13 +84,41 @@ impl Replica {
             let dir = log.dir.path.display();
             return Ok(Some(format!("the directory of log {} is missing: {dir}", log.name)));
         }
-        let of_log = |log: &Arc<AppliedLog>| match &*log.files() {
-            Files::Open(open) => lost_store(open),
-            Files::Closed(_) => None,
-        };
-        let lost = lost_store(self.wal.log()).or_else(|| logs.iter().find_map(of_log));
-        Ok(lost.map(|path| format!("{} is missing", path.display())))
+        let describe = |path: PathBuf| Some(format!("{} is missing", path.display()));
+        if let Some(path) = lost_store(self.wal.log()) {
+            return Ok(describe(path));
+        }
+        for log in &logs {
+            let Some(path) = log.files().log().and_then(lost_store) else { continue };
+            if !has_peers(root, &self.config) {
+                return Ok(describe(path));
+            }
+            // The next search tries again, as after a full disk.
+            let _ = self.leave_lost_store(log);
+        }
+        Ok(None)
     }
+
+    /// Lets new records go to a new store. The open log can still read the lost one, which a repair then writes anew.
+    fn leave_lost_store(&self, log: &Arc<AppliedLog>) -> Result<(), LogError> {
+        let stored = log.stored();
+        if stored.position == 0 {
+            self.close_log(log, &mut log.exclusive())?;
+            return self.with_log(log, |_| Ok(()));
+        }
+        self.note_damage(log, &no_store(log, stored.segment));
+        self.seal(log)
+    }
+}
+
+fn no_store(log: &AppliedLog, base: Offset) -> LogError {
+    LogError::Corrupt(Corruption {
+        segment: base,
+        offset: base,
+        position: Position(0),
+        reason: CorruptReason::NoStore,
+        path: log.dir.store_path(base),
+    })
 }
 
 /// The path of an open log's active store, if that has vanished.

@@ -8,6 +8,7 @@ use super::applied_log::AppliedLog;
 use super::ballast::Ballast;
 use super::config::{READ_BYTES, ReplicaConfig};
 use super::cut_back::roll_back;
+use super::damaged_log::check_segments;
 use super::wal_entry::WalEntry;
 use super::{Replica, State, migrate};
 use crate::locks::Mutex;
@@ -37,17 +38,23 @@ pub(super) fn lock_wal(root: &LogDir) -> Result<WriterLock, LogError> {
     })
 }
 
-/// Checks the WAL and all logs of a stopped node, and returns its checkpoint and the segments of each log.
-pub(super) fn check(
-    root: &LogDir,
-) -> Result<(Checkpoint, BTreeMap<LogId, Vec<SegmentInfo>>), LogError> {
+/// A node's checkpoint, and the segments of each of its logs; see [`check_segments`].
+type Checked = (Checkpoint, BTreeMap<LogId, Option<Vec<SegmentInfo>>>);
+
+/// Checks the WAL and all logs of a stopped node. Any damage is an error.
+pub(super) fn check(root: &LogDir) -> Result<Checked, LogError> {
+    check_for_start(root, &ReplicaConfig::default())
+}
+
+/// Like [`check`], but accepts damaged segments if the node has peers.
+fn check_for_start(root: &LogDir, config: &ReplicaConfig) -> Result<Checked, LogError> {
     let checkpoint = Checkpoint::load(&RaftDir::of(root))?;
     let folder = LogsFolder::of(root);
     checks::check_wal(root, &checkpoint)?;
     let segments = checkpoint.catalog.stored_logs().map(|log| {
         let dir = folder.log_dir(&log.name, log.id);
         let dir = replacement::find(&dir, &checkpoint)?.unwrap_or(dir);
-        Ok((log.id, checks::check_log(root, &dir, &checkpoint.logs[&log.id])?))
+        Ok((log.id, check_segments(root, &dir, &checkpoint.logs[&log.id], config)?))
     });
     let segments = segments.collect::<Result<_, LogError>>()?;
     Ok((checkpoint, segments))
@@ -106,7 +113,7 @@ impl Replica {
         // The previous process may have renamed a file in `raft/` and failed before it synced the folder. Make that
         // rename durable before relying on the file.
         raft.sync()?;
-        let checked = check(&root)?;
+        let checked = check_for_start(&root, &config)?;
         let wal = intact(MemberLog::recover(root.wal(), lock, config.of_wal())?, &root)?;
         Replica::start_checked(&root, wal, checked, config)
     }
@@ -123,15 +130,19 @@ impl Replica {
     fn start_checked(
         root: &LogDir,
         wal: MemberLog,
-        (checkpoint, mut segments): (Checkpoint, BTreeMap<LogId, Vec<SegmentInfo>>),
+        (checkpoint, mut segments): Checked,
         config: ReplicaConfig,
     ) -> Result<Replica, LogError> {
         let folder = LogsFolder::of(root);
         let budget = ProducerBudget::new(config.dedup_bytes, config.producer_bytes);
+        let damaged =
+            Vec::from_iter(segments.iter().filter(|(_, it)| it.is_none()).map(|(id, _)| *id));
         let logs = BTreeMap::from_iter(checkpoint.catalog.stored_logs().map(|log| {
             let dir = folder.log_dir(&log.name, log.id);
-            let extent = checkpoint.logs[&log.id].extent;
-            let segments = segments.remove(&log.id).unwrap_or_default();
+            let stored = checkpoint.logs[&log.id];
+            let extent = stored.extent;
+            let segments = segments.remove(&log.id).flatten();
+            let segments = segments.unwrap_or_else(|| vec![stored.last_segment()]);
             (log.id, AppliedLog::new((log.name.clone(), log.id), dir, extent, segments, &budget))
         }));
         let default = Arc::clone(&logs[&LogId::default()]);
@@ -150,14 +161,24 @@ impl Replica {
             checkpointing: Default::default(),
             applier: Default::default(),
             state,
+            candidates: Default::default(),
             failure: Default::default(),
         };
         replica.join_wal()?;
         replica.for_each_entry(u64::MAX, |_, _| Ok(()))?;
         replica.roll_back()?;
-        replica.with_log(&replica.default, |_| Ok(()))?;
+        replica.open_default_and(&damaged)?;
         replica.replay()?;
         Ok(replica)
+    }
+
+    /// Opens the default log, and these damaged logs, so that their segments and their findings are known.
+    pub(super) fn open_default_and(&self, damaged: &[LogId]) -> Result<(), LogError> {
+        let mut logs = [LogId::default()]
+            .into_iter()
+            .chain(damaged.iter().copied())
+            .filter_map(|id| self.log(id));
+        logs.try_for_each(|log| self.with_log(&log, |_| Ok(())))
     }
 
     /// Makes sure that the WAL continues from the checkpoint's last entry. Right after a snapshot was installed, the

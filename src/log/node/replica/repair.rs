@@ -7,7 +7,8 @@
 //! - The checkpoint covers all that the node had applied after the last part, so a restart keeps the truncations and the
 //!   successors for which a peer has left out records.
 //! - The segment lies before the checkpoint's last one, which a restart cuts.
-//! - A repair that compacts further than the old segment was compacted keeps all rules of a compacting pass.
+//! - A repair that compacts further than the old segment was compacted keeps all rules of a compacting pass. But
+//!   nothing protects the records of a withheld segment from that, since the node has none of them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -101,6 +102,7 @@ impl Replica {
             let catalog = self.catalog();
             let entry = catalog.find(&log.name, Some(log.id)).map_err(LogError::from)?;
             if let Some(limit) = repaired.newly_compacted_to()
+                && !repaired.replaces_withheld()
                 && (log.is_being_copied(now_us) || !may_compact(open, entry, limit)?)
             {
                 return Err(RepairError::Protected);
@@ -111,7 +113,10 @@ impl Replica {
             }
             Ok(())
         };
-        self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))?
+        let base = repaired.pack.head.base;
+        self.with_log(log, |open| Ok(open.swap_repaired(repaired, |it| check(open, it))))??;
+        self.forget_candidate(log.id, base);
+        Ok(())
     }
 
     /// Checks that a restart keeps all that the pack relies on. That includes the entries before `next_index`.

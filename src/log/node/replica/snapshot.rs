@@ -17,14 +17,15 @@ use std::sync::Arc;
 
 use super::applied_log::AppliedLog;
 use super::cut_back::roll_back;
+use super::damaged_log::check_segments;
 use super::log_files::open_unsynced;
 use super::replacing;
 use super::{Replica, State};
 use crate::log::base::system::dir::{LogDir, RAFT_DIR};
 use crate::log::base::types::{LogConfig, LogError, LogId, Offset};
 use crate::log::catalog::{Catalog, Checkpoint, Extent, LogEntry, StoredLog};
-use crate::log::checking::replica::check_log;
 use crate::log::copies::receiver::Receiver;
+use crate::log::handles::log::Log;
 use crate::log::handles::open_logs::Files;
 use crate::log::single::packing::options::MAX_ACTIVE_BYTES;
 use crate::log::single::reading::frames::Frames;
@@ -223,18 +224,22 @@ impl Replica {
         }
         let mut checkpoint = Checkpoint { is_installed: true, ..snapshot.clone() };
         for entry in snapshot.catalog.stored_logs() {
-            checkpoint.logs.insert(entry.id, self.complete(snapshot, entry)?);
+            let closed = paused.get(&entry.id).map(|files| &**files);
+            checkpoint.logs.insert(entry.id, self.complete(snapshot, entry, closed)?);
         }
         self.save(checkpoint)?;
         self.join_wal()?;
         let checkpoint = self.durable();
         self.finish_replacements()?;
         let mut logs = BTreeMap::new();
+        let mut damaged = Vec::new();
         for entry in checkpoint.catalog.stored_logs() {
             let dir = self.folder.log_dir(&entry.name, entry.id);
             let stored = checkpoint.logs[&entry.id];
             roll_back(&dir, &stored)?;
-            let segments = check_log(&self.folder.root, &dir, &stored)?;
+            let segments = check_segments(&self.folder.root, &dir, &stored, &self.config)?;
+            damaged.extend(segments.is_none().then_some(entry.id));
+            let segments = segments.unwrap_or_else(|| vec![stored.last_segment()]);
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
                 Some((log, files)) => {
                     **files = Files::Closed(segments);
@@ -257,13 +262,21 @@ impl Replica {
         deleted.extend(replaced.deleted);
         deleted.iter().try_for_each(|log| self.remove_deleted(log))?;
         self.discard_copies()?;
-        self.with_log(&self.default, |_| Ok(()))
+        self.open_default_and(&damaged)
     }
 
     /// Adds the copied records to a closed log, durably, and returns the log's new end for the checkpoint.
-    fn complete(&self, snapshot: &Checkpoint, entry: &LogEntry) -> Result<StoredLog, LogError> {
+    /// `closed` has the log's files, unless the log is new to this node.
+    fn complete(
+        &self,
+        snapshot: &Checkpoint,
+        entry: &LogEntry,
+        closed: Option<&Files>,
+    ) -> Result<StoredLog, LogError> {
         let mut extent = snapshot.logs[&entry.id].extent;
-        let own = self.log(entry.id).map(|log| log.extent());
+        let log = self.log(entry.id);
+        let old = log.as_deref().zip(closed);
+        let own = log.as_ref().map(|log| log.extent());
         // A snapshot from a peer with protocol 1 has no timestamp, and may start below this node's lowest offset. So
         // keep the node's own values where they are higher.
         let Extent { first_local, last_timestamp_us, .. } = own.unwrap_or_default();
@@ -273,28 +286,35 @@ impl Replica {
             Some(_) => self.folder.log_dir(&entry.name, entry.id),
             None => self.create_dir(&entry.name, entry.id)?,
         };
-        if self.needs_copy(entry.id, extent) {
-            let copy = self.copy(&snapshot.catalog, entry, snapshot.logs[&entry.id].extent)?;
-            if !copy.missing().is_empty() || copy.needs_later_snapshot() {
-                return Err(self.damaged(format!(
-                    "the copy of log `{}` that it fetched for a snapshot is incomplete",
-                    entry.name
-                )));
-            }
-            match own.filter(|own| own.append_offset > copy.receiver.log.first_readable()) {
-                Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
-                    copy.close()?;
-                    dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
-                }
-                // This node has applied entries since the copy began, so the copy overlaps the log. Append only the
-                // records that the log still lacks.
-                Some(_) => append_rest(&copy, &dir, self.config_of(&entry.name, Offset(0)))?,
-                None => move_segments(copy, &dir)?,
-            }
-            move_producers(&self.copy_dir(entry.id), &dir)?;
-            // Remove an overlapping copy now, so that only one log at a time is on the disk twice.
-            self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
+        // The log's files may be damaged, so they don't say where it ends.
+        if let Some((log, closed)) = old
+            && !self.needs_copy(entry.id, extent)
+        {
+            self.install_outcomes(entry, &dir)?;
+            return Ok(StoredLog { extent, ..log.stored_in(closed) });
         }
+
+        let copy = self.copy(&snapshot.catalog, entry, snapshot.logs[&entry.id].extent)?;
+        if !copy.missing().is_empty() || copy.needs_later_snapshot() {
+            return Err(self.damaged(format!(
+                "the copy of log `{}` that it fetched for a snapshot is incomplete",
+                entry.name
+            )));
+        }
+        match old.filter(|(log, _)| log.extent().append_offset > copy.receiver.log.first_readable())
+        {
+            Some(_) if copy.lacks_markers() && !entry.name.is_default() => {
+                copy.close()?;
+                dir = replacing::stage(&self.copy_dir(entry.id), &dir, snapshot)?;
+            }
+            // This node has applied entries since the copy began, so the copy overlaps the log. Append only the
+            // records that the log still lacks.
+            Some((log, closed)) => append_rest(&copy, self.open_files(log, closed)?)?,
+            None => move_segments(copy, &dir)?,
+        }
+        move_producers(&self.copy_dir(entry.id), &dir)?;
+        // Remove an overlapping copy now, so that only one log at a time is on the disk twice.
+        self.folder.remove_tree(&self.copy_dir(entry.id).path)?;
         self.install_outcomes(entry, &dir)?;
         // Closing the log has cut off the preallocated space, so the store's length is the position after its last
         // record.
@@ -306,8 +326,8 @@ impl Replica {
     }
 }
 
-fn append_rest(copy: &LogCopy, dir: &LogDir, config: LogConfig) -> Result<(), LogError> {
-    let mut own = Receiver::new(Arc::new(open_unsynced(dir, config)?));
+fn append_rest(copy: &LogCopy, log: Log) -> Result<(), LogError> {
+    let mut own = Receiver::new(Arc::new(log));
     own.layout = copy.receiver.layout;
     while own.next() < copy.offsets.end {
         own.append(&copy.receiver.log.read_frames(own.next()..copy.offsets.end)?)?;

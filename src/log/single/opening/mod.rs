@@ -1,7 +1,7 @@
 //! Finds out what a crash left, and repairs what costs no records.
 //!
 //! `examine` reports on one segment, `recover` decides on all of them together and then makes the
-//! harmless changes.
+//! harmless changes. `survey` decides in its place for a damaged log of a node that has peers.
 
 pub(in crate::log) mod bounds;
 pub(in crate::log) mod bounds_state;
@@ -11,3 +11,4 @@ mod examine_pack;
 pub(in crate::log) mod recover;
 pub(in crate::log) mod recovery_scan;
 pub(in crate::log) mod segment_state;
+pub(in crate::log) mod survey;

@@ -30,7 +30,7 @@ use crate::log::single::segments::pack::{Pack, rewrite};
 use crate::log::single::segments::segment::{Lookup, corruption};
 
 /// Recovery's decisions for all segments of a log.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(in crate::log) struct RecoveryPlan {
     /// The segments that hold records, and the last one even if it's empty.
     pub(in crate::log) kept: Vec<SegmentReport>,
@@ -106,14 +106,7 @@ impl RecoveryPlan {
 
 /// Checks that each segment starts where the one before it ends.
 pub(in crate::log) fn make_plan(dir: &LogDir, segments: Vec<SegmentReport>) -> RecoveryPlan {
-    let mut plan = RecoveryPlan {
-        kept: Vec::new(),
-        leftovers: Vec::new(),
-        shadowed: Vec::new(),
-        first_visible: Vec::new(),
-        recovery: Recovery::default(),
-        lost_end: None,
-    };
+    let mut plan = RecoveryPlan::default();
     let mut next: Option<Offset> = None;
     for segment in segments {
         if plan.kept.last().is_some_and(|before| before.shadows(&segment)) {

@@ -9,7 +9,8 @@
 //!    that far, or begins after it. Otherwise the pack could have a value whose successor is gone.
 //! 4. The earlier segments are compacted up to the pack's `purged_to`, and the pack up to that of the later ones.
 //!    Otherwise one of them could have a value whose delete marker another lacks.
-//! 5. The pack counts no more towards a size limit than the old segment did.
+//! 5. The pack counts no more towards a size limit than the old segment did. What a withheld one counted is unknown, so
+//!    its pack counts what the peers say.
 //!
 //! `log/node/replica/repair.rs` adds the rules that concern a node's checkpoint.
 
@@ -44,6 +45,7 @@ struct OldSegment {
     head: PackHead,
     count: u64,
     index_bytes: u64,
+    is_withheld: bool,
 }
 
 impl OldSegment {
@@ -54,6 +56,7 @@ impl OldSegment {
             head: segment.pack.as_deref().copied().unwrap_or_default(),
             count: segment.count(),
             index_bytes: segment.index_bytes(),
+            is_withheld: segment.is_withheld(),
         }
     }
 
@@ -242,7 +245,9 @@ impl SegmentRepair {
         if old.head.first_timestamp_us > 0 {
             head.first_timestamp_us = head.first_timestamp_us.min(old.head.first_timestamp_us);
         }
-        head.count = head.count.map(|inherited| inherited.min(old.count));
+        if !old.is_withheld {
+            head.count = head.count.map(|inherited| inherited.min(old.count));
+        }
         let pack = new.finish()?;
         // A file system without this call is read through its cache.
         let _ = pack.store.evict(0..pack.len);
@@ -283,6 +288,11 @@ impl RepairedSegment {
     pub(in crate::log) fn newly_compacted_to(&self) -> Option<Offset> {
         let compacted_to = self.pack.head.compacted_to;
         (compacted_to > self.old.head.compacted_to.max(ONLY_GAPS)).then_some(compacted_to)
+    }
+
+    /// Whether the node had no records there that the pack could take away from a reader.
+    pub(in crate::log) const fn replaces_withheld(&self) -> bool {
+        self.old.is_withheld
     }
 
     /// Whether the pack breaks rule 5. Only one that stores no count can, since it counts its size.

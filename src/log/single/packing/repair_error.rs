@@ -5,17 +5,27 @@ use thiserror::Error;
 
 use crate::log::base::types::{LogError, Offset};
 
+const COMPACTION_WARNING: &str =
+    ". This log is compacted, so that also deletes every key that hasn't been written since";
+
 #[derive(Debug, Error)]
 pub(crate) enum RepairError {
     #[error("the source can't deliver offset {0}")]
     Unreadable(Offset),
 
-    /// All sources have failed at this offset. `causes` has the responses of the peers.
+    /// All sources have failed at this offset, but one may have it yet. `causes` has the responses of the peers.
     #[error(
-        "no node that responds can read offset {offset}{causes}; start the missing nodes, or restore the log from a \
-         backup if all are damaged there"
+        "no node that responds can read offset {offset}{causes}; start the nodes that are down"
     )]
     NoSource { offset: Offset, causes: String },
+
+    /// Every member has answered that it lacks this offset. `truncation` is the command that removes its segment.
+    #[error(
+        "every node has lost offset {offset}. If a backup or a bucket has it, restore the log from there (see `proglog \
+         topics restore --help`). Otherwise `{truncation}` gives up that segment and all older records{}",
+        if *is_compacted { COMPACTION_WARNING } else { "" }
+    )]
+    Lost { offset: Offset, truncation: String, is_compacted: bool },
 
     #[error("the source has another record at offset {0}")]
     OtherRecord(Offset),

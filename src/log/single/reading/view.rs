@@ -48,6 +48,11 @@ impl SegmentInfo {
         n_entries < self.next_offset.since(self.base_offset)
     }
 
+    /// Whether it stands for records that have no store, or whose store a node withholds.
+    pub(crate) fn is_withheld(&self) -> bool {
+        self.store_bytes == 0 && self.base_offset < self.next_offset
+    }
+
     /// Whether it may be a pack. One of a single offset can't be told from a plain segment without its head.
     pub(crate) fn may_be_pack(&self) -> bool {
         self.is_pack() || self.next_offset == self.base_offset.next()

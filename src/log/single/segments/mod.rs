@@ -5,6 +5,7 @@
 //! segment that keeps its frames in blocks. The cursor expands stored batches, so its callers see only records.
 
 pub(in crate::log) mod dropped_elsewhere;
+mod empty_store;
 pub(in crate::log) mod expansion_cache;
 pub(in crate::log) mod frame_cursor;
 pub(in crate::log) mod frame_error;

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 pub(in crate::log) use self::all_frames::Item;
+use super::empty_store::EmptyStore;
 use super::frame_cursor::RecordPosition;
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
@@ -74,6 +75,8 @@ pub(in crate::log) enum Lookup {
     /// In an index in memory, since the index file isn't reliable. The file is tried first all the
     /// same: the frame that an entry leads to shows whether the entry is right.
     Sparse(SparseIndex),
+    /// Nowhere; see [`Segment::withheld`].
+    Withheld,
 }
 
 impl Segment {
@@ -100,6 +103,17 @@ impl Segment {
         let head = pack.head;
         let extent = SegmentExtent { n_records: head.end.since(head.base), end: pack.len };
         Segment { pack: Some(head.into()), ..Segment::sealed(head.base, dir, Lookup::Read, extent) }
+    }
+
+    /// Stands for offsets that a node's log has, but whose store is missing or may be another log's. Each of its
+    /// records is damaged, it has no size, and no file is read for it.
+    pub(in crate::log) fn withheld(dir: Arc<LogDir>, offsets: Range<Offset>) -> Self {
+        let extent = SegmentExtent { n_records: offsets.end.since(offsets.start), end: 0 };
+        Segment::sealed(offsets.start, dir, Lookup::Withheld, extent)
+    }
+
+    pub(in crate::log) const fn is_withheld(&self) -> bool {
+        matches!(self.lookup, Lookup::Withheld)
     }
 
     /// A pack that has no file in `dir`, and so stays open.
@@ -144,6 +158,9 @@ impl Segment {
     }
 
     fn open_files(&self) -> Result<OpenFiles, LogError> {
+        if self.is_withheld() {
+            return Ok(OpenFiles::new(Arc::new(EmptyStore), Index::Absent));
+        }
         let store = match self.dir.open_file(&self.store_path(), Access::Read) {
             Err(error) if error.is_not_found() => {
                 return Pack::covering(&self.dir, self.base)?.map(OpenFiles::of_pack).ok_or(error);
@@ -193,6 +210,9 @@ impl Segment {
 
     /// The size of the entries in the index.
     pub(in crate::log) fn index_bytes(&self) -> u64 {
+        if self.is_withheld() {
+            return 0;
+        }
         if self.pack.is_some() { ENTRY_BYTES } else { self.extent().n_records * ENTRY_BYTES }
     }
 
@@ -348,7 +368,11 @@ impl Segment {
                 segment: self.base,
                 offset,
                 position,
-                reason,
+                reason: if self.is_withheld() {
+                    CorruptReason::Missing { next: self.next() }
+                } else {
+                    reason
+                },
                 path: self.store_path(),
             }),
         }

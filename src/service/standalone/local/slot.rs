@@ -205,7 +205,7 @@ impl Slot {
         if !self.name.is_default() {
             check_end()?;
         }
-        let open = || {
+        let open = |_: &Files| {
             check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };

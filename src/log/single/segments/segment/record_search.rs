@@ -108,7 +108,7 @@ impl Segment {
             in_file.map(|position| RecordPosition { offset: self.base.plus(relative), position });
         let in_memory = match &self.lookup {
             Lookup::Sparse(sparse) => sparse.floor(relative),
-            Lookup::Mapped | Lookup::Read => None,
+            Lookup::Mapped | Lookup::Read | Lookup::Withheld => None,
         };
         let in_memory = in_memory.map(|entry| {
             let offset = self.base.plus(u64::from(entry.relative.0));
