@@ -124,11 +124,12 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
         }
     }
 
-    /// Calls `work` with the open log. If it is closed, `close_idle` first makes room, and `open` opens it.
+    /// Calls `work` with the open log. If it is closed, `close_idle` first makes room, and `open` opens
+    /// its closed files.
     pub(crate) fn with_log<T>(
         &self,
         log: &Arc<L>,
-        open: impl FnOnce() -> Result<Arc<Log>, LogError>,
+        open: impl FnOnce(&Files) -> Result<Arc<Log>, LogError>,
         close_idle: impl Fn(&L, &mut Files),
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
@@ -144,7 +145,7 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
             if self.make_room_for(log, close_idle) && last_use > 0 && idle_for < BUSY_WITHIN {
                 self.warn_of_thrashing();
             }
-            let opened = open().inspect_err(|_| self.remove(files.id))?;
+            let opened = open(&exclusive).inspect_err(|_| self.remove(files.id))?;
             let known = mem::take(&mut *files.first_frames.lock());
             opened.know_stores(&known);
             *exclusive = Files::Open(opened);

@@ -115,9 +115,9 @@ impl Repairs {
             _ => FIRST_RETRY,
         };
         let reason = format!("{error}; it tries again after {} s", pause.as_secs());
-        // After a divergence, a new node might copy the wrong records.
-        let may_replace =
-            !error.waits_for_cluster() && !matches!(error, RepairError::Diverged { .. });
+        // After a divergence, a new node might copy the wrong records. After a loss, it could copy none.
+        let may_replace = !error.waits_for_cluster()
+            && !matches!(error, RepairError::Diverged { .. } | RepairError::Lost { .. });
         *failure = Some(Failure { reason, at: now, pause, may_replace });
         pause
     }
