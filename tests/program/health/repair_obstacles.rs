@@ -82,9 +82,8 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     assert!(!said.contains("next compaction"), "{said}");
 
     // A restart makes the node try again at once.
-    let advice = said.split('`').find_map(|it| it.strip_prefix("proglog topics set"));
-    let turn_on = format!("topics set{} --compact-min-lag 1h", advice.expect("a command"));
-    servers.run(0, &turn_on).await.expect("a setting");
+    assert!(said.contains("topics set users --compact"), "{said}");
+    servers.run(0, "topics set users --compact --compact-min-lag 1h").await.expect("a setting");
     assert!(servers.end(1, Signal::TERM));
     start(&mut servers, 1).await;
     servers.wait_for_problem(0, "older than the log's minimum compaction lag").await;
