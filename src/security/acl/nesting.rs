@@ -21,7 +21,8 @@ pub(super) fn check(expression: &str) -> Result<(), String> {
             ")" | "]" | "}" => depth = depth.saturating_sub(1),
             _ => {}
         }
-        n_operators += usize::from(is_operator(token));
+        // A step in a chain of fields takes about twice the stack of another operator.
+        n_operators += if token == "." { 2 } else { usize::from(is_operator(token)) };
         if depth > MAX_DEPTH {
             return Err(format!(
                 "is nested too deeply: it may have at most {MAX_DEPTH} levels of parentheses"
