@@ -60,6 +60,8 @@ fn a_dry_run_says_what_a_limit_would_remove_and_changes_nothing() {
             5,
             "no log `t~2`",
         );
+        let of_default = place.run(&format!("logs set @default --compact --dry-run{to}"));
+        assert_fails(of_default, 2, "the default log has the settings of its writer's flags");
         let shrunk = place.run(&format!("topics set t --partitions 1 --dry-run{to}"));
         assert_eq!(
             shrunk.stderr.lines().next(),

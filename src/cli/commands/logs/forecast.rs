@@ -16,7 +16,7 @@ use crate::cli::reporting::output::{
 };
 use crate::cli::target::{Target, entry_of};
 use crate::log::{
-    CatalogError, LogError, LogName, LogSettings, LogSummary, SettingKey, SettingsChange,
+    CatalogError, Change, LogError, LogName, LogSettings, LogSummary, SettingKey, SettingsChange,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::time_point::TimePoint;
@@ -77,13 +77,14 @@ impl Forecast {
         let Some(first) = topic.logs.first() else {
             return Err(LogError::from(CatalogError::NoSuchLog { name: name.to_string() }).into());
         };
+        let configure = Change::Configure { name: name.clone(), id: first.id, change };
+        configure.validate().map_err(LogError::from)?;
         let flags = target.server_settings(&first.name)?;
 
         // The partitions of a topic usually share their settings, and then form one group.
         let mut removals = Vec::new();
         for logs in topic.logs.chunk_by(|one, next| one.settings == next.settings) {
             let own = definition.settings_after(logs[0].settings, change);
-            own.validate().map_err(LogError::from)?;
             let subject = if name.partition_number() == 0 && logs.len() == topic.logs.len() {
                 format!("topic {name}")
             } else {
