@@ -127,7 +127,7 @@ impl CatalogReader {
     }
 
     /// This catalog, if `dir` has one of its named logs. The directory itself may be a named log of another catalog.
-    fn shared_with(&self, dir: &Path) -> Option<&Arc<SharedCatalog>> {
+    pub(in crate::log) fn shared_with(&self, dir: &Path) -> Option<&Arc<SharedCatalog>> {
         dir.starts_with(&self.file.folder.dir.path).then_some(&self.shared)
     }
 

@@ -7,10 +7,11 @@ use crate::cli::logs::assert_fails;
 use crate::cli::support::{Place, RunOutput};
 
 /// Commands that leave the topic `t` as it is, so that they also work on the directory of a stopped node.
-const READERS: [&str; 10] = [
+const READERS: [&str; 11] = [
     "read --topic t",
     "read --topic t --grep v",
     "dump-index --topic t --check",
+    "info --topic t",
     "verify",
     "topics list",
     "topics describe t",
@@ -58,7 +59,6 @@ fn ten_times_the_partitions_take_about_ten_times_the_work() {
         "append --topic t -K : lines",
         "pack --compress",
         "repair",
-        "info --topic t",
         "topics create other",
         "append --topic other lines",
         "backup backup",

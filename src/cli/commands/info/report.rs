@@ -116,7 +116,7 @@ impl Info {
         let packs = log.pack_status_from(start);
         // A node's files may all be valid although some are missing, such as its newest segment.
         let has_lost_data =
-            recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir)?;
+            recovery.damage.is_empty() && !log.has_writer() && MemberLog::has_lost_data(dir, logs)?;
         let n_other_faults = u64::from(has_lost_data) + u64::from(log.outcomes_damage().is_some());
         Ok(Info {
             dir: Some(dir.display().to_string()),

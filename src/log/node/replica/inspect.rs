@@ -18,6 +18,7 @@ use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId, LogName};
 use crate::log::catalog::{Catalog, Checkpoint, LogsFolder, TransactionChange};
 use crate::log::checking::losses;
+use crate::log::handles::catalog_reader::CatalogReader;
 use crate::log::node::wal::{Entry, MemberLog, Payload, Seat, Summary};
 use crate::log::single::reading::scan::Scan;
 use crate::log::single::writing::received::ReceivedBatch;
@@ -50,10 +51,11 @@ impl MemberLog {
 
     /// Whether the stopped node in `dir` has lost data that it had acknowledged, or has a damaged Raft file. Takes no
     /// lock, so the result is meaningless while the node runs. For the directory of a named log, only that log counts.
-    pub(crate) fn has_lost_data(dir: &Path) -> Result<bool, LogError> {
+    pub(crate) fn has_lost_data(dir: &Path, logs: &CatalogReader) -> Result<bool, LogError> {
+        let catalog = logs.shared_with(dir);
         let dir = LogDir::open(Arc::new(OsFileSystem), dir)?;
         let checked = match dir.as_named() {
-            Some((root, id)) => check_named(&root, &dir, id),
+            Some((root, id)) => check_named(&root, &dir, id, catalog),
             None => RaftDir::of(&dir).has_wal().and_then(|has_wal| match has_wal {
                 true => check(&dir).map(drop),
                 false => losses::check(&dir),

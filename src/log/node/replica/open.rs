@@ -19,7 +19,7 @@ use crate::log::base::system::dir::LogDir;
 use crate::log::base::system::fs::FileSystem;
 use crate::log::base::system::writer_lock::WriterLock;
 use crate::log::base::types::{EntryId, LogError, LogId};
-use crate::log::catalog::{Checkpoint, LogsFolder};
+use crate::log::catalog::{Checkpoint, LogsFolder, SharedCatalog};
 use crate::log::checking::{losses, replacement, replica as checks};
 use crate::log::handles::open_logs::OpenLogs;
 use crate::log::handles::producers::ProducerBudget;
@@ -61,13 +61,19 @@ fn check_for_start(root: &LogDir, config: &ReplicaConfig) -> Result<Checked, Log
 }
 
 /// Checks one named log, if it belongs to a stopped node.
-pub(super) fn check_named(root: &LogDir, dir: &LogDir, id: LogId) -> Result<(), LogError> {
+pub(super) fn check_named(
+    root: &LogDir,
+    dir: &LogDir,
+    id: LogId,
+    catalog: Option<&Arc<SharedCatalog>>,
+) -> Result<(), LogError> {
     let raft = RaftDir::of(root);
     // The log can be checked even if the WAL is missing.
     if !raft.has_wal()? || root.wal().has_writer().unwrap_or(false) {
         return Ok(());
     }
-    let checkpoint = Checkpoint::load(&raft)?;
+    let load = || Checkpoint::load(&raft).map(Arc::new);
+    let checkpoint = catalog.map_or_else(load, |catalog| catalog.checkpoint())?;
     let Some(log) = checkpoint.logs.get(&id) else { return Ok(()) };
     let staged = replacement::find(dir, &checkpoint)?;
     checks::check_log(root, staged.as_ref().unwrap_or(dir), log).map(drop)
