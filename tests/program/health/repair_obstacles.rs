@@ -61,15 +61,15 @@ async fn a_repair_reads_a_zeroed_segment_only_a_few_times() {
 #[ignore = "slow; .ci/run runs it"]
 async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     let mut servers = Servers::stopped_with_kafka(2, &[OFTEN, PATIENT]);
+    servers.flags[0].push("--compact-delay=1h".to_owned());
     servers.flags[1].push("--compact-delay=1s".to_owned());
     let mut servers = servers.start_first(2).await;
     servers.leader().await;
     servers.run(0, "topics create users --compact").await.expect("a topic");
-    for value in ["old", "new"] {
-        let response =
-            servers.call(0, "POST /v1/logs/users/records", "X-Proglog-Key: ann\r\n", value).await;
-        assert_eq!(response.expect("a response").0, 201);
-    }
+    // One batch has both values, since a node compacts a new log only once.
+    let request = "POST /v1/logs/users/records?split=lines";
+    let response = servers.call(0, request, "X-Proglog-Key: ann\r\n", "old\nnew\n").await;
+    assert_eq!(response.expect("a response").0, 201);
     servers.wait_for_status(1, "/v1/logs/users/records/1", 200).await;
     let dir = servers.log_dir(1).display().to_string();
     let read = async || proglog(&["-d", &dir, "read", "--log=users"]).await.ok();
@@ -89,7 +89,7 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     servers.wait_for_problem(0, "older than the log's minimum compaction lag").await;
 
     assert!(servers.end(0, Signal::TERM));
-    servers.flags[0].push("--compact-delay=1s".to_owned());
+    servers.flags[0] = servers.flags[1].clone();
     start(&mut servers, 0).await;
     servers.run(0, "topics set users --compact-min-lag default").await.expect("a setting");
     wait_for_repair(&servers, 1).await;
