@@ -67,8 +67,9 @@ async fn a_repair_that_needs_a_compaction_says_what_keeps_the_peers_from_it() {
     servers.leader().await;
     servers.run(0, "topics create users --compact").await.expect("a topic");
     // One batch has both values, since a node compacts a new log only once.
-    let request = "POST /v1/logs/users/records?split=lines";
-    let response = servers.call(0, request, "X-Proglog-Key: ann\r\n", "old\nnew\n").await;
+    let batch = ["old", "new"].map(|text| format!(r#"{{"key":"ann","text":"{text}"}}"#)).join("\n");
+    let headers = "Content-Type: application/x-ndjson\r\n";
+    let response = servers.call(0, "POST /v1/logs/users/records", headers, &batch).await;
     assert_eq!(response.expect("a response").0, 201);
     servers.wait_for_status(1, "/v1/logs/users/records/1", 200).await;
     let dir = servers.log_dir(1).display().to_string();
